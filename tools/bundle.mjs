@@ -34,7 +34,7 @@ const PER_REQUEST = new RegExp(
 /** The bundle's entry points: the program, and the worker threads that it starts by file name. */
 const ENTRIES = [
   "main.js",
-  "storage/backend/lmdb-writer.js",
+  "storage/backend/store-thread.js",
   "storage/backend/lmdb-snapshot-thread.js",
   "storage/backend/prefetch-thread.js",
   "cluster/backup/reader-thread.js",

@@ -221,10 +221,9 @@ test("tidy: a long line and a long file → refused", () => {
   ]);
 });
 
-test("tidy: a Worker outside the thread module and the store's writer → refused", () => {
+test("tidy: a Worker outside the thread module → refused", () => {
   const found = messages(workers, {
     "src/foundation/thread/a.ts": "new Worker(url);",
-    "src/storage/backend/writer-channel.ts": "new Worker(url);",
     "src/storage/backend/a.ts": "new Worker(url);\nnew threads.Worker(url);",
     "src/storage/backend/a.test.ts": "new Worker(url);",
   });

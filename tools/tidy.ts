@@ -224,13 +224,10 @@ export const nodeModules: Rule = (tree) =>
       })),
   );
 
-/** The store's writer is the one thread whose failure must end the member. */
-const MAY_CREATE_WORKER = /^src\/(foundation\/thread\/|storage\/backend\/[\w-]*writer[\w-]*\.ts$)/;
-
-/** Every other thread is a SupervisedThread, and so has one protocol and detects hangs. */
+/** Every thread is a SupervisedThread, and so has one protocol and detects hangs. */
 export const workers: Rule = (tree) =>
   productFiles(tree)
-    .filter(({ path }) => !MAY_CREATE_WORKER.test(path))
+    .filter(({ path }) => !path.startsWith("src/foundation/thread/"))
     .flatMap((file) =>
       matches(file, "worker", [/\bnew\s+(?:\w+\.)?Worker\b/g], () => "use SupervisedThread"),
     );

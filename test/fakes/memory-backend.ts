@@ -6,12 +6,13 @@
  */
 import { assert, type Wait } from "#base";
 import { BackendFailed, CorruptRecord } from "../../src/storage/backend/errors.ts";
-import { TABLE_NAMES, compareKeys } from "../../src/storage/backend/overlay.ts";
+import { compareKeys } from "../../src/storage/backend/overlay.ts";
 import { recordChecksum } from "../../src/storage/backend/record-checksum.ts";
 import {
   KEY_BYTES_MAX,
   META_CONSISTENT_INDEX,
   META_TERM,
+  TABLE_NAMES,
   type AppliedPoint,
   type Backend,
   type ReadView,

@@ -20,7 +20,7 @@ export interface Failpoint {
 
 const STORAGE_QUEUE = "src/cluster/member/core/replication/storage-queue.ts";
 const SNAPSHOTS = "src/cluster/member/core/snapshot/snapshots.ts";
-const WRITER = "src/storage/backend/lmdb-writer.ts";
+const WRITER = "src/storage/backend/store-writer.ts";
 const COMPACTION = "src/state/mvcc/compaction.ts";
 
 export const FAILPOINTS: readonly Failpoint[] = [
@@ -79,34 +79,29 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "beforeStartDBTxn",
     file: WRITER,
-    before:
-      "(environment as Environment).root.transactionSync(() => {\n    for (const segment of segments)",
+    before: "await writeTransaction(environment, operations",
   },
   {
     name: "beforeCommit",
-    file: WRITER,
-    before: "writeCommitRecord(environment as Environment);",
+    file: "src/storage/backend/lmdb-transaction.ts",
+    before: "const slice = this.#lastSlice(lastOperation());",
   },
-  {
-    name: "afterCommit",
-    file: WRITER,
-    before: "for (const { id, bytes } of segments) {",
-  },
+  { name: "afterCommit", file: WRITER, before: "this.file.committed();" },
   {
     name: "defragBeforeCopy",
     file: WRITER,
-    before: "const source = environment as Environment;",
+    before: 'await onThread((thread) => thread.call("rewrite", copy));',
     way: "defragment",
   },
   {
     name: "defragBeforeRename",
     file: WRITER,
-    before: "renameSync(draft, target);",
+    before: "await rename(draft, target);",
     way: "defragment",
   },
   {
     name: "defragBeforeRemove",
-    file: "src/storage/backend/lmdb-backend.ts",
+    file: WRITER,
     before: "for (const name of [old.path, `${old.path}-lock`])",
     way: "defragment",
   },

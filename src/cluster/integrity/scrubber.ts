@@ -12,7 +12,7 @@ import type { MaintenancePacer, PacedTask } from "#scheduler";
 import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
-/** Bytes verified per step: the store's on the writer thread, and the WAL's on the main thread. */
+/** Bytes verified per step: the store's on a worker thread, and the WAL's on the main thread. */
 const STORE_SLICE_BYTES = 512 * 1024;
 const WAL_SLICE_BYTES = 128 * 1024;
 /** Scrubbing is the least urgent maintenance, so it gets a quarter of the pacer's rate. */

@@ -1,5 +1,4 @@
 /** Runs the server or the agent. Help and version are printed without loading a member's code. */
-import { startSpareWriter } from "#backend/spare-writer";
 import { printAll, STDOUT } from "#host/print";
 import { enableWorkerHeapLimits } from "./process/runtime-flags.ts";
 
@@ -11,6 +10,5 @@ export async function runServer(parts: readonly string[], isAgent: boolean): Pro
     if (text !== undefined) return printAll(STDOUT, text);
   }
   enableWorkerHeapLimits();
-  startSpareWriter();
   await (await import("./serve.ts")).serve(parts, isAgent);
 }

@@ -10,9 +10,9 @@
 import { DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, type Environment, lastPage } from "./lmdb-env.ts";
 import { readApplied, readRecord, verifyTable } from "./lmdb-rows.ts";
-import { TABLE_NAMES } from "./overlay.ts";
+import { putOperation } from "./operation.ts";
 import { CHECKSUM_BYTES, recordChecksum } from "./record-checksum.ts";
-import type { AppliedPoint, Table } from "./types.ts";
+import { type AppliedPoint, type Table, TABLE_NAMES } from "./types.ts";
 
 const KEY = Buffer.from("lastCommit", "latin1");
 const FIELD_BYTES = 8;
@@ -22,6 +22,15 @@ const UNUSED_PAGES_MAX = 64;
 
 /** Must be called at the end of a write transaction. */
 export function writeCommitRecord(environment: Environment): void {
+  databaseOf(environment, "local").putSync(KEY, commitRecord(environment));
+}
+
+/** As `writeCommitRecord`, but returns the put instead of making it. */
+export function commitRecordOperation(environment: Environment): Buffer {
+  return putOperation("local", KEY, commitRecord(environment));
+}
+
+function commitRecord(environment: Environment): Buffer {
   const record = Buffer.alloc(RECORD_BYTES + CHECKSUM_BYTES);
   TABLE_NAMES.forEach((name, position) => {
     if (name !== "local")
@@ -31,7 +40,7 @@ export function writeCommitRecord(environment: Environment): void {
   record.writeDoubleLE(applied.index, RECORD_BYTES - 2 * FIELD_BYTES);
   record.writeDoubleLE(applied.term, RECORD_BYTES - FIELD_BYTES);
   record.writeUInt32LE(recordChecksum(KEY, record, RECORD_BYTES), RECORD_BYTES);
-  databaseOf(environment, "local").putSync(KEY, record);
+  return record;
 }
 
 /** False for a store that has seen no commit. */

@@ -18,14 +18,15 @@ function temporary(t: TestContext): string {
 
 /** Makes directory syncs fail. Preloaded into the child process and its worker threads. */
 const NO_DIRECTORY_SYNCS = `data:text/javascript,
-  import fs from "node:fs";
-  import { syncBuiltinESMExports } from "node:module";
-  const sync = fs.fsyncSync;
-  fs.fsyncSync = (file) => {
-    if (fs.fstatSync(file).isDirectory()) throw Object.assign(new Error("EIO"), { code: "EIO" });
-    sync(file);
-  };
-  syncBuiltinESMExports();`;
+  import { open } from "node:fs/promises";
+  const file = await open("/");
+  const handles = Object.getPrototypeOf(file);
+  await file.close();
+  const { sync } = handles;
+  handles.sync = async function () {
+    if ((await this.stat()).isDirectory()) throw Object.assign(new Error("EIO"), { code: "EIO" });
+    await sync.call(this);
+  };`;
 
 /**
  * Regression: the directory sync failed after the copy was renamed. The store kept writing to the
@@ -44,7 +45,7 @@ test("LmdbBackend.defragment: a failed directory sync loses no acknowledged writ
 });
 
 /**
- * Regression: the writer thread had switched to the copy, but the main thread ran out of file
+ * Regression: the writer had switched to the copy, but the main thread ran out of file
  * descriptors opening it. Writes went to the copy and reads to the old file, which lacked them.
  */
 test("LmdbBackend.defragment: if the copy cannot be opened, commits fail but reads stay correct", async (t) => {

@@ -92,10 +92,19 @@ export function errorCodeName(code: unknown): string {
   return code > 0 ? getSystemErrorName(-code) : `LMDB ${code}`;
 }
 
-/** Rebuilds an error from the message and code that the writer thread reported. */
+/** The error of the class that fits `code`. */
 export function backendError(message: string, code: string): BackendFailed {
   const isDamage = DAMAGE_CODES.has(code);
   return isDamage ? new DamagedFile(message, code) : new BackendFailed(message, code);
+}
+
+/** Restores an error from another thread, which has lost its class but has its properties. */
+export function corruptionOf(error: unknown, file: string): Error | undefined {
+  const { name, message, table, key, found, wanted } = error as CorruptRecord;
+  if (name === "DamagedPages") return new DamagedTable("key", message);
+  if (name === "DamagedTable") return new DamagedTable(table, message.replace(/^.*?: /, ""));
+  if (name !== "CorruptRecord") return undefined;
+  return new CorruptRecord(table, Buffer.from(key), found, wanted, file);
 }
 
 /** True if the file's content is corrupt; false for I/O errors, lack of space and bugs. */

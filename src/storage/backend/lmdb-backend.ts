@@ -1,31 +1,29 @@
 /**
- * The LMDB backend. The main thread reads and a writer thread commits.
+ * The LMDB backend. It reads on the main thread, and store-writer.ts commits.
  *
  * Layout: the store is `<directory>/data-NNNNNN.mdb` with the highest number, which grows with each
  *   defragmentation. Each value is followed by its checksum (record-checksum.ts). The file `in-use`
  *   counts unclean exits (use-mark.ts).
  * See docs/design/storage.md.
  */
-import { fdatasync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as yieldNow } from "node:timers/promises";
-import { promisify } from "node:util";
-import { assert, AssertionError, BackgroundSync, errorText, type Wait } from "#base";
-import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
+import { assert, type Wait } from "#base";
+import { BackendFailed } from "./errors.ts";
 import { snapshotOfView } from "./bbolt-snapshot.ts";
 import { outermostKey } from "./lmdb-cursor.ts";
-import { OpenFile } from "./open-file.ts";
-import { type BinaryDatabase, type EnvironmentSize, keyTableRoot } from "./lmdb-env.ts";
+import type { OpenFile } from "./open-file.ts";
+import type { BinaryDatabase } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
-import type { SizeReply } from "./lmdb-writer.ts";
-import { META_INDEX_KEY, META_TERM_KEY, readApplied, readRecord, rowsOf } from "./lmdb-rows.ts";
+import { META_INDEX_KEY, META_TERM_KEY, readApplied, rowsOf } from "./lmdb-rows.ts";
+import { namedError, openView } from "./lmdb-view.ts";
 import { mergeRows } from "./merge.ts";
 import { checkAfter, markUse, unmarkUse, type UseMark } from "./use-mark.ts";
 import { newestSequence, storeFileOf } from "./read-only-backend.ts";
-import { APPEND_TABLE, type Batch, Overlay } from "./overlay.ts";
-import type { TableRoot } from "./page-tree.ts";
-import { ScanMemory } from "./scan-memory.ts";
+import { APPEND_TABLE, Overlay } from "./overlay.ts";
+import { openStoreWriter, type StoreWriter } from "./store-writer.ts";
 import {
   KEY_BYTES_MAX,
   type AppliedPoint,
@@ -39,7 +37,6 @@ import {
   type VerifiedSlice,
   type PrefetchSettings,
 } from "./types.ts";
-import { WriterChannel } from "./writer-channel.ts";
 
 export interface LmdbBackendOptions extends PrefetchSettings {
   /** Created when missing; its parent must exist. Owned by this backend alone. */
@@ -60,92 +57,68 @@ export interface LmdbBackendOptions extends PrefetchSettings {
 /** Ordinary batches end near the overlay's budget. Only a large delete goes this far beyond it. */
 const OVERSIZED_FACTOR = 1.5;
 
-interface Waiting {
-  readonly batch: Batch;
-  readonly settled: Promise<void>;
-  resolve(): void;
-  reject(error: Error): void;
-}
-
 export async function openLmdbBackend(options: LmdbBackendOptions): Promise<Backend> {
-  const { directory, isChecked = false, compresses, isDraft } = options;
+  const { directory, isChecked, compresses, isDraft, overlayBytes, ...prefetch } = options;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const sequence = newestFile(directory);
   const path = storeFileOf(directory, sequence);
   const mark = markUse(directory);
-  const check = isChecked ? undefined : checkAfter(mark, path);
-  const channel = new WriterChannel({ path, check, compresses, isDraft });
+  const check = isChecked === true ? undefined : checkAfter(mark, path);
+  const mode = isDraft === true ? "draft" : "write";
+  let writer: StoreWriter | undefined;
   try {
-    return new LmdbBackend({ ...options, mark }, sequence, channel, await channel.opened);
+    writer = await openStoreWriter({ path, mode, check, compresses, prefetch });
+    return new LmdbBackend(writer, { directory, sequence, mark, overlayBytes });
   } catch (error) {
-    await channel.close();
+    await writer?.file.close();
     // The open failed without crashing the process, so it does not count as an unclean exit.
     unmarkUse(directory, mark);
     throw error;
   }
 }
 
+interface Place {
+  readonly directory: string;
+  readonly sequence: number;
+  readonly mark: UseMark;
+  readonly overlayBytes: number | undefined;
+}
+
 class LmdbBackend implements Backend {
   applied: AppliedPoint;
   durable: AppliedPoint;
-  failure: BackendFailed | undefined;
+  readonly #writer: StoreWriter;
   readonly #directory: string;
   readonly #mark: UseMark;
-  readonly #compresses: boolean | undefined;
-  readonly #prefetch: PrefetchSettings;
   #sequence: number;
-  readonly #channel: WriterChannel;
-  #file: OpenFile;
-  #size: EnvironmentSize;
   readonly #overlay: Overlay;
-  /** Batches that `commit` has closed but that are not yet durable, oldest first. */
-  readonly #waiting: Waiting[] = [];
-  /** The subset of `#waiting` that is held back while the writer is paused. */
-  readonly #unsent: Waiting[] = [];
-  #isWriterHeld = false;
-  /** Resolves when the writer is resumed. */
-  #writerReleased: Promise<void> = Promise.resolve();
-  readonly #closeViews = new Set<() => void>();
-  #isDefragmenting = false;
-  #isAbandoned = false;
-  /** Settles when the running defragmentation has ended. */
-  #defragmented: Promise<unknown> = Promise.resolve();
-  /** Snapshots whose threads have not opened the file yet. Defragmentation waits for them. */
-  readonly #openingSnapshots = new Set<Promise<void>>();
-  readonly #snapshots = new Set<StartedSnapshot>();
   readonly #oversizedBytes: number;
-  /** LMDB still holds the page buffers of an oversized batch. */
-  #isReopenDue = false;
-  /** Set while the file is being reopened. Never rejects. */
-  #reopening: Promise<void> | undefined;
-  /** Set if that left no file to read from. */
-  #reopenFailure: BackendFailed | undefined;
-  #isClosed = false;
-  readonly #draftSync: BackgroundSync | undefined;
+  /** An abandoned backend commits nothing more. */
+  #state: "open" | "abandoned" | "closed" = "open";
+  #lastCommit: Promise<void> = Promise.resolve();
+  /** Set while a defragmentation runs, and resolves when it has ended in any way. */
+  #defragmenting: Promise<unknown> | undefined;
+  readonly #views = new Set<ReadView>();
+  readonly #snapshots = new Set<StartedSnapshot>();
 
-  constructor(
-    options: LmdbBackendOptions & { readonly mark: UseMark },
-    sequence: number,
-    channel: WriterChannel,
-    size: EnvironmentSize,
-  ) {
-    const { directory, mark, compresses, overlayBytes, isDraft, ...prefetch } = options;
+  constructor(writer: StoreWriter, { directory, sequence, mark, overlayBytes }: Place) {
+    this.#writer = writer;
+    this.#directory = directory;
+    this.#sequence = sequence;
+    this.#mark = mark;
     this.#overlay = new Overlay(overlayBytes);
     this.#oversizedBytes = OVERSIZED_FACTOR * (overlayBytes ?? Number.POSITIVE_INFINITY);
-    this.#directory = directory;
-    this.#mark = mark;
-    this.#compresses = compresses;
-    this.#prefetch = prefetch;
-    this.#sequence = sequence;
-    this.#channel = channel;
-    this.#size = size;
-    this.#file = new OpenFile(storeFileOf(directory, sequence), () => this.#size.total, prefetch);
-    const sync = (): Promise<void> => promisify(fdatasync)(this.#file.descriptor);
-    this.#draftSync = isDraft === true ? new BackgroundSync(sync) : undefined;
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
     this.#overlay.setLastKey(outermostKey(this.#database(APPEND_TABLE), true) ?? Buffer.alloc(0));
-    channel.onExit = (failure) => this.#fail(failure);
+  }
+
+  get #file(): OpenFile {
+    return this.#writer.file;
+  }
+
+  get failure(): BackendFailed | undefined {
+    return this.#writer.failure;
   }
 
   get pendingOperations(): number {
@@ -162,7 +135,7 @@ class LmdbBackend implements Backend {
 
   get compression(): Compression {
     if (!this.#file.isCompressed) return "none";
-    return this.#compresses === false ? "inactive" : "active";
+    return this.#writer.compresses ? "active" : "inactive";
   }
 
   get isCold(): boolean {
@@ -221,8 +194,8 @@ class LmdbBackend implements Backend {
 
   /** A replaced store may be closed during a read. That must not be reported as corruption. */
   #readFailure(table: Table, error: unknown): unknown {
-    if (this.#reopenFailure !== undefined) return this.#reopenFailure;
-    if (this.#isClosed)
+    if (this.#writer.isUnreadable) return this.failure;
+    if (this.#state === "closed")
       return new BackendFailed(
         "the store was replaced during the read; retry the request",
         "CLOSED",
@@ -248,87 +221,33 @@ class LmdbBackend implements Backend {
 
   commit(): Promise<void> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
-    assert(!this.#isClosed, "commit on a closed backend");
+    assert(this.#state !== "closed", "commit on a closed backend");
+    if (this.#state === "abandoned") return this.#lastCommit;
     const applied = this.applied;
-    const last = this.#waiting.at(-1);
-    if (this.#isAbandoned) return last?.settled ?? Promise.resolve();
-    const before = last?.batch.applied ?? this.durable;
-    const isAdvanced = applied.index !== before.index || applied.term !== before.term;
-    if (!isAdvanced && this.pendingOperations === 0) return last?.settled ?? Promise.resolve();
-    if (isAdvanced) {
+    const before = this.#overlay.sealed.at(-1)?.applied ?? this.durable;
+    if (applied.index !== before.index || applied.term !== before.term) {
       this.put("meta", META_INDEX_KEY, bigEndian(applied.index));
       this.put("meta", META_TERM_KEY, bigEndian(applied.term));
     }
-    const batch = this.#overlay.seal(applied);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const waiting = { batch, settled: promise, resolve, reject };
-    this.#waiting.push(waiting);
-    if (this.#isWriterHeld) this.#unsent.push(waiting);
-    else this.#send(batch);
-    return promise;
+    if (this.pendingOperations === 0) return this.#lastCommit;
+    const { parts, bytes } = this.#overlay.seal(applied);
+    return (this.#lastCommit = this.#writer.commit(parts, bytes > this.#oversizedBytes, () => {
+      this.durable = applied;
+      this.#overlay.dropOldest();
+    }));
   }
 
   abandon(): void {
-    this.#isAbandoned = true;
+    if (this.#state === "open") this.#state = "abandoned";
   }
 
   openReadView(): ReadView {
-    const file = this.#file;
-    const { root, tables } = file.environment;
-    root.resetReadTxn();
-    const transaction = root.useReadTransaction();
-    // Reset again, so that later reads on the backend do not share this view's transaction.
-    root.resetReadTxn();
-    file.hold();
-    let isOpen = true;
-    let memory: ScanMemory | undefined;
-    const close = (): void => {
-      if (!isOpen) return;
-      isOpen = false;
-      this.#closeViews.delete(close);
-      transaction.done();
-      file.release();
-      this.#reopenIfDue();
-    };
-    this.#closeViews.add(close);
-    const database = (table: Table): BinaryDatabase => {
-      assert(isOpen, "read from a closed view");
-      return tables.get(table) as BinaryDatabase;
-    };
-    const get = (table: Table, key: Buffer): Buffer | undefined => {
-      try {
-        return readRecord(database(table), table, key, { transaction });
-      } catch (error) {
-        throw namedError(table, error, file.path);
-      }
-    };
-    const rootOf = (): TableRoot => {
-      assert(isOpen, "read from a closed view");
-      try {
-        return keyTableRoot(file.environment, transaction);
-      } catch (error) {
-        throw namedError("key", error, file.path);
-      }
-    };
-    return {
-      applied: readApplied(get),
-      get,
-      scan: (table, lo, hi, limit, bytesMax = Number.POSITIVE_INFINITY, isBorrowed = false) => {
-        const into = isBorrowed ? (memory ??= new ScanMemory()).reset() : undefined;
-        try {
-          const { next, close } = rowsOf(database(table), table, lo, hi, { transaction }, into);
-          try {
-            return mergeRows(next, [], hi?.latin1Slice(), { limit, bytesMax });
-          } finally {
-            close();
-          }
-        } catch (error) {
-          throw namedError(table, error, file.path);
-        }
-      },
-      packedRecords: (lo, hi) => file.prefetcher.packed(rootOf, lo, hi),
-      close,
-    };
+    const view = openView(this.#file, (closed) => {
+      this.#views.delete(closed);
+      this.#writer.reopenIfDue();
+    });
+    this.#views.add(view);
+    return view;
   }
 
   get filePath(): string {
@@ -336,8 +255,8 @@ class LmdbBackend implements Backend {
   }
 
   async openBboltSnapshot(): Promise<BboltSnapshot> {
-    while (this.#isDefragmenting) await this.#defragmented;
-    assert(!this.#isClosed, "snapshot of a closed backend");
+    while (this.#defragmenting !== undefined) await this.#defragmenting;
+    assert(this.#state !== "closed", "snapshot of a closed backend");
     const file = this.#file;
     // The thread opens the file by its path. Without one, this may be the last copy of the data.
     if (!file.isAtPath) return await snapshotOfView(this.openReadView(), yieldNow);
@@ -347,54 +266,21 @@ class LmdbBackend implements Backend {
     void started.ended.then(() => {
       this.#snapshots.delete(started);
       file.release();
-      this.#reopenIfDue();
+      this.#writer.reopenIfDue();
     });
-    const opening = started.viewed.catch(() => undefined);
-    this.#openingSnapshots.add(opening);
-    void opening.then(() => this.#openingSnapshots.delete(opening));
     return started.snapshot;
   }
 
   async openFile(): Promise<StoreFile> {
-    const release = await this.#holdWriter();
-    try {
-      if (this.failure !== undefined) throw this.failure;
-      assert(!this.#isClosed, "file copy of a closed backend");
-      return openStoreFile(this.#file.path, this.openReadView());
-    } finally {
-      release();
-    }
+    assert(this.#state !== "closed", "file copy of a closed backend");
+    return await this.#writer.hold(() => openStoreFile(this.#file.path, this.openReadView()));
   }
 
-  /** Waits for batches in flight, and pauses the writer until the returned function is called. */
-  async #holdWriter(): Promise<() => void> {
-    while (this.#isWriterHeld) await this.#writerReleased;
-    this.#isWriterHeld = true;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#writerReleased = promise;
-    await this.#waiting.at(-1)?.settled.catch(() => undefined);
-    return () => {
-      this.#isWriterHeld = false;
-      for (const { batch } of this.#unsent.splice(0)) this.#send(batch);
-      resolve();
-    };
-  }
-
-  /** Runs on the writer thread, between batches, when the file does not change. */
   async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
-    if (this.#isClosed) throw new BackendFailed("the store is closed", "CLOSED");
+    if (this.#state === "closed") throw new BackendFailed("the store is closed", "CLOSED");
     // Defragmentation would replace the file before it could be checked, so report no progress.
-    if (this.#isDefragmenting || this.#reopening !== undefined) return { bytes: 0, next: lo };
-    const { descriptor } = this.#file;
-    const reply = await this.#channel.request({
-      kind: "verify",
-      descriptor,
-      lo: lo.latin1Slice(),
-      bytesMax,
-    });
-    if (reply.kind === "failed") throw backendError(reply.message, reply.code);
-    const { bytes, next } = reply;
-    return { bytes, next: next === undefined ? undefined : Buffer.from(next, "latin1") };
+    if (this.#defragmenting !== undefined) return { bytes: 0, next: lo };
+    return await this.#writer.verify(lo, bytesMax);
   }
 
   storedRows(table: Table): number {
@@ -402,167 +288,42 @@ class LmdbBackend implements Backend {
   }
 
   sizeBytes(): { total: number; inUse: number; fixed: number } {
-    const { total, inUse, fixed } = this.#size;
-    return { total, inUse, fixed };
+    return { ...this.#file.size };
   }
 
-  /**
-   * Copies the rows into a new file and switches to it. Writes wait in memory meanwhile, so
-   * the copy needs no catch-up. Reads use the old file until the switch.
-   */
   async defragment(): Promise<void> {
-    if (this.failure !== undefined) throw this.failure;
-    assert(this.#draftSync === undefined, "defragmentation of a draft");
-    if (this.#isDefragmenting) return;
-    this.#isDefragmenting = true;
+    if (this.#defragmenting !== undefined) return;
+    // A snapshot's thread finds the file by its path, which must stay until it has.
+    const viewed = Promise.allSettled(Array.from(this.#snapshots, (snapshot) => snapshot.viewed));
+    const target = storeFileOf(this.#directory, this.#sequence + 1);
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#defragmented = promise;
-    const release = await this.#holdWriter();
+    this.#defragmenting = promise;
     try {
-      await Promise.all(this.#openingSnapshots);
-      await this.#moveToCopy(storeFileOf(this.#directory, this.#sequence + 1));
+      await this.#writer.defragment(target, viewed);
+      this.#sequence += 1;
     } finally {
-      this.#isDefragmenting = false;
+      this.#defragmenting = undefined;
       resolve();
-      release();
     }
-  }
-
-  async #moveToCopy(path: string): Promise<void> {
-    const copied = await this.#channel.request({ kind: "copy", path });
-    if (copied.kind === "failed") {
-      throw backendError(
-        `defragmentation failed: cannot copy the store: ${copied.message}`,
-        copied.code,
-      );
-    }
-    const opened = await this.#channel.request({ kind: "open", path });
-    if (opened.kind === "failed") throw this.#notOpened(path, opened.message, opened.code);
-    const old = this.#file;
-    try {
-      this.#file = new OpenFile(path, () => this.#size.total, this.#prefetch);
-    } catch (error) {
-      // Fatal: the writer has switched to the new file, so the old one would give stale reads.
-      throw this.#notOpened(path, (error as Error).message, failureCode(error));
-    }
-    this.#sequence += 1;
-    this.#size = opened.size;
-    for (const name of [old.path, `${old.path}-lock`]) rmSync(name, { force: true });
-    old.retire();
-  }
-
-  /**
-   * LMDB keeps a buffer for each page of its largest transaction until every thread has closed the
-   * file. After a large delete, that can be a quarter of the memory limit.
-   */
-  #reopenIfDue(): void {
-    if (!this.#isReopenDue || this.#reopening !== undefined || !this.#canReopen) return;
-    this.#reopening = this.#holdWriter().then(async (release) => {
-      if (this.#canReopen) await this.#reopen();
-      this.#reopening = undefined;
-      release();
-      this.#reopenIfDue();
-    });
-  }
-
-  get #canReopen(): boolean {
-    return !this.#isClosed && this.failure === undefined && this.#file.canReopen;
-  }
-
-  async #reopen(): Promise<void> {
-    const file = this.#file;
-    const { path } = file;
-    const released = await this.#channel.request({ kind: "release" });
-    if (released.kind === "failed") {
-      this.#notOpened(path, released.message, released.code);
-      return;
-    }
-    try {
-      // A view may have been opened meanwhile. Its end starts the next attempt.
-      this.#isReopenDue = !file.canReopen;
-      if (!this.#isReopenDue) file.reopen();
-    } catch (error) {
-      this.#reopenFailure = this.#notOpened(path, errorText(error), failureCode(error));
-      return;
-    }
-    const opened = await this.#channel.request({ kind: "open", path });
-    if (opened.kind === "failed") {
-      this.#notOpened(path, opened.message, opened.code);
-      return;
-    }
-    this.#size = opened.size;
-    file.committed();
-  }
-
-  #notOpened(path: string, reason: string, code: string): BackendFailed {
-    const failure = backendError(`cannot open ${path}: ${reason}`, code);
-    this.#fail(failure);
-    return failure;
   }
 
   async close(): Promise<void> {
-    if (this.#isClosed) return;
-    const last = this.failure === undefined ? this.commit() : Promise.resolve();
-    this.#isClosed = true;
-    try {
-      await last;
-      this.#draftSync?.begin();
-      await this.#draftSync?.finished();
-    } finally {
-      await this.#draftSync?.settled();
-      await this.#reopening;
+    if (this.#state === "closed") return;
+    const last = this.failure === undefined ? this.commit() : undefined;
+    this.#state = "closed";
+    const closed = this.#writer.close(async () => {
       // LMDB must not be closed with open readers. Later reads on these views fail an assertion.
-      for (const closeView of this.#closeViews) closeView();
-      const snapshots = [...this.#snapshots];
-      for (const snapshot of snapshots) snapshot.close();
-      await Promise.all(snapshots.map((snapshot) => snapshot.ended));
-      this.#channel.onExit = () => {};
-      await this.#channel.close();
-      await this.#file.close();
-      unmarkUse(this.#directory, this.#mark);
-    }
+      for (const reader of [...this.#views, ...this.#snapshots]) reader.close();
+      await Promise.all(Array.from(this.#snapshots, ({ ended }) => ended));
+    });
+    await Promise.allSettled([last, closed]);
+    unmarkUse(this.#directory, this.#mark);
+    await Promise.all([last, closed]);
   }
 
   #database(table: Table): BinaryDatabase {
     return this.#file.environment.tables.get(table) as BinaryDatabase;
   }
-
-  #send(batch: Batch): void {
-    const { segments, forget, transfer } = this.#overlay.message(batch);
-    const request = { kind: "batch", segments, forget } as const;
-    this.#channel.send(request, (reply) => this.#settle(reply), transfer);
-  }
-
-  #settle(reply: SizeReply): void {
-    if (reply.kind === "failed") {
-      const message = `the store in ${this.#directory} could not be written: ${reply.message}`;
-      this.#fail(backendError(message, reply.code));
-      return;
-    }
-    const waiting = this.#waiting.shift();
-    assert(waiting !== undefined, "a writer reply must belong to a pending batch");
-    this.#size = reply.size;
-    // Reads must see the committed batch in LMDB before its in-memory copy is dropped.
-    this.#file.committed();
-    this.#draftSync?.begin();
-    this.durable = waiting.batch.applied;
-    if (waiting.batch.bytes > this.#oversizedBytes) this.#isReopenDue = true;
-    this.#overlay.dropOldest();
-    waiting.resolve();
-    this.#reopenIfDue();
-  }
-
-  #fail(failure: BackendFailed): void {
-    if (this.failure !== undefined) return;
-    this.failure = failure;
-    this.#unsent.length = 0;
-    for (const waiting of this.#waiting.splice(0)) waiting.reject(failure);
-  }
-}
-
-function failureCode(error: unknown): string {
-  const { code } = error as { code?: unknown };
-  return typeof code === "string" ? code : "UNKNOWN";
 }
 
 /** Returns the current store file's number, and removes leftovers of a defragmentation. */
@@ -576,21 +337,6 @@ function newestFile(directory: string): number {
     if (!isCurrent || name.includes(".tmp")) rmSync(join(directory, name), { force: true });
   }
   return newest;
-}
-
-/** Classifies a read error. Unexpected LMDB errors count as corruption. */
-function namedError(table: Table, error: unknown, file: string): unknown {
-  if (error instanceof CorruptRecord) return error.inFile(file);
-  if (error instanceof DamagedTable) return error;
-  if (error instanceof Error && error.message.includes("MDB_READERS_FULL")) {
-    return new BackendFailed(
-      "too many concurrent readers of the store; retry when a snapshot or hash has finished",
-      "READERS_FULL",
-      error,
-    );
-  }
-  if (error instanceof AssertionError) return error;
-  return new DamagedTable(table, errorText(error), error);
 }
 
 function bigEndian(value: number): Buffer {

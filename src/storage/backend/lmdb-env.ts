@@ -1,12 +1,10 @@
 /** LMDB environment setup shared by all threads, which must use the same options. */
-import * as lmdb from "lmdb";
 import { open, type Database, type RootDatabase } from "lmdb";
 import type { Decompressor } from "./compressed-record.ts";
-import { TABLE_NAMES } from "./overlay.ts";
 import { checkHeader } from "./page-file.ts";
 import { checkedTree, fail, readTree, TREE_BYTES } from "./page-layout.ts";
 import type { TableRoot } from "./page-tree.ts";
-import { PAGE_BYTES, type Table } from "./types.ts";
+import { PAGE_BYTES, type Table, TABLE_NAMES } from "./types.ts";
 
 /** Store files are accessible to their owner only. */
 const FILE_MODE = 0o600;
@@ -55,21 +53,6 @@ export function copyOf(
 ): Buffer {
   copy.set(source.subarray(0, size));
   return copy;
-}
-
-/** An export of lmdb-js that its types omit. */
-interface WithAddon {
-  readonly nativeAddon: { getBufferAddress(bytes: Buffer): number };
-}
-
-/**
- * Call it before a value in shared memory is written. lmdb-js asks Node-API for the address of a
- * value's ArrayBuffer, and ignores that this fails for a shared one in Node.js 20 and early
- * releases of 24. It would store other memory, or crash. It does not ask if `address` is set.
- */
-export function registerShared(bytes: Buffer): void {
-  const address = (lmdb as unknown as WithAddon).nativeAddon.getBufferAddress(bytes);
-  Object.assign(bytes.buffer, { address: address - bytes.byteOffset });
 }
 
 export interface Environment {

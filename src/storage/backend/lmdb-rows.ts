@@ -1,4 +1,5 @@
 /** Reads rows of an LMDB table and verifies their checksums. */
+import { noteProgress } from "#thread";
 import { type Decompressor, isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { CheckedCursor } from "./lmdb-cursor.ts";
 import { type BinaryDatabase, copyOf, type FastDatabase, type RawRow } from "./lmdb-env.ts";
@@ -150,7 +151,7 @@ export function verifyTable(database: BinaryDatabase, table: Table): number {
   const { next, close } = rowsOf(database, table, NO_KEY, undefined);
   let count = 0;
   try {
-    while (next() !== undefined) count += 1;
+    for (; next() !== undefined; count += 1) noteProgress();
   } finally {
     close();
   }

@@ -2,17 +2,10 @@
  * A snapshot of an LMDB store. A worker thread builds it (lmdb-snapshot-thread.ts), and the main
  * thread only forwards the chunks. A small store is not worth the start of a thread.
  */
-import { fstatSync, read } from "node:fs";
+import { fstatSync } from "node:fs";
 import { setImmediate as yieldNow } from "node:timers/promises";
-import { promisify } from "node:util";
 import { SupervisedThread, ThreadLost } from "#thread";
-import {
-  backendError,
-  BackendFailed,
-  CorruptRecord,
-  DamagedTable,
-  errorCodeName,
-} from "./errors.ts";
+import { backendError, BackendFailed, corruptionOf, errorCodeName } from "./errors.ts";
 import { SnapshotBuilder } from "./lmdb-snapshot-builder.ts";
 import type { SnapshotMethods } from "./lmdb-snapshot-thread.ts";
 import type { OpenFile } from "./open-file.ts";
@@ -91,7 +84,8 @@ function onThread(path: string): Source {
   };
 }
 
-function inMemory({ environment, descriptor, path }: OpenFile): Source {
+function inMemory(file: OpenFile): Source {
+  const { environment, descriptor, path } = file;
   let builder: SnapshotBuilder;
   try {
     builder = new SnapshotBuilder(environment, descriptor);
@@ -106,8 +100,7 @@ function inMemory({ environment, descriptor, path }: OpenFile): Source {
       else chunks.push(step.value);
     }
   };
-  // The thread pool brings the file into the page cache, so that the builder waits for no disk.
-  const cached = promisify(read)(descriptor, Buffer.allocUnsafe(SMALL_BYTES), 0, SMALL_BYTES, 0);
+  const cached = file.cache();
   const planned = cached.then(() => run(builder.plan()));
   const built = planned.then((plan) => run(builder.chunks(plan)));
   // `plan` and `read` report the errors.
@@ -125,16 +118,9 @@ function inMemory({ environment, descriptor, path }: OpenFile): Source {
   };
 }
 
-/** An error from another thread has lost its class, but has its name and its properties. */
 function errorOf(error: unknown, path: string): Error {
   const fault = error instanceof ThreadLost && error.cause instanceof Error ? error.cause : error;
-  const { name, message, table, key, found, wanted, code } = fault as CorruptRecord & BackendFailed;
-  if (name === "CorruptRecord") {
-    return new CorruptRecord(table, Buffer.from(key), found, wanted, path);
-  }
-  if (name === "DamagedPages") return new DamagedTable("key", message);
-  if (name === "DamagedTable") {
-    return new DamagedTable(table, message.replace(/^damaged table "\w+": /, ""));
-  }
-  return backendError(`cannot create a snapshot of ${path}: ${message}`, errorCodeName(code));
+  const { message, code } = fault as BackendFailed;
+  const what = `cannot create a snapshot of ${path}: ${message}`;
+  return corruptionOf(fault, path) ?? backendError(what, errorCodeName(code));
 }

@@ -1,16 +1,20 @@
 /** A store file that the main thread reads. Once replaced, it closes with its last reader. */
-import { closeSync, fstatSync, openSync, statSync } from "node:fs";
+import { closeSync, fstatSync, openSync, read, statSync } from "node:fs";
 // The global of this name is a getter, which costs as much as reading the clock.
 import { performance } from "node:perf_hooks";
+import { promisify } from "node:util";
 import type { LogFields } from "#io";
 import { ThreadMonitor } from "#thread";
 import { closeGradually } from "./close-gradually.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
-import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";
+import { environmentSize } from "./lmdb-env.ts";
+import type { BinaryDatabase, Environment, EnvironmentSize, OpenMode } from "./lmdb-env.ts";
 import { readHead } from "./page-file.ts";
 import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import type { PrefetchSettings, Table } from "./types.ts";
+
+const CACHED_CHUNK_BYTES = 512 * 1024;
 
 function emitWarning(message: string, fields?: LogFields): void {
   process.emitWarning(`${message}: ${JSON.stringify(fields)}`);
@@ -19,30 +23,34 @@ function emitWarning(message: string, fields?: LogFields): void {
 export class OpenFile {
   readonly path: string;
   environment: Environment;
+  size: EnvironmentSize;
   /** Also keeps a removed file's blocks allocated until `closeGradually` frees them. */
   readonly descriptor: number;
   readonly prefetcher: Prefetcher;
   /** The file has format 2. */
   readonly isCompressed: boolean;
+  readonly #mode: OpenMode;
   /** Open read views, including those of snapshot threads. */
   #readers = 0;
   #isRetired = false;
 
-  constructor(path: string, fileBytes: () => number, prefetch: PrefetchSettings) {
+  constructor(path: string, mode: OpenMode, prefetch: PrefetchSettings) {
     this.path = path;
+    this.#mode = mode;
     const descriptor = (this.descriptor = openSync(path, "r+"));
     try {
-      this.environment = openStoreEnvironment(path);
+      this.environment = openStoreEnvironment(path, mode);
     } catch (error) {
       closeSync(descriptor);
       throw error;
     }
+    this.size = environmentSize(this.environment);
     this.isCompressed = decompressorOf(this.environment) !== undefined;
     this.prefetcher = new Prefetcher({
       descriptor,
       pageBytes: readHead(descriptor).pageBytes,
       isCompressed: this.isCompressed,
-      fileBytes,
+      fileBytes: () => this.size.total,
       budgetBytes: prefetch.prefetchBytes,
       threads: prefetch.threads ?? new ThreadMonitor({ warn: emitWarning }),
     });
@@ -51,12 +59,12 @@ export class OpenFile {
   /** As `Backend.get`, without the overlay. */
   get(table: Table, key: Buffer, isBorrowed: boolean): Buffer | undefined {
     const database = this.environment.tables.get(table) as BinaryDatabase;
-    const read = isBorrowed ? borrowRecord : readRecord;
-    if (table !== "key") return read(database, table, key);
+    const readRow = isBorrowed ? borrowRecord : readRecord;
+    if (table !== "key") return readRow(database, table, key);
     const prefetched = this.prefetcher.record(key, isBorrowed);
     if (prefetched !== undefined) return prefetched;
     const startMs = performance.now();
-    const value = read(database, table, key);
+    const value = readRow(database, table, key);
     this.prefetcher.noteDirectRead(performance.now() - startMs);
     return value;
   }
@@ -72,9 +80,18 @@ export class OpenFile {
     return size;
   }
 
+  /** Has the thread pool read a small file, so that the main thread then waits for no disk. */
+  async cache(): Promise<void> {
+    const into = Buffer.allocUnsafeSlow(CACHED_CHUNK_BYTES);
+    for (let at = 0; at < this.size.total; at += into.length) {
+      await promisify(read)(this.descriptor, into, 0, into.length, at);
+    }
+  }
+
   /** Makes the last commit visible to reads. */
   committed(): void {
     this.environment.root.resetReadTxn();
+    this.size = environmentSize(this.environment);
     this.prefetcher.committed();
   }
 
@@ -95,10 +112,10 @@ export class OpenFile {
     }
   }
 
-  /** No read can come in between: an environment that never wrote closes synchronously. */
+  /** No read can come in between: with no transaction running, it closes synchronously. */
   reopen(): void {
     void closeStoreEnvironment(this.environment);
-    this.environment = openStoreEnvironment(this.path);
+    this.environment = openStoreEnvironment(this.path, this.#mode);
   }
 
   hold(): void {

@@ -2,28 +2,19 @@
  * The overlay holds writes that are not yet durable: the current `Batch` and the sealed ones that
  * are being committed.
  *
- * A batch is an arena of shared-memory segments, and each operation is copied in once, on arrival.
- * The writer thread reads the same bytes, so sealing copies nothing and causes no long pause.
- *
- * Format: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
- *   flags u8 | key | value | checksum u32 LE.
+ * A batch is an arena of segments, and each operation (operation.ts) is copied in once, on arrival.
+ * A commit reads the same bytes, so sealing copies nothing and causes no long pause.
  */
 import { assert, compareShort, copyShort, NumberList } from "#base";
+import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES } from "./operation.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
-import { SEGMENT_BYTES, type Segment, SegmentPool, type SentSegment } from "./segment-pool.ts";
-import { type AppliedPoint, KEY_BYTES_MAX, TABLES, type Table } from "./types.ts";
+import { SEGMENT_BYTES, type Segment, SegmentPool } from "./segment-pool.ts";
+import { type AppliedPoint, KEY_BYTES_MAX, type Table, TABLE_NAMES } from "./types.ts";
 
-export const TABLE_NAMES: readonly Table[] = [...TABLES, "local"];
-export const OPERATION_HEADER_BYTES = 8;
-export const DELETE_MARK = 0xffffffff;
-/** Marks a put whose key is greater than every key put into the table before. */
-export const FLAG_APPEND = 1;
 /** The table whose keys arrive in ascending order. */
 export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
-/** Up to this length, `set`'s bytewise copy is cheaper than the call overhead of `fill`. */
-const SET_BYTES_MAX = 384;
 
 /** One batch's operations on one table, excluding appended rows. */
 export class TableBatch {
@@ -90,9 +81,7 @@ export class Batch {
     copyShort(key, bytes, keyAt);
     let checksum = 0;
     if (value !== undefined) {
-      // When the target is shared memory, `set` copies bytewise, while `fill` uses memcpy.
-      if (valueBytes > SET_BYTES_MAX) bytes.fill(value, valueAt, valueAt + valueBytes);
-      else bytes.set(value, valueAt);
+      bytes.set(value, valueAt);
       checksum = rowChecksum(bytes, keyAt, valueAt, valueAt + valueBytes);
       bytes.writeUInt32LE(checksum, valueAt + valueBytes);
     }
@@ -151,6 +140,11 @@ export class Batch {
       else high = middle;
     }
     return low;
+  }
+
+  /** The operations in order, each whole in one part. */
+  get parts(): Buffer[] {
+    return this.segments.map(({ bytes, used }) => bytes.subarray(0, used));
   }
 
   /** Returns the segments to the pool. The batch must not be read afterwards. */
@@ -261,14 +255,12 @@ export class Overlay {
     return undefined;
   }
 
-  /** Returns whether `key` can be appended and, if so, records it as the highest key. */
+  /** Returns whether `key` can be appended, and keeps track of the highest key. */
   #isAppended(key: Buffer): boolean {
     if (compareShort(this.#lastKey, 0, this.#lastKeyBytes, key, 0, key.length) >= 0) return false;
-    // An earlier delete of this key in the same batch would hide the appended row.
-    const others = this.current.tables.get(APPEND_TABLE);
-    if (others?.locations.has(key.latin1Slice()) === true) return false;
     this.setLastKey(key);
-    return true;
+    // An earlier delete of this key in the same batch would hide the appended row.
+    return this.current.tables.get(APPEND_TABLE)?.locations.has(key.latin1Slice()) !== true;
   }
 
   seal(applied: AppliedPoint): Batch {
@@ -277,13 +269,6 @@ export class Overlay {
     this.sealed.push(batch);
     this.current = new Batch(this.#pool);
     return batch;
-  }
-
-  /** Builds the writer thread's message for a sealed batch, and its transfer list. */
-  message(batch: Batch): { segments: SentSegment[]; forget: number[]; transfer: ArrayBuffer[] } {
-    const transfer: ArrayBuffer[] = [];
-    const segments = batch.segments.map((segment) => this.#pool.send(segment, transfer));
-    return { segments, forget: this.#pool.takeForgotten(), transfer };
   }
 
   /** Drops the oldest sealed batch, once it is durable and readable from LMDB. */

@@ -185,9 +185,9 @@ function freePages(count: number): { bytes: Buffer; sizeBytes: number } {
 
 /**
  * Regression: compactions had freed half of a 12 GB store as single pages. Checking that free list
- * exhausted the writer thread's heap at every start, so the store could not be opened.
+ * exhausted the store thread's heap at every start, so the store could not be opened.
  */
-test("checkPages: checks 1.5 million free pages within the writer thread's heap limit", async () => {
+test("checkPages: checks 1.5 million free pages within the store thread's heap limit", async () => {
   const code = `const { workerData } = require("node:worker_threads");
     const { url, bytes, sizeBytes, pageBytes } = workerData;
     const read = (page) => Buffer.from(bytes.buffer).subarray(page * pageBytes, (page + 1) * pageBytes);

@@ -3,10 +3,10 @@
  * that no page belongs to more than one of them.
  */
 import { closeSync, openSync } from "node:fs";
-import { TABLE_NAMES } from "./overlay.ts";
 import { checkHeader, DiskPageFile, LARGE_CHUNK_BYTES, type PageFile } from "./page-file.ts";
 import { checkOverflow, fail, type PageNode, readNumber, valueOf } from "./page-layout.ts";
 import { currentMeta, readPage, readTables, storedName, TreeWalk } from "./page-tree.ts";
+import { TABLE_NAMES } from "./types.ts";
 
 const NAMES: ReadonlySet<string> = new Set(TABLE_NAMES.map(storedName));
 

@@ -1,6 +1,7 @@
 /** Reads the meta pages and the other pages of an LMDB file, without the library. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { unlessCode } from "#base";
+import { noteProgress } from "#thread";
 import { DamagedHeader } from "./errors.ts";
 import { checkFormat, META_BYTES, newerMeta, readMeta } from "./page-layout.ts";
 import type { Meta, Run } from "./page-layout.ts";
@@ -87,6 +88,7 @@ export class DiskPageFile implements PageFile {
   }
 
   #readChunk(number: number): Buffer {
+    noteProgress();
     const chunk = Buffer.allocUnsafeSlow(this.#chunkBytes);
     const count = readSync(this.#descriptor, chunk, 0, chunk.length, number * chunk.length);
     for (const oldest of this.#chunks.keys()) {

@@ -1,5 +1,5 @@
 /**
- * Read-only access to a store. There is no writer thread and no cleanup of leftover files, and any
+ * Read-only access to a store. There is no writer and no cleanup of leftover files, and any
  * write fails an assertion. Nothing else may write to the store meanwhile.
  */
 import { readdirSync } from "node:fs";

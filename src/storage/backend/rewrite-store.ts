@@ -7,10 +7,16 @@ import { closeSync, fdatasync, openSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { BackgroundSync } from "#base";
+import { noteProgress } from "#thread";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import { isCompressed, isDictionaryKey } from "./compressed-record.ts";
 import type { Compressor } from "./compressor.ts";
-import { closeStoreEnvironment, decompressorOf, openCompressor } from "./dictionaries.ts";
+import {
+  closeStoreEnvironment,
+  decompressorOf,
+  openCompressor,
+  openStoreEnvironment,
+} from "./dictionaries.ts";
 import { BackendFailed } from "./errors.ts";
 import {
   type BinaryDatabase,
@@ -20,10 +26,9 @@ import {
 } from "./lmdb-env.ts";
 import { checkHeader } from "./page-file.ts";
 import { rowsOf } from "./lmdb-rows.ts";
-import { TABLE_NAMES } from "./overlay.ts";
 import { PageScan } from "./page-scan.ts";
 import { checkedValue, withChecksum } from "./record-checksum.ts";
-import type { Row, Table } from "./types.ts";
+import { type Row, type Table, TABLE_NAMES } from "./types.ts";
 
 /** Each is synced while the next is written. One large sync would stall the WAL's writes. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
@@ -33,7 +38,6 @@ const APPEND = { append: true };
 const NOTHING = Buffer.alloc(0);
 
 export interface RewriteOptions {
-  readonly source: Environment;
   readonly sourcePath: string;
   /** Must not exist. The caller removes it after a failure. */
   readonly targetPath: string;
@@ -48,31 +52,34 @@ interface Copy {
 
 /** The source must not be written meanwhile. The caller must sync the copy's last pages. */
 export async function rewriteStore(options: RewriteOptions): Promise<void> {
-  const { source, sourcePath, targetPath, compresses } = options;
+  const { sourcePath, targetPath, compresses } = options;
   const descriptors = [openSync(sourcePath, "r")];
+  let opened: Environment | undefined;
   let target: Environment | undefined;
   let compressor: Compressor | undefined;
   let sync: BackgroundSync | undefined;
   try {
     requireSpace(targetPath, 0);
-    const opened = (target = openEnvironment(targetPath, "draft", checkHeader(sourcePath)));
+    const source = (opened = openStoreEnvironment(sourcePath));
+    const copy = (target = openEnvironment(targetPath, "draft", checkHeader(sourcePath)));
     descriptors.push(openSync(targetPath, "r+"));
     const [from, to] = descriptors as [number, number];
     sync = new BackgroundSync(() => promisify(fdatasync)(to));
-    if (compresses) compressor = opened.root.transactionSync(() => openCompressor(opened));
+    if (compresses) compressor = copy.root.transactionSync(() => openCompressor(copy));
     for (const table of TABLE_NAMES) {
       const rows = table === "key" ? recordsIn(source, from, compressor) : rowsIn(source, table);
       await writeTable(table, rows, { target, targetPath, sync });
     }
-    if (!hasCommitRecord(source)) opened.root.transactionSync(() => writeCommitRecord(opened));
+    if (!hasCommitRecord(source)) copy.root.transactionSync(() => writeCommitRecord(copy));
     // The source's commit record was copied too, so this finds any row that was not.
-    opened.root.resetReadTxn();
+    copy.root.resetReadTxn();
     verifyEnvironment(target);
     await sync.finished();
   } finally {
     await sync?.settled();
     compressor?.close();
     for (const descriptor of descriptors) closeSync(descriptor);
+    if (opened !== undefined) await closeStoreEnvironment(opened);
     if (target !== undefined) await closeStoreEnvironment(target);
     rmSync(`${targetPath}-lock`, { force: true });
   }
@@ -126,6 +133,7 @@ async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<v
     while (bytes < TRANSACTION_BYTES) {
       const row = rows.next().value;
       if (row === undefined) break;
+      noteProgress();
       into.putSync(row.key, row.value, options);
       bytes += row.key.length + row.value.length;
     }

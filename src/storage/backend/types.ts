@@ -26,6 +26,7 @@ export const TABLES = [
 export type EtcdTable = (typeof TABLES)[number];
 /** `local` holds this member's own bookkeeping. It is never hashed or put in a bbolt snapshot. */
 export type Table = EtcdTable | "local";
+export const TABLE_NAMES: readonly Table[] = [...TABLES, "local"];
 
 /** Keys of table `meta` that the backend itself writes (8 bytes big-endian each). */
 export const META_CONSISTENT_INDEX = "consistent_index";

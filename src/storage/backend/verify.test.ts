@@ -89,9 +89,12 @@ const CORRUPTIONS = [
     text: /data-000001\.mdb: page \d+: invalid free space from/,
   },
 ];
-for (const { what, valueBytes, place, text } of CORRUPTIONS) {
-  test(`LmdbBackend.verify: corruption in ${what} is reported with the file name`, async (t) => {
+/** A thread checks the large store. */
+const CASES = ["small", "large"].flatMap((size) => CORRUPTIONS.map((one) => ({ ...one, size })));
+for (const { what, valueBytes, place, text, size } of CASES) {
+  test(`LmdbBackend.verify: corruption in ${what} of a ${size} store is reported with the file name`, async (t) => {
     const values: Buffer[] = Array(300).fill(Buffer.alloc(100));
+    if (size === "large") values.push(Buffer.alloc(9e6));
     values[200] = Buffer.from(MARK.padStart(valueBytes));
     const { backend, path } = await storeOf(t, values);
     const bytes = readFileSync(path);

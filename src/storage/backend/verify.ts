@@ -4,7 +4,7 @@ import { verifiedValue } from "./lmdb-rows.ts";
 import { DiskPageFile, readHead } from "./page-file.ts";
 import { PageScan } from "./page-scan.ts";
 import { findTable } from "./page-tree.ts";
-import type { Backend, VerifiedSlice } from "./types.ts";
+import type { Backend, Table, VerifiedSlice } from "./types.ts";
 import { keyAfter, SLICE_ROWS } from "./scan.ts";
 
 /** Implements Backend.verify with `scan`, which checks only the rows. */
@@ -28,9 +28,7 @@ export function verifyFile(
   bytesMax: number,
   decompressor?: Decompressor,
 ): VerifiedSlice {
-  const { pageBytes } = readHead(descriptor);
-  const root = findTable(new DiskPageFile(descriptor, pageBytes, pageBytes), "key");
-  const scan = new PageScan({ descriptor, root, lo, isShort: true });
+  const scan = scanTable(descriptor, "key", lo);
   let bytes = 0;
   while (scan.next()) {
     const { key } = scan;
@@ -38,4 +36,11 @@ export function verifyFile(
     bytes += key.length + verifiedValue(decompressor, "key", key, scan.stored(), true).length;
   }
   return { bytes, next: undefined };
+}
+
+/** A short scan from `lo` on, of a file that is not written meanwhile. */
+export function scanTable(descriptor: number, table: Table, lo: Buffer): PageScan {
+  const { pageBytes } = readHead(descriptor);
+  const root = findTable(new DiskPageFile(descriptor, pageBytes, pageBytes), table);
+  return new PageScan({ descriptor, root, lo, isShort: true });
 }

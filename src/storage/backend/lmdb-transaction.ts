@@ -1,0 +1,246 @@
+/**
+ * A write transaction that lmdb-js's native code runs in libuv's thread pool. It needs no second
+ * JavaScript engine, and the main thread never waits for the disk.
+ *
+ * That code follows a list of instructions in memory. The library's own `batch` writes the whole
+ * list in one call, which would pause a member for seconds after a large delete, and an exit
+ * while its `transaction` waits would hang. So this file writes the list, one slice at a time.
+ * Inside a block, the thread waits at the end of a slice until the next is linked to it.
+ *
+ * Source: lmdb-js's src/writer.cpp.
+ * Format: instructions are aligned to 8 bytes: kind and flags u32 | table u32, then for a key its
+ *   length u32 | key | zeros, and for a put the value's length u32 | its address f64.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import * as lmdb from "lmdb";
+import type { Environment } from "./lmdb-env.ts";
+import { putOperation, readOperation } from "./operation.ts";
+import { TABLE_NAMES } from "./types.ts";
+
+const [BEGIN_BLOCK, END_BLOCK, JUMP, DELETE, PUT] = [1, 2, 3, 13, 15];
+const APPEND = 0x20000;
+/** Flags that the thread sets. */
+const [IS_WAITING, HAS_FAILED] = [0x2000000, 0x4000000];
+/** An instruction's size without its key, at most. */
+const INSTRUCTION_BYTES = 36;
+const JUMP_BYTES = 16;
+/** Holds over 10 000 revisions, and takes the main thread about a millisecond to fill. */
+const SLICE_BYTES = 512 * 1024;
+const POLL_MS_MAX = 100;
+/** Flags of `transactionSync`: none, so it joins the thread's transaction and commits nothing. */
+const JOIN = 0;
+/**
+ * LMDB refuses an empty key, and the thread aborts a transaction in which anything was refused. It
+ * reports only the last error, so after another one the code is MDB_BAD_TXN.
+ */
+const ABORT = putOperation("local", Buffer.alloc(0), Buffer.alloc(4));
+
+/** The parts of lmdb-js that its types omit. */
+interface Native {
+  readonly nativeAddon: {
+    getBufferAddress(bytes: ArrayBufferView): number;
+    /** Throws the error with this code. */
+    lmdbError(code: number): never;
+    /** With 0, wakes the environment's thread. */
+    write(environment: number, instruction: 0): void;
+  };
+  readonly env: {
+    readonly address: number;
+    startWriting(instruction: number, done: (code: number) => void): void;
+  };
+  readonly db: { readonly dbi: number };
+}
+const { nativeAddon } = lmdb as unknown as Native;
+
+/** Instructions, and the memory that they point to. Keep it until the thread has left it. */
+class Slice {
+  readonly address: number;
+  readonly #bytes: Buffer;
+  readonly #words: Int32Array;
+  readonly #floats: Float64Array;
+  readonly #sources: Buffer[] = [];
+  /** The positions of puts in `#words`. */
+  readonly #puts: number[] = [];
+  #end = 0;
+
+  constructor(capacityBytes: number) {
+    const memory = new ArrayBuffer(8 * Math.ceil((capacityBytes + JUMP_BYTES) / 8));
+    this.#bytes = Buffer.from(memory);
+    this.#words = new Int32Array(memory);
+    this.#floats = new Float64Array(memory);
+    this.address = nativeAddon.getBufferAddress(this.#bytes);
+  }
+
+  /** Adds an instruction without a key. */
+  add(kind: number): this {
+    this.#words[this.#end / 4] = kind;
+    this.#end += 8;
+    return this;
+  }
+
+  /** Adds as many of the operations from `from` on as fit, and returns where the rest begins. */
+  fill(operations: Buffer, from: number, tables: readonly number[]): number {
+    const bytes = this.#bytes;
+    const words = this.#words;
+    const address = nativeAddon.getBufferAddress(operations);
+    this.#sources.push(operations);
+    let at = from;
+    while (at < operations.length) {
+      const { table, isDelete, isAppended, keyAt, valueAt, end } = readOperation(operations, at);
+      const keyBytes = valueAt - keyAt;
+      if (this.#end + INSTRUCTION_BYTES + keyBytes + JUMP_BYTES > bytes.length) break;
+      const word = this.#end / 4;
+      words[word] = isDelete ? DELETE : isAppended ? PUT | APPEND : PUT;
+      words[word + 1] = tables[table] as number;
+      words[word + 2] = keyBytes;
+      const shift = this.#end + 12 - keyAt;
+      for (let byte = keyAt; byte < valueAt; byte += 1) {
+        bytes[byte + shift] = operations[byte] as number;
+      }
+      this.#end = (this.#end + 12 + keyBytes + 16) & ~7;
+      if (!isDelete) {
+        this.#puts.push(word);
+        words[this.#end / 4 - 1] = end - valueAt;
+        this.#floats[this.#end / 8] = address + valueAt;
+        this.#end += 8;
+      }
+      at = end;
+    }
+    return at;
+  }
+
+  get isDone(): boolean {
+    return Atomics.load(this.#words, this.#end / 4) === IS_WAITING;
+  }
+
+  /** The thread itself ignores an append that is out of order. */
+  get hasLostPut(): boolean {
+    return this.#puts.some((word) => ((this.#words[word] as number) & HAS_FAILED) !== 0);
+  }
+
+  pointTo(next: Slice): void {
+    this.#floats[this.#end / 8 + 1] = next.address;
+  }
+
+  /** Lets the thread go on with the slice that this one points to. */
+  release(): void {
+    Atomics.store(this.#words, this.#end / 4, JUMP);
+  }
+}
+
+const running = new Set<Transaction>();
+/** An exit waits for the thread pool, which must therefore not wait for the main thread. */
+const abortAll = (): void => running.forEach((transaction) => transaction.abort());
+
+class Transaction {
+  readonly #environment: Environment;
+  readonly #env: Native["env"];
+  readonly #tables: readonly number[];
+  readonly #aborting: Slice;
+  /** The slice that the thread works on or waits at, after the one that it may just be leaving. */
+  #slices: readonly [previous: Slice | undefined, current: Slice];
+  readonly #ended = Promise.withResolvers<number>();
+  #state: "writing" | "ending" | "ended" = "writing";
+
+  constructor(environment: Environment) {
+    const { root, tables } = environment;
+    this.#environment = environment;
+    this.#env = (root as unknown as Native).env;
+    this.#tables = TABLE_NAMES.map((name) => (tables.get(name) as unknown as Native).db.dbi);
+    this.#aborting = this.#lastSlice(ABORT);
+    const first = new Slice(8).add(BEGIN_BLOCK);
+    first.pointTo(this.#aborting);
+    this.#slices = [undefined, first];
+    this.#env.startWriting(first.address, (code) => {
+      this.#state = "ended";
+      this.#ended.resolve(code);
+    });
+  }
+
+  /** Returns false if the transaction has failed. */
+  async write(parts: readonly Buffer[]): Promise<boolean> {
+    // An instruction is less than four times as large as its operation.
+    const bytes = parts.reduce((sum, { length }) => sum + 4 * length, 0);
+    const capacityBytes = Math.min(bytes, SLICE_BYTES);
+    let slice = new Slice(capacityBytes);
+    for (const part of parts) {
+      for (let at = 0; (at = slice.fill(part, at, this.#tables)) < part.length; ) {
+        if (!(await this.#goOn(() => slice))) return false;
+        slice = new Slice(capacityBytes);
+      }
+    }
+    return await this.#goOn(() => slice);
+  }
+
+  async commit(lastOperation: () => Buffer): Promise<void> {
+    await this.#goOn(() => {
+      const slice = this.#lastSlice(lastOperation());
+      this.#state = "ending";
+      return slice;
+    });
+  }
+
+  /** Does nothing once the commit has begun. */
+  abort(): void {
+    if (this.#state !== "writing") return;
+    this.#state = "ending";
+    this.#slices[1].release();
+    nativeAddon.write(this.#env.address, 0);
+  }
+
+  /** Resolves to LMDB's error code, or to 0 if the transaction is committed. */
+  get ended(): Promise<number> {
+    return this.#ended.promise;
+  }
+
+  #lastSlice(operation: Buffer): Slice {
+    const slice = new Slice(INSTRUCTION_BYTES + operation.length + 8);
+    slice.fill(operation, 0, this.#tables);
+    return slice.add(END_BLOCK);
+  }
+
+  /** Waits until the thread has done its slice, and gives it the next. */
+  async #goOn(nextSlice: () => Slice): Promise<boolean> {
+    const [, current] = this.#slices;
+    for (let ms = 1; this.#state === "writing" && !current.isDone; ms *= 1.2) {
+      await sleep(Math.min(ms, POLL_MS_MAX));
+    }
+    if (this.#state !== "writing" || current.hasLostPut) return false;
+    // This holds the thread's lock, which is free while it waits, and wakes it afterwards.
+    this.#environment.root.transactionSync(() => {
+      const next = nextSlice();
+      next.pointTo(this.#aborting);
+      current.pointTo(next);
+      current.release();
+      this.#slices = [current, next];
+    }, JOIN as lmdb.TransactionFlags);
+    return true;
+  }
+}
+
+/**
+ * Writes the operations (operation.ts) in one transaction, and resolves when that is durable.
+ * `lastOperation` is called when all others are written, and its reads see them. No other write
+ * transaction may begin on this thread meanwhile. Rejects with LMDB's error.
+ */
+export async function writeTransaction(
+  environment: Environment,
+  operations: AsyncIterable<readonly Buffer[]> | Iterable<readonly Buffer[]>,
+  lastOperation: () => Buffer,
+): Promise<void> {
+  const transaction = new Transaction(environment);
+  if (running.size === 0) process.on("exit", abortAll);
+  running.add(transaction);
+  let code: number;
+  try {
+    let isSound = true;
+    for await (const parts of operations) isSound &&= await transaction.write(parts);
+    if (isSound) await transaction.commit(lastOperation);
+  } finally {
+    transaction.abort();
+    code = await transaction.ended;
+    running.delete(transaction);
+    if (running.size === 0) process.off("exit", abortAll);
+  }
+  if (code !== 0) nativeAddon.lmdbError(code);
+}

@@ -1,0 +1,61 @@
+/** Checks a store's file before it is used, and makes the changes that must precede a commit. */
+import {
+  countRows,
+  hasCommitRecord,
+  verifyEnvironment,
+  writeCommitRecord,
+} from "./commit-record.ts";
+import {
+  closeStoreEnvironment,
+  decompressorOf,
+  isPartlyCompressed,
+  markPartlyCompressed,
+  openCompressor,
+  openStoreEnvironment,
+} from "./dictionaries.ts";
+import { type Environment, isFreelistEmpty, type OpenMode } from "./lmdb-env.ts";
+import { checkFile, type PageCheck } from "./page-check.ts";
+
+export interface Preparation {
+  /** Created if it is missing. */
+  readonly path: string;
+  readonly mode: OpenMode;
+  /** How much of the file to check before opening it; undefined if it was just checked. */
+  readonly check: PageCheck | undefined;
+  /** Whether to compress records; undefined to do so if the store has format 2. */
+  readonly compresses: boolean | undefined;
+}
+
+export async function prepareStore({ path, mode, check, compresses }: Preparation): Promise<void> {
+  if (check !== undefined) checkFile(path, check);
+  const environment = openStoreEnvironment(path, mode);
+  try {
+    verifyEnvironment(environment);
+    if (isFreelistEmpty(environment)) beginFreelist(environment);
+    setUpCompression(environment, compresses);
+  } finally {
+    await closeStoreEnvironment(environment);
+  }
+}
+
+/**
+ * A copy that an earlier release compacted has no free list, and LMDB crashes if it must create one
+ * in a transaction that frees many pages. Commit a small transaction first to create the list.
+ */
+function beginFreelist(environment: Environment): void {
+  if (!hasCommitRecord(environment)) return;
+  environment.root.transactionSync(() => writeCommitRecord(environment));
+}
+
+function setUpCompression(environment: Environment, compresses: boolean | undefined): void {
+  const wasCompressed = decompressorOf(environment) !== undefined;
+  const isOn = compresses ?? wasCompressed;
+  if (!isOn && (!wasCompressed || isPartlyCompressed(environment))) return;
+  environment.root.transactionSync(() => {
+    const hasPlainRows = !isOn || (!wasCompressed && countRows(environment, "key") > 0);
+    if (hasPlainRows) markPartlyCompressed(environment);
+    // This checks the dictionaries, or writes the first.
+    if (isOn) openCompressor(environment).close();
+    writeCommitRecord(environment);
+  });
+}

@@ -1,0 +1,294 @@
+/**
+ * Does, one after the other, everything that writes a store's file or needs it unchanged. None of
+ * it waits for the disk on the main thread, except the opening of a small file.
+ */
+import { fdatasync, rmSync, statSync } from "node:fs";
+import { open, rename, rm, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { assert, BackgroundSync, errorText } from "#base";
+import { SupervisedThread } from "#thread";
+import { commitRecordOperation } from "./commit-record.ts";
+import {
+  backendError,
+  type BackendFailed,
+  corruptionOf,
+  CorruptRecord,
+  errorCodeName,
+} from "./errors.ts";
+import { writeTransaction } from "./lmdb-transaction.ts";
+import { OpenFile } from "./open-file.ts";
+import { type Preparation, prepareStore } from "./prepare-store.ts";
+import type { StoreMethods } from "./store-thread.ts";
+import type { PrefetchSettings, VerifiedSlice } from "./types.ts";
+import { verifyFile } from "./verify.ts";
+
+export interface StoreWriterOptions extends Preparation {
+  readonly prefetch: PrefetchSettings;
+}
+
+type Activity = "committing" | "verifying" | "holding" | "defragmenting" | "reopening" | "closing";
+
+/** A file up to this size is checked in less time than a thread needs to start. */
+const SMALL_BYTES = 8 * 1024 * 1024;
+/** The main thread verifies this much in a few milliseconds, even if the rows are tiny. */
+const SMALL_SLICE_BYTES = 64 * 1024;
+/** Segments that are compressed in one call: an ordinary batch, and little memory. */
+const COMPRESSED_PARTS = 10;
+/** With less than this free, a disk counts as full. */
+const FULL_BYTES = 1024 * 1024;
+/** What LMDB reports for a short write, and for any error that other writes followed. */
+const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
+
+export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
+  const { prefetch: _, ...preparation } = options;
+  try {
+    // Make the rename that gave the file its path durable, or a power loss could undo later writes.
+    if (options.check === undefined) await syncPath(dirname(options.path));
+    await prepare(preparation);
+    return new StoreWriter(options);
+  } catch (error) {
+    throw await failureOf(`cannot open ${options.path}`, error, options.path);
+  }
+}
+
+export class StoreWriter {
+  file: OpenFile;
+  /** After a failure nothing is written again. */
+  failure: BackendFailed | undefined;
+  /** Set if the failure left no file to read from. */
+  isUnreadable = false;
+  readonly #options: StoreWriterOptions;
+  readonly #draftSync: BackgroundSync | undefined;
+  #activity: Activity | undefined;
+  /** Settles when the last queued activity has ended. Never rejects. */
+  #queue: Promise<unknown> = Promise.resolve();
+  /** Runs only during a pass of `verify` over a large file, and while records are compressed. */
+  #thread: SupervisedThread<StoreMethods> | undefined;
+  #isReopenDue = false;
+
+  constructor(options: StoreWriterOptions) {
+    this.#options = options;
+    this.file = new OpenFile(options.path, options.mode, options.prefetch);
+    const sync = (): Promise<void> => promisify(fdatasync)(this.file.descriptor);
+    this.#draftSync = options.mode === "draft" ? new BackgroundSync(sync) : undefined;
+  }
+
+  get compresses(): boolean {
+    return this.file.isCompressed && this.#options.compresses !== false;
+  }
+
+  /** `onDurable` is called as soon as reads see the operations. */
+  commit(parts: readonly Buffer[], isOversized: boolean, onDurable: () => void): Promise<void> {
+    return this.#inTurn("committing", async () => {
+      const { environment, path } = this.file;
+      try {
+        const operations = this.compresses ? this.#compressed(parts) : [parts];
+        await writeTransaction(environment, operations, () => commitRecordOperation(environment));
+        this.file.committed();
+      } catch (error) {
+        throw await this.#fail(`the store in ${dirname(path)} could not be written`, error);
+      }
+      this.#draftSync?.begin();
+      onDurable();
+      this.#isReopenDue ||= isOversized;
+      this.reopenIfDue();
+    });
+  }
+
+  async *#compressed(parts: readonly Buffer[]): AsyncGenerator<Buffer[]> {
+    const { descriptor } = this.file;
+    const compress = async (part: Buffer): Promise<Buffer> => {
+      const operations = new Uint8Array(part);
+      const thread = (this.#thread ??= newThread());
+      const moved = [operations.buffer];
+      const result = await thread.call("compress", { descriptor, operations }, { moved });
+      return Buffer.from(result.buffer, result.byteOffset, result.length);
+    };
+    for (let at = 0; at < parts.length; at += COMPRESSED_PARTS) {
+      yield await Promise.all(parts.slice(at, at + COMPRESSED_PARTS).map(compress));
+    }
+  }
+
+  verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
+    return this.#inTurn("verifying", async () => {
+      const { descriptor, isCompressed, path, size } = this.file;
+      try {
+        if (size.total <= SMALL_BYTES && !isCompressed) {
+          if (lo.length === 0) await this.file.cache();
+          return verifyFile(descriptor, lo, Math.min(bytesMax, SMALL_SLICE_BYTES));
+        }
+        const request = { descriptor, isCompressed, lo: lo.latin1Slice(), bytesMax };
+        const { bytes, next } = await (this.#thread ??= newThread()).call("verify", request);
+        if (next === undefined && !this.compresses) void this.#endThread();
+        return { bytes, next: next === undefined ? undefined : Buffer.from(next, "latin1") };
+      } catch (error) {
+        void this.#endThread();
+        const code = codeOf(error, path);
+        const named = corruptionOf(error, path);
+        const text =
+          named instanceof CorruptRecord ? named.message : `${path}: ${errorText(error)}`;
+        // Treat an unreadable page as corruption: its data is lost either way.
+        throw backendError(text, code === "EIO" ? "DAMAGED" : code);
+      }
+    });
+  }
+
+  /** Calls `use` between two commits. */
+  hold<T>(use: () => T): Promise<T> {
+    return this.#inTurn("holding", use);
+  }
+
+  /**
+   * Copies the rows into a new file at `target`, and switches to it once `isReady` has resolved.
+   * Commits wait meanwhile, so the copy needs no catch-up. Reads use the old file until the switch.
+   */
+  defragment(target: string, isReady: Promise<unknown>): Promise<void> {
+    assert(this.#draftSync === undefined, "defragmentation of a draft");
+    return this.#inTurn("defragmenting", async () => {
+      const old = this.file;
+      const draft = `${target}.tmp`;
+      await Promise.all([isReady, this.#endThread()]);
+      try {
+        await rm(draft, { force: true });
+        const copy = { sourcePath: old.path, targetPath: draft, compresses: this.compresses };
+        await onThread((thread) => thread.call("rewrite", copy));
+        await syncPath(draft);
+        await rename(draft, target);
+      } catch (error) {
+        const what = "defragmentation failed: cannot copy the store";
+        const failure = await failureOf(what, error, draft);
+        await rm(draft, { force: true });
+        throw failure;
+      }
+      try {
+        await syncPath(dirname(target));
+        const { compresses, prefetch } = this.#options;
+        await prepare({ path: target, mode: "write", check: undefined, compresses });
+        this.file = new OpenFile(target, "write", prefetch);
+      } catch (error) {
+        // A restart would use the copy, so the old file must not be written again.
+        throw await this.#fail(`cannot open ${target}`, error);
+      }
+      for (const name of [old.path, `${old.path}-lock`]) rmSync(name, { force: true });
+      old.retire();
+    });
+  }
+
+  /**
+   * LMDB keeps a buffer for each page of its largest transaction until every thread has closed the
+   * file. After a large delete, that can be a quarter of the memory limit. Call this again when a
+   * reader has released the file.
+   */
+  reopenIfDue(): void {
+    if (!this.#isReopenDue) return;
+    const reopened = this.#inTurn("reopening", () => {
+      if (!this.#isReopenDue || !this.file.canReopen) return;
+      this.#isReopenDue = false;
+      try {
+        this.file.reopen();
+      } catch (error) {
+        this.isUnreadable = true;
+        const { path } = this.file;
+        const message = `cannot open ${path}: ${errorText(error)}`;
+        this.failure = backendError(message, codeOf(error, path));
+      }
+    });
+    // It rejects only with an earlier failure, which the next commit reports.
+    reopened.catch(() => undefined);
+  }
+
+  /** Calls `closeReaders` when nothing more will be written. Rejects if a draft is not durable. */
+  async close(closeReaders: () => Promise<void>): Promise<void> {
+    await this.#inTurn("closing", async () => {
+      this.#isReopenDue = false;
+      try {
+        if (this.failure !== undefined) return;
+        this.#draftSync?.begin();
+        await this.#draftSync?.finished();
+      } finally {
+        await this.#draftSync?.settled();
+        await Promise.all([closeReaders(), this.#endThread()]);
+        await this.file.close();
+      }
+    });
+  }
+
+  #inTurn<T>(activity: Activity, work: () => T | Promise<T>): Promise<T> {
+    const done = this.#queue.then(async () => {
+      assert(this.#activity === undefined, `the store is still ${this.#activity}`);
+      if (this.failure !== undefined && activity !== "closing") throw this.failure;
+      this.#activity = activity;
+      try {
+        return await work();
+      } finally {
+        if (activity !== "closing") this.#activity = undefined;
+      }
+    });
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+
+  async #endThread(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = undefined;
+    await thread?.close();
+  }
+
+  async #fail(what: string, error: unknown): Promise<BackendFailed> {
+    return (this.failure = await failureOf(what, error, this.file.path));
+  }
+}
+
+function newThread(): SupervisedThread<StoreMethods> {
+  const entry = ["store-thread", import.meta.url] as const;
+  return new SupervisedThread({ feature: "store", entry, heapMb: 64, cleansUp: true });
+}
+
+async function onThread(
+  use: (thread: SupervisedThread<StoreMethods>) => Promise<void>,
+): Promise<void> {
+  const thread = newThread();
+  try {
+    await use(thread);
+  } finally {
+    void thread.close();
+  }
+}
+
+async function prepare(preparation: Preparation): Promise<void> {
+  const bytes = statSync(preparation.path, { throwIfNoEntry: false })?.size ?? 0;
+  if (bytes <= SMALL_BYTES) await prepareStore(preparation);
+  else await onThread((thread) => thread.call("prepare", preparation));
+}
+
+async function syncPath(path: string): Promise<void> {
+  const file = await open(path, "r");
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+function codeOf(error: unknown, path: string): string {
+  if (corruptionOf(error, path) !== undefined) return "DAMAGED";
+  return errorCodeName((error as { readonly code?: unknown }).code);
+}
+
+async function failureOf(what: string, error: unknown, path: string): Promise<BackendFailed> {
+  const directory = dirname(path);
+  const code = codeOf(error, path);
+  if (code !== "ENOSPC" && !(MAY_BE_FULL.has(code) && (await isFull(directory)))) {
+    return backendError(`${what}: ${errorText(error)}`, code);
+  }
+  return backendError(`${what}: no space left on device (${directory})`, "ENOSPC");
+}
+
+/** A disk that cannot be asked has some other fault. */
+function isFull(directory: string): Promise<boolean> {
+  return statfs(directory).then(
+    ({ bavail, bsize }) => bavail * bsize < FULL_BYTES,
+    () => false,
+  );
+}
