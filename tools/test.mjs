@@ -162,9 +162,8 @@ async function runSimulations(paths, others) {
   const NODE_OPTIONS = `${env.NODE_OPTIONS ?? ""} ${SIMULATION_OPTIONS}`;
   const words = ["-n", "10", nodePath(), "--test", ...args, ...names, ...batched];
   const exitCode = await runInForeground("nice", words, { ...env, NODE_OPTIONS });
-  const othersCode = await others;
+  await others;
   process.stdout.write(take(report));
-  if (othersCode !== 0) say("tests failed before the report of the simulations; see further up");
   appendFileSync(skipFile, take(skipped));
   const lines = `${take(timesFile)}${take(times)}`.match(/.+\n/g) ?? [];
   writeFileSync(timesFile, lines.sort((a, b) => parseFloat(b) - parseFloat(a)).join(""));
@@ -218,10 +217,11 @@ const limits = limitsOf(CONCURRENCY[values.idle ? "idle" : suite] ?? CONCURRENCY
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
 const timesFile = join(".cache", "times", `${positionals.length > 0 ? "selected" : suite}.txt`);
 mkdirSync(dirname(timesFile), { recursive: true });
+const failuresFile = timesFile.replace(/\.txt$/, "-failures.txt");
 const shownReporters = [
   ...reporter("spec", "stdout"),
   // The long suite takes hours, so its failures are also printed at once.
-  ...(values.long ? reporter("./tools/progress-reporter.mjs", "stdout") : []),
+  ...reporter("./tools/progress-reporter.mjs", values.long ? "stdout" : failuresFile),
 ];
 const reporters = [
   ...shownReporters,
@@ -249,6 +249,8 @@ rmSync(timesFile, { force: true });
 const running = runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
 const simulationsCode = await runSimulations(simulations, running);
 let code = (await running) || simulationsCode;
+// The simulations' report has pushed these out of sight.
+if (simulations.length > 0 && rest.length > 0) process.stdout.write(readFileSync(failuresFile));
 // The long suite repeats the differential tests with Debian's etcd 3.4 and `--compat 3.4`.
 const compared = files.filter((path) => COMPARED_WITH_34.test(path));
 if (code === 0 && suite === "long" && env.COMPARE_WITH === undefined && compared.length > 0) {

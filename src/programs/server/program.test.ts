@@ -372,8 +372,9 @@ function withHungMount(share: string, ...program: string[]): string[] {
   ];
 }
 
+/** Nothing is looked up below this directory. The temporary one may hold a part of PATH. */
 const CANNOT_MOUNT =
-  spawnSync("env", withHungMount(tmpdir(), "true")).status !== 0 && "needs root and /dev/fuse";
+  spawnSync("env", withHungMount("/sys", "true")).status !== 0 && "needs root and /dev/fuse";
 
 test("program: both logs on a hung mount → it says so, serves, and exits 0 on SIGTERM", {
   skip: CANNOT_MOUNT,
