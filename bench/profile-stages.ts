@@ -11,7 +11,7 @@ const STAGE_FILES = [
   ],
   [
     "TLS and sockets",
-    /\/host\/(direct-socket|socket-connection|tls-)|^node:(net|tls|_tls|internal\/(tls|stream))/,
+    /\/host\/(socket-connection|tls-)|^node:(net|tls|_tls|internal\/(tls|stream))/,
   ],
   ["HTTP/2 and gRPC", /^src\/protocol\/(http2|grpc)\//],
   ["request handling", /^src\/api\/|^src\/foundation\/scheduler\//],

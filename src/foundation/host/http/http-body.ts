@@ -1,19 +1,14 @@
 /** Implements `HttpBody` on a node:http message. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { performance } from "node:perf_hooks";
-import type { Readable } from "node:stream";
 import type { HttpBody, HttpBodyEvents, Timer } from "#io";
-import { readDirectly } from "../net/direct-socket.ts";
 import { systemTimers } from "../system/timers.ts";
 
 export class IncomingBody implements HttpBody {
   readonly #message: IncomingMessage;
-  /** The stream to pause and resume: the message, or its socket once the parser is bypassed. */
-  #source: Readable;
 
   constructor(message: IncomingMessage) {
     this.#message = message;
-    this.#source = message;
   }
 
   start(events: HttpBodyEvents, silenceMs?: number): void {
@@ -37,12 +32,10 @@ export class IncomingBody implements HttpBody {
       timer?.cancel();
     };
     if (silenceMs !== undefined) checkSilence(silenceMs);
-    const onData = (chunk: Buffer): void => {
+    message.on("data", (chunk: Buffer) => {
       readMs = performance.now();
       if (!isOver) events.onData(chunk);
-    };
-    message.on("data", onData);
-    if (isUnframed(message)) this.#bypassParser(onData);
+    });
     message.on("end", () => {
       if (isOver) return;
       stop();
@@ -61,42 +54,17 @@ export class IncomingBody implements HttpBody {
     if (message.destroyed) message.emit("close");
   }
 
-  /**
-   * Passes the socket's bytes directly to `onData`, once node:http's parser has emitted what it
-   * buffered. The parser would double the time spent on each Raft message. node:http still reports
-   * the end of the body.
-   */
-  #bypassParser(onData: (chunk: Buffer) => void): void {
-    const message = this.#message;
-    message.once("data", () => {
-      setImmediate(() => {
-        if (message.destroyed || message.readableEnded) return;
-        if (message.readableLength > 0 || message.isPaused()) return this.#bypassParser(onData);
-        const { socket } = message;
-        socket.removeAllListeners("data");
-        readDirectly(socket, onData);
-        this.#source = socket;
-      });
-    });
-  }
-
   pause(): void {
-    this.#source.pause();
+    this.#message.pause();
   }
 
   resume(): void {
-    this.#source.resume();
+    this.#message.resume();
   }
 
   destroy(): void {
     this.#message.destroy();
   }
-}
-
-/** Whether the response body has no framing and ends when the connection closes. */
-function isUnframed({ statusCode, headers }: IncomingMessage): boolean {
-  const isFramed = "transfer-encoding" in headers || "content-length" in headers;
-  return statusCode === 200 && !isFramed;
 }
 
 export function failed(message: string, code: string): Error {

@@ -9,7 +9,6 @@ import type {
   Logger,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
-import { DirectWriter } from "../net/direct-socket.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";
 import { peerOf } from "../net/socket-connection.ts";
 
@@ -83,7 +82,6 @@ class StreamResponse implements HttpStreamResponse {
   events: HttpStreamEvents | undefined;
   readonly #message: IncomingMessage;
   readonly #answer: ServerResponse;
-  #writer: DirectWriter | undefined;
 
   constructor(message: IncomingMessage, answer: ServerResponse) {
     this.#message = message;
@@ -114,9 +112,7 @@ class StreamResponse implements HttpStreamResponse {
   /** Bypasses node:http, which would buffer the write until the current callback has finished. */
   write(bytes: Buffer): boolean {
     const { socket } = this.#answer;
-    if (socket === null) return false;
-    this.#writer ??= new DirectWriter(socket);
-    return this.#writer.write(bytes);
+    return socket !== null && socket.writable && socket.write(bytes);
   }
 
   get bufferedBytes(): number {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { Connection, ConnectionEvents, PeerInfo } from "#io";
-import { DirectWriter, isTlsSocket, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "../system/timers.ts";
 
 /**
@@ -25,6 +25,11 @@ export function peerOf(socket: Socket): PeerInfo {
   return peer;
 }
 
+/** Checks a property instead of the class, so that programs without TLS need not load node:tls. */
+function isTlsSocket(socket: Socket): socket is TLSSocket {
+  return (socket as TLSSocket).encrypted === true;
+}
+
 function readPeer(socket: Socket): PeerInfo {
   const isTls = isTlsSocket(socket);
   let address = socket.remoteAddress ?? "";
@@ -46,7 +51,6 @@ export class SocketConnection implements Connection {
   readonly releasesWrittenBytes = true;
   events: ConnectionEvents = NOT_OWNED;
   readonly #socket: Socket;
-  readonly #writer: DirectWriter;
   readonly #isDialled: boolean;
   #error: Error | undefined;
   #isPausedByOwner = false;
@@ -54,7 +58,6 @@ export class SocketConnection implements Connection {
   /** `isDialled`: we are the client, so no responses are outstanding when we call `end`. */
   constructor(socket: Socket, isDialled = false) {
     this.#socket = socket;
-    this.#writer = new DirectWriter(socket);
     this.#isDialled = isDialled;
     this.peer = peerOf(socket);
     socket.on("error", (error: Error) => {
@@ -76,12 +79,12 @@ export class SocketConnection implements Connection {
       socket.end();
     });
     if (first !== undefined) this.events.onData(first);
-    readDirectly(socket, (chunk) => this.events.onData(chunk));
+    socket.on("data", (chunk: Buffer) => this.events.onData(chunk));
     if (!socket.destroyed && !this.#isPausedByOwner) socket.resume();
   }
 
   write(bytes: Uint8Array): boolean {
-    return this.#writer.write(bytes);
+    return this.#socket.writable && this.#socket.write(bytes);
   }
 
   get bufferedBytes(): number {

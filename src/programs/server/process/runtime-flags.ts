@@ -27,9 +27,6 @@ const COLLECT_LESS = [
   "--heap-growing-percent=25",
 ];
 
-/** V8 would allocate streams and calls in the old generation, which keeps their garbage alive. */
-const NO_PRETENURING = "--no-allocation-site-pretenuring";
-
 /**
  * Once the heap exists, this only sets the amount of new buffers that starts a minor GC: about 8 MB
  * instead of 128. Dead buffers are then freed before they add up to a major GC. The V8 of Node.js
@@ -39,12 +36,7 @@ const FREE_BUFFERS_EARLY = process.versions.node.startsWith("24.")
   ? ["--scavenger-max-new-space-capacity-mb=2"]
   : [];
 
-export const RUNTIME_FLAGS = [
-  ...COMPILE_LESS,
-  ...COLLECT_LESS,
-  NO_PRETENURING,
-  ...FREE_BUFFERS_EARLY,
-];
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, ...FREE_BUFFERS_EARLY];
 
 /** Called when the member serves. The flags hold for the whole process, its threads included. */
 export function tuneRuntime(): void {
