@@ -45,7 +45,7 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
-  /** Lowers the memory that is kept for later commits after a large one. */
+  /** The overlay's budget. After a batch far beyond it, LMDB's buffers are freed. */
   readonly overlayBytes?: number | undefined;
   /**
    * For a store that is discarded after a crash: commits do not wait for the disk, and the store is
@@ -91,7 +91,7 @@ class LmdbBackend implements Backend {
   readonly #directory: string;
   readonly #mark: UseMark;
   #sequence: number;
-  readonly #overlay: Overlay;
+  readonly #overlay = new Overlay();
   readonly #oversizedBytes: number;
   /** An abandoned backend commits nothing more. */
   #state: "open" | "abandoned" | "closed" = "open";
@@ -106,7 +106,6 @@ class LmdbBackend implements Backend {
     this.#directory = directory;
     this.#sequence = sequence;
     this.#mark = mark;
-    this.#overlay = new Overlay(overlayBytes);
     this.#oversizedBytes = OVERSIZED_FACTOR * (overlayBytes ?? Number.POSITIVE_INFINITY);
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;

@@ -186,17 +186,11 @@ export class Batch {
 
 /** Writes not yet durable: the open batch, and the batches being committed, oldest first. */
 export class Overlay {
-  readonly #pool: SegmentPool;
+  readonly #pool = new SegmentPool();
   readonly sealed: Batch[] = [];
-  current: Batch;
+  current = new Batch(this.#pool);
   readonly #lastKey = Buffer.alloc(KEY_BYTES_MAX);
   #lastKeyBytes = 0;
-
-  /** `budgetBytes` lowers the memory that is kept for later batches. */
-  constructor(budgetBytes?: number) {
-    this.#pool = new SegmentPool(budgetBytes);
-    this.current = new Batch(this.#pool);
-  }
 
   get bytes(): number {
     let sum = this.current.bytes;

@@ -1,6 +1,7 @@
 /** Reuses the memory of batches, which lives long enough to need a major GC otherwise. */
 export const SEGMENT_BYTES = 1024 * 1024;
-const FREE_MAX = 32;
+/** An ordinary batch needs no more. */
+const FREE_MAX = 10;
 
 export interface Segment {
   /** Larger than SEGMENT_BYTES if it holds one large operation. */
@@ -10,12 +11,6 @@ export interface Segment {
 
 export class SegmentPool {
   readonly #free: Buffer[] = [];
-  readonly #freeMax: number;
-
-  /** `budgetBytes` lowers the size of the free segments that are kept. */
-  constructor(budgetBytes = Number.POSITIVE_INFINITY) {
-    this.#freeMax = Math.min(FREE_MAX, budgetBytes / SEGMENT_BYTES);
-  }
 
   take(size: number): Segment {
     if (size > SEGMENT_BYTES) return { bytes: Buffer.allocUnsafeSlow(size), used: 0 };
@@ -23,6 +18,6 @@ export class SegmentPool {
   }
 
   give({ bytes }: Segment): void {
-    if (bytes.length === SEGMENT_BYTES && this.#free.length < this.#freeMax) this.#free.push(bytes);
+    if (bytes.length === SEGMENT_BYTES && this.#free.length < FREE_MAX) this.#free.push(bytes);
   }
 }
