@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { connect } from "#client";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { ctl } from "../harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 
 const WAIT_MS = 60_000;
