@@ -58,6 +58,8 @@ for (const [flag, code] of [
     await member.kill();
     await member.start();
     await assertWritable();
+    // The compaction had to keep the deleted keys, and only the next one frees their memory.
+    if (code === "key-index-full") await prove(new Operator([member]), "key-index-nearly-full", {});
   });
 }
 

@@ -47,6 +47,8 @@ export type Mishap = Expectation & {
   readonly victim?: number;
   /** These hosts must take writes while it lasts. */
   readonly serving?: readonly number[];
+  /** Findings that its remedy can leave. Their own commands must clear them. */
+  readonly leaves?: readonly string[];
   /** Does what the finding says and its commands cannot do. Also ends a mishap that did no harm. */
   readonly byHand?: (naming: readonly Finding[]) => Promise<unknown> | void;
 };
@@ -142,9 +144,9 @@ async function runCommands(site: Site, { findings = [] }: Health, codes: readonl
   await site.sh(...new Set(naming.flatMap(({ commands = [] }) => commands)));
 }
 
-/** The function runs the commands for each of AFTER_ELECTIONS once. */
-function remedyOfElections(site: Site): (health: Health) => Promise<void> {
-  let left = AFTER_ELECTIONS;
+/** The function runs the commands for each of AFTER_ELECTIONS and `more` once. */
+function remedyOfElections(site: Site, ...more: string[]): (health: Health) => Promise<void> {
+  let left = [...AFTER_ELECTIONS, ...more];
   return async (health) => {
     await runCommands(site, health, left);
     left = left.filter((code) => !health.findings?.some(({ state }) => state === code));
@@ -218,16 +220,18 @@ async function remedy(site: Site, mishap: Mishap, isLast: boolean): Promise<stri
 }
 
 /** Waits until health is green, without the findings in `named`, and every promise holds. */
-async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
+async function turnGreen(site: Site, named: readonly string[], left: string[]): Promise<void> {
   let promises = new Promises();
-  const afterElections = remedyOfElections(site);
+  const afterElections = remedyOfElections(site, ...left);
   for (const since = performance.now(); ; await pause(since)) {
     const health = await site.health();
     site.checkExits();
     await site.followRoles(health);
     const findings = findingsOf(site, health, named);
     const isGreen = health.isHealthy && findings.length === 0;
-    if (isGreen && (await promises.hold(site, health)) && (await checkWrites(site))) break;
+    const isKept = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
+    // A finding that is left may appear only after those writes.
+    if (isKept && (left.length === 0 || findingsOf(site, await site.health()).length === 0)) break;
     if (!isGreen) {
       promises = new Promises();
       site.note(`not green: ${findings.map(({ state }) => state).join(", ")}`);
@@ -246,7 +250,8 @@ export async function check(site: Site, mishaps: readonly Mishap[] = []): Promis
   const named: string[] = [];
   for (const mishap of mishaps)
     named.push(...(await remedy(site, mishap, mishap === mishaps.at(-1))));
-  await turnGreen(site, named);
+  const left = mishaps.flatMap(({ leaves = [] }) => leaves);
+  await turnGreen(site, named, left);
   site.checkExits();
   const [problem] = site.application.problems();
   if (problem !== undefined) throw new Violation(`the history: ${problem.check}`, problem.text);

@@ -251,7 +251,8 @@ export const MISHAPS: Steps = {
         return to.call(METHODS.txn, { success });
       });
       const byHand = () => site.sh("holdfast ctl del /junk/ --prefix");
-      return { codes: ["key-index-full"], byHand };
+      // A compaction keeps the keys that were deleted at its own revision.
+      return { codes: ["key-index-full"], leaves: ["key-index-nearly-full"], byHand };
     },
   },
   "leak-watches": {

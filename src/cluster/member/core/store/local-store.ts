@@ -245,9 +245,14 @@ export class LocalStore {
 
   /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
   get stateBytes(): number {
+    return this.stateBytesWith(REMOVABLE_KEYS_SHARE);
+  }
+
+  /** Counts this share of the deleted keys that only another compaction would remove. */
+  stateBytesWith(removableShare: number): number {
     const { store, lessor, machine } = this;
     const kept = store.keptTombstones;
-    const share = store.currentRevision > store.compactRevision ? REMOVABLE_KEYS_SHARE : 0;
+    const share = store.currentRevision > store.compactRevision ? removableShare : 0;
     const indexBytes = store.stats.indexBytes - kept.indexBytes + Math.floor(kept.keyBytes * share);
     return indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
   }

@@ -14,7 +14,6 @@ export interface MemberCapacity {
 
 interface Memory {
   readonly usedBytes: number;
-  readonly stateBytes: number;
   readonly budgets: { readonly limit: number; readonly state: number };
 }
 
@@ -45,7 +44,8 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       memory: memory && {
         limitBytes: memory.budgets.limit,
         usedBytes: memory.usedBytes,
-        stateShare: memory.stateBytes / memory.budgets.state,
+        // The alarm overlooks some deleted keys, which hold memory until another compaction.
+        stateShare: state.current.stateBytesWith(1) / memory.budgets.state,
       },
       slowSyncSeconds: syncs.isSlow ? syncs.p99Seconds : undefined,
     };
