@@ -7,7 +7,7 @@
  * into `var`, which V8 does not fold into optimized code: a put costs a tenth more CPU time.
  * Rolldown does not install on every supported Node.js version.
  */
-import { copyFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { transform } from "esbuild";
 import { rollup } from "rollup";
@@ -34,7 +34,7 @@ const PER_REQUEST = new RegExp(
 /** The bundle's entry points: the program, and the worker threads that it starts by file name. */
 const ENTRIES = [
   "main.js",
-  "storage/backend/store-thread.js",
+  "storage/backend/backend-thread.js",
   "storage/backend/lmdb-snapshot-thread.js",
   "storage/backend/prefetch-thread.js",
   "cluster/backup/reader-thread.js",
@@ -134,6 +134,7 @@ const usePackages = {
 for (const [entry, name] of APART) await bundleEntry(entry, name);
 for (const entry of ENTRIES) {
   const name = basename(entry, ".js");
+  if (existsSync(join(program, `${name}.js`))) throw new Error(`two entries are named ${name}`);
   await bundleEntry(join(directory, entry), name);
   writeFileSync(join(program, `${name}.js`), `require("./loader.js").load("./${name}.code.js");\n`);
 }

@@ -65,19 +65,30 @@ test("feature gating: v2 writes and auth changes go on while the third member is
   await served("after it has rejoined");
 });
 
-test("feature gating: a member runs etcd → v2 writes are refused", {
+test("feature gating: a member runs etcd → v2 writes are refused, even while it is down", {
   skip: etcdBinaries("3.7").skip,
 }, async (t) => {
   const network = new LoopbackNetwork();
-  const [a, b] = [await network.place(), await network.place()];
-  const initialCluster = `a=http://${a.peerHost}:${a.peerPort},b=http://${b.peerHost}:${b.peerPort}`;
+  const places = { a: await network.place(), b: await network.place(), c: await network.place() };
+  const initialCluster = Object.entries(places)
+    .map(([name, { peerHost, peerPort }]) => `${name}=http://${peerHost}:${peerPort}`)
+    .join(",");
   const data = temporaryDirectory("features");
   const optionsOf = (name: string, flags: string[]) =>
     ({ directory: join(data, name), initialCluster, flags, env: {}, state: "new" }) as const;
-  const ours = new ClusterMember("holdfast", "a", a, optionsOf("a", ["--enable-v2"]));
-  const theirs = new ClusterMember("etcd", "b", b, { ...optionsOf("b", []), series: "3.7" });
-  t.after(() => Promise.all([ours.dispose(), theirs.dispose()]));
-  await Promise.all([ours.start(), theirs.start()]);
-  const { body } = await v2(ours.clientUrl, "PUT", "/k", { value: "v" });
-  assert.match(body.cause, /cannot apply v2 writes; upgrade or remove it/);
+  const [a, b] = (["a", "b"] as const).map(
+    (name) => new ClusterMember("holdfast", name, places[name], optionsOf(name, ["--enable-v2"])),
+  );
+  const etcd = new ClusterMember("etcd", "c", places.c, { ...optionsOf("c", []), series: "3.7" });
+  t.after(() => Promise.all([a, b, etcd].map((member) => member.dispose())));
+  const assertRefused = async (): Promise<void> => {
+    const { body } = await v2(a.clientUrl, "PUT", "/k", { value: "v" });
+    // While etcd leads, nobody records the releases.
+    assert.match(body.cause, /cannot apply v2 writes|has not been reached yet/);
+  };
+  await Promise.all([a.start(), b.start(), etcd.start()]);
+  await assertRefused();
+  await Promise.all([etcd.stop(), a.stop()]);
+  await a.start();
+  await assertRefused();
 });

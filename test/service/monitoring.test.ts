@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { counter, gauge, openMonitoring } from "#metrics-and-probes";
+import { openMonitoring } from "#metrics-and-probes";
+import { counter, gauge } from "#prometheus";
 import { diagnose } from "#runbook";
 import type { HttpResponse } from "#io";
 import {

@@ -19,7 +19,7 @@ import {
 import { writeTransaction } from "./lmdb-transaction.ts";
 import { OpenFile } from "./open-file.ts";
 import { type Preparation, prepareStore } from "./prepare-store.ts";
-import type { StoreMethods } from "./store-thread.ts";
+import type { StoreMethods } from "./backend-thread.ts";
 import type { PrefetchSettings, VerifiedSlice } from "./types.ts";
 import { verifyFile } from "./verify.ts";
 
@@ -241,7 +241,7 @@ export class StoreWriter {
 }
 
 function newThread(): SupervisedThread<StoreMethods> {
-  const entry = ["store-thread", import.meta.url] as const;
+  const entry = ["backend-thread", import.meta.url] as const;
   return new SupervisedThread({ feature: "store", entry, heapMb: 64, cleansUp: true });
 }
 

@@ -9,9 +9,9 @@ import type { HttpClient } from "#io";
 import { withAgentDefaults } from "../agent/agent-flags.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
+import { agentWarnings } from "../features/settings.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { differsInSchemeOnly } from "./peer-scheme.ts";
-import { agentWarnings } from "./setting-warnings.ts";
 
 type Given = Readonly<Record<string, string>>;
 
