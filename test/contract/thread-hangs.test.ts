@@ -16,6 +16,8 @@ import { ThreadMonitor } from "#thread";
 import { Tracing } from "../../src/api/tracing/tracing.ts";
 import { ThreadCodec } from "../../src/cluster/backup/thread-codec.ts";
 import { ThreadSnapshotReader } from "../../src/cluster/backup/thread-reader.ts";
+import { openEnvironment } from "../../src/storage/backend/lmdb-env.ts";
+import { writeTransaction } from "../../src/storage/backend/lmdb-transaction.ts";
 import { recordingLogger } from "../fixtures/backup.ts";
 import { temporaryDirectory } from "../harness/process.ts";
 import { s3Env } from "../harness/s3.ts";
@@ -86,6 +88,10 @@ const READERS: Readonly<Record<string, Feature>> = {
   async snapshot(t) {
     const backend = await largeStore(t);
     return () => snapshotOf(backend);
+  },
+  async store(t) {
+    const backend = await largeStore(t);
+    return () => backend.defragment();
   },
   async checksum(t) {
     const path = await snapshotFile(t);
@@ -180,4 +186,18 @@ test("the snapshot thread: is ended with its transaction open → the store reus
   }
   assert.ok(sizes[7] < sizes[4] + 1_000_000, sizes.join());
   assert.ok((await snapshotOf(backend)).length > 4_000_000);
+});
+
+test("the snapshot thread: a commit is stalled → it does not wait for it", async (t) => {
+  const backend = await largeStore(t);
+  const environment = openEnvironment(backend.filePath);
+  let bytes = 0;
+  async function* stalled(): AsyncGenerator<Buffer[]> {
+    yield [];
+    bytes = (await snapshotOf(backend)).length;
+    throw new Error("abandoned");
+  }
+  await assert.rejects(writeTransaction(environment, stalled(), assert.fail), /abandoned/);
+  await environment.root.close();
+  assert.ok(bytes > 3_000_000);
 });

@@ -9,7 +9,8 @@ import { SnapshotBuilder, type SnapshotPlan } from "./lmdb-snapshot-builder.ts";
 const { path } = workerData as { readonly path: string };
 // This fails for a missing file, which LMDB would create.
 const descriptor = openSync(path, "r");
-const environment = openStoreEnvironment(path);
+// Opening for writes would wait for a commit, and a thread that is ended there keeps the lock.
+const environment = openStoreEnvironment(path, "read");
 const builder = new SnapshotBuilder(environment, descriptor);
 let plan: SnapshotPlan;
 

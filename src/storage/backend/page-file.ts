@@ -42,6 +42,7 @@ export function checkHeader(path: string): number | undefined {
 /** The current meta page, and the bytes of both. Checks only the format. Throws DamagedHeader. */
 export function readHead(descriptor: number): Meta & { readonly head: Buffer } {
   const readStart = (bytes: number): Buffer => {
+    noteProgress();
     const start = Buffer.alloc(bytes);
     const count = readSync(descriptor, start, 0, bytes, 0);
     if (count === bytes) return start;

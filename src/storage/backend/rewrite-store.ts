@@ -60,7 +60,7 @@ export async function rewriteStore(options: RewriteOptions): Promise<void> {
   let sync: BackgroundSync | undefined;
   try {
     requireSpace(targetPath, 0);
-    const source = (opened = openStoreEnvironment(sourcePath));
+    const source = (opened = openStoreEnvironment(sourcePath, "read"));
     const copy = (target = openEnvironment(targetPath, "draft", checkHeader(sourcePath)));
     descriptors.push(openSync(targetPath, "r+"));
     const [from, to] = descriptors as [number, number];

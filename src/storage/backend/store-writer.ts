@@ -83,6 +83,8 @@ export class StoreWriter {
     return this.#inTurn("committing", async () => {
       const { environment, path } = this.file;
       try {
+        // A thread needs the pool to load its code, so it must not start within the transaction.
+        if (this.compresses && this.#thread === undefined) await this.#compress(Buffer.alloc(0));
         const operations = this.compresses ? this.#compressed(parts) : [parts];
         await writeTransaction(environment, operations, () => commitRecordOperation(environment));
         this.file.committed();
@@ -97,17 +99,17 @@ export class StoreWriter {
   }
 
   async *#compressed(parts: readonly Buffer[]): AsyncGenerator<Buffer[]> {
-    const { descriptor } = this.file;
-    const compress = async (part: Buffer): Promise<Buffer> => {
-      const operations = new Uint8Array(part);
-      const thread = (this.#thread ??= newThread());
-      const moved = [operations.buffer];
-      const result = await thread.call("compress", { descriptor, operations }, { moved });
-      return Buffer.from(result.buffer, result.byteOffset, result.length);
-    };
     for (let at = 0; at < parts.length; at += COMPRESSED_PARTS) {
-      yield await Promise.all(parts.slice(at, at + COMPRESSED_PARTS).map(compress));
+      const some = parts.slice(at, at + COMPRESSED_PARTS);
+      yield await Promise.all(some.map((part) => this.#compress(part)));
     }
+  }
+
+  async #compress(part: Buffer): Promise<Buffer> {
+    const request = { descriptor: this.file.descriptor, operations: new Uint8Array(part) };
+    const moved = [request.operations.buffer];
+    const result = await (this.#thread ??= newThread()).call("compress", request, { moved });
+    return Buffer.from(result.buffer, result.byteOffset, result.length);
   }
 
   verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
@@ -256,9 +258,10 @@ async function onThread(
   }
 }
 
+/** This can sync the file. One that needs no check replaces the store of a running member. */
 async function prepare(preparation: Preparation): Promise<void> {
   const bytes = statSync(preparation.path, { throwIfNoEntry: false })?.size ?? 0;
-  if (bytes <= SMALL_BYTES) await prepareStore(preparation);
+  if (bytes <= SMALL_BYTES && preparation.check !== undefined) await prepareStore(preparation);
   else await onThread((thread) => thread.call("prepare", preparation));
 }
 
