@@ -24,6 +24,8 @@ import { s3Env } from "../harness/s3.ts";
 
 const BLOCK = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0";
 const HANGS = `${BLOCK})`;
+/** These are not terminated, and exit when their disk returns. */
+const HOLD_LOCKS: ReadonlySet<string> = new Set(["snapshot", "store"]);
 /** Each of the first reads of a data file takes longer than the period of progress notes. */
 const SLOW_READS = 8;
 const READS_SLOWLY = `import fs from "node:fs"; import { syncBuiltinESMExports } from "node:module";
@@ -136,14 +138,15 @@ for (const [name, prepare] of Object.entries({ ...READERS, ...OTHERS })) {
   test(`the ${name} thread: hangs → it is ended, and the failure is reported`, async (t) => {
     const monitor = new ThreadMonitor({ warn: () => {} });
     const work = await prepare(t, monitor);
-    const started = nextThread(t, HANGS);
+    const started = nextThread(t, HOLD_LOCKS.has(name) ? `${BLOCK}, 500)` : HANGS);
     const outcome = Promise.allSettled([work()]);
     const worker = await started;
     worker.ref();
     await once(worker, "online");
     const exited = once(worker, "exit");
     for (let check = 0; check < 7; check += 1) t.mock.timers.tick(5_000);
-    const [[result]] = await Promise.all([outcome, exited]);
+    const [[result], [code]] = await Promise.all([outcome, exited]);
+    if (HOLD_LOCKS.has(name)) assert.equal(code, 0);
     const [problem] = monitor.problems;
     // Prefetching and tracing have no caller to tell.
     const report =

@@ -90,7 +90,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "defragBeforeCopy",
     file: WRITER,
-    before: 'await onThread((thread) => thread.call("rewrite", copy));',
+    before: 'await copier.call("rewrite", copy);',
     way: "defragment",
   },
   {

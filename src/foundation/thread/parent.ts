@@ -35,9 +35,10 @@ export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): voi
     await cleanUp?.();
     parent.close();
   };
+  let stopped: Promise<void> | undefined;
   parent.on("message", (message: ParentMessage) => {
     if (!("id" in message)) {
-      if (message.kind === "stop") void stop();
+      if (message.kind === "stop") stopped ??= stop();
       else parent.postMessage({ kind: "alive" } satisfies ThreadMessage);
     } else if (message.kind === "start") {
       const { id, method, request } = message;

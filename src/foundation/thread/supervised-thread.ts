@@ -46,6 +46,11 @@ export interface ThreadOptions<Notice> {
   readonly monitor?: ThreadMonitor | undefined;
   /** The thread is not terminated when it is stopped, but runs its `cleanUp` and exits. */
   readonly cleansUp?: boolean;
+  /**
+   * Even after a hang it is only asked to clean up. A thread that is terminated inside an LMDB
+   * transaction keeps its lock and never exits.
+   */
+  readonly holdsLocks?: boolean;
   readonly onNotice?: (notice: Notice) => void;
   readonly onFailure?: () => void;
 }
@@ -154,10 +159,8 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
    */
   async stop(): Promise<void> {
     const worker = this.#detach(this.#stopped());
-    if (this.#options.cleansUp === true) {
-      worker?.ref();
-      worker?.postMessage({ kind: "stop" } satisfies ParentMessage);
-    } else void worker?.terminate();
+    if (this.#options.cleansUp === true) worker?.ref();
+    this.#end(worker, this.#options.cleansUp);
     await Promise.all(this.#exits);
   }
 
@@ -176,7 +179,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     const outlook = monitor === undefined ? "" : ", and will be restarted";
     const message = `the ${feature} thread failed${outlook}: ${cause}`;
     this.#failure = new ThreadLost(message, { cause: error });
-    void this.#detach(this.#failure)?.terminate();
+    this.#end(this.#detach(this.#failure));
     if (monitor !== undefined) {
       const restartMs = backoffMs(this.#failures, BACKOFF_MS, STABLE_MS);
       this.#failures += 1;
@@ -189,6 +192,11 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
 
   #stopped(): ThreadLost {
     return new ThreadLost(`the ${this.#options.feature} thread was closed`);
+  }
+
+  #end(worker: Worker | undefined, asks = false): void {
+    if (!asks && this.#options.holdsLocks !== true) void worker?.terminate();
+    else worker?.postMessage({ kind: "stop" } satisfies ParentMessage);
   }
 
   /** Gives the thread up, and returns it. */
@@ -232,7 +240,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
       if (silentChecks <= CHECKS_PER_HANG) return;
       clearInterval(check);
       fail(`it did not respond for ${HANG_MS / 1000} s`);
-      void worker.terminate();
+      this.#end(worker);
     }, HANG_MS / CHECKS_PER_HANG).unref();
     worker.on("message", (message: ThreadMessage) => {
       silentChecks = 0;

@@ -9,7 +9,7 @@ import { SnapshotBuilder, type SnapshotPlan } from "./lmdb-snapshot-builder.ts";
 const { path } = workerData as { readonly path: string };
 // This fails for a missing file, which LMDB would create.
 const descriptor = openSync(path, "r");
-// Opening for writes would wait for a commit, and a thread that is ended there keeps the lock.
+// Opening for writes would wait for a running commit.
 const environment = openStoreEnvironment(path, "read");
 const builder = new SnapshotBuilder(environment, descriptor);
 let plan: SnapshotPlan;

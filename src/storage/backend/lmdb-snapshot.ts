@@ -75,6 +75,7 @@ function onThread(path: string): Source {
     heapMb: 64,
     youngMb: 8,
     cleansUp: true,
+    holdsLocks: true,
   });
   return {
     viewed: thread.call("open", undefined),

@@ -65,6 +65,8 @@ export class StoreWriter {
   #queue: Promise<unknown> = Promise.resolve();
   /** Runs only during a pass of `verify` over a large file, and while records are compressed. */
   #thread: SupervisedThread<StoreMethods> | undefined;
+  /** The thread of a copy that hung may go on with its draft. */
+  #copierExited: Promise<void> | undefined;
   #isReopenDue = false;
 
   constructor(options: StoreWriterOptions) {
@@ -150,11 +152,13 @@ export class StoreWriter {
     return this.#inTurn("defragmenting", async () => {
       const old = this.file;
       const draft = `${target}.tmp`;
-      await Promise.all([isReady, this.#endThread()]);
+      await Promise.all([isReady, this.#endThread(), this.#copierExited]);
+      const copier = newThread();
       try {
+        if (!old.isAtPath) throw new Error(`${old.path} was moved or replaced`);
         await rm(draft, { force: true });
         const copy = { sourcePath: old.path, targetPath: draft, compresses: this.compresses };
-        await onThread((thread) => thread.call("rewrite", copy));
+        await copier.call("rewrite", copy);
         await syncPath(draft);
         await rename(draft, target);
       } catch (error) {
@@ -162,6 +166,8 @@ export class StoreWriter {
         const failure = await failureOf(what, error, draft);
         await rm(draft, { force: true });
         throw failure;
+      } finally {
+        this.#copierExited = copier.close();
       }
       try {
         await syncPath(dirname(target));
@@ -244,25 +250,21 @@ export class StoreWriter {
 
 function newThread(): SupervisedThread<StoreMethods> {
   const entry = ["backend-thread", import.meta.url] as const;
-  return new SupervisedThread({ feature: "store", entry, heapMb: 64, cleansUp: true });
-}
-
-async function onThread(
-  use: (thread: SupervisedThread<StoreMethods>) => Promise<void>,
-): Promise<void> {
-  const thread = newThread();
-  try {
-    await use(thread);
-  } finally {
-    void thread.close();
-  }
+  return new SupervisedThread({
+    feature: "store",
+    entry,
+    heapMb: 64,
+    cleansUp: true,
+    holdsLocks: true,
+  });
 }
 
 /** This can sync the file. One that needs no check replaces the store of a running member. */
 async function prepare(preparation: Preparation): Promise<void> {
   const bytes = statSync(preparation.path, { throwIfNoEntry: false })?.size ?? 0;
-  if (bytes <= SMALL_BYTES && preparation.check !== undefined) await prepareStore(preparation);
-  else await onThread((thread) => thread.call("prepare", preparation));
+  if (bytes <= SMALL_BYTES && preparation.check !== undefined) return prepareStore(preparation);
+  const thread = newThread();
+  await thread.call("prepare", preparation).finally(() => void thread.close());
 }
 
 async function syncPath(path: string): Promise<void> {
