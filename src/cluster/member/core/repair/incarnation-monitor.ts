@@ -265,8 +265,11 @@ export class IncarnationMonitor {
   /** One conflict for each other incarnation that responded to the last survey. */
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
-    const foreign = this.#conflictingPeers();
-    const { id, name, own, state, raft, discovery } = this.#options;
+    const { id, name, own, origin, state, raft, discovery } = this.#options;
+    // Two clusters that began empty with different tokens only share an address.
+    const foreign = this.#conflictingPeers().filter(
+      (one) => this.#isRelated(one) || one.origin !== "empty" || origin() !== "empty",
+    );
     const { store, machine } = state.current;
     const members = machine.members();
     const rowsOf = (reports: readonly PeerReport[]) => {
