@@ -1,4 +1,7 @@
-/** What a cluster can be set up with. To test a new feature, add a row here and its promise. */
+/**
+ * What a cluster can be set up with. To test a new feature, add a row here and one to promises.ts.
+ * Its flags then drift and its paths fail by their declarations, as tables.test.ts demands.
+ */
 import type { Prng } from "#base";
 import type { Site } from "./site.ts";
 

@@ -1,4 +1,11 @@
-/** Runs all checks on a recorded run. */
+/**
+ * Runs all checks on a recorded run: one order explains all responses, every member holds every
+ * acknowledged write, watches are ordered, complete and resumable, leases expire neither early nor
+ * never, and exactly the compacted revisions are rejected.
+ *
+ * To add one, write a function from `RunRecord` to `Problem[]`, call it in `checkRun`, and test one
+ * run that it accepts and one that it rejects.
+ */
 import { compactionProblems, compactedRevision } from "./compaction-checks.ts";
 import type { Problem, RunRecord } from "./history.ts";
 import { leaseProblems } from "./lease-checks.ts";

@@ -14,6 +14,7 @@ export interface Weights {
   readonly serializableRead: number;
 }
 
+/** To add traffic, add a field here, and a client that sends through `ClientSide.ask`. */
 export interface Profile {
   readonly name: string;
   /** Clients that send each request to a random member. */

@@ -1,6 +1,7 @@
 /**
  * A mutant is a deliberate bug, patched into a copy of the sources. The simulator, the explorer or
- * a test must catch each of them.
+ * a test must catch each of them. Add one to a file that list.ts imports. If random faults need
+ * dozens of seeds to expose it, name a scripted scenario instead.
  */
 import type { MemberSettings } from "#member";
 import type { Patch } from "../harness/patched-copy.ts";

@@ -3,7 +3,8 @@
  * it (compile.cjs). It ships as dist/program/loader.js, and never writes (docs/design/runtime.md).
  *
  * Node.js's own compile cache is per user and processor, is written by the process that uses it,
- * and leaves every function to be compiled at its first call.
+ * and leaves every function to be compiled at its first call. A startup snapshot cannot hold
+ * addons or `node:http`, and a Node.js that refuses one exits instead of starting without it.
  */
 "use strict";
 const { readFileSync } = require("node:fs");

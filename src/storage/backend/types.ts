@@ -233,7 +233,7 @@ export interface Backend {
 /**
  * When to commit a batch. etcd commits every 100 ms or 10 000 operations. The WAL already makes
  * writes durable, so a longer interval only lengthens the replay at startup, which the operation
- * limit bounds, while every commit's syncs delay the WAL's (docs/design/storage.md).
+ * limit bounds, while every commit's syncs delay the WAL's.
  */
 export interface CommitInterval {
   readonly intervalMs: number;

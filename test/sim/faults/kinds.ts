@@ -1,4 +1,9 @@
-/** The fault kinds, and the counters that show that a fault had an effect. */
+/**
+ * The fault kinds, and the counters that show that a fault had an effect.
+ *
+ * To add one, add its row here, and a function that starts it and schedules its end with `later`.
+ * Draw randomness from the fault's own `prng`, so that shrinking does not change it.
+ */
 import type { Observation } from "../observations.ts";
 
 /**

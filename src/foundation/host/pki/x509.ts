@@ -1,4 +1,7 @@
-/** Writes X.509 certificates for P-256 keys. The library is slow to load: import this on demand. */
+/**
+ * Writes X.509 certificates for P-256 keys. The library is slow to load: import this on demand.
+ * The higher-level @peculiar/x509 would install a global `Reflect` polyfill in embedding programs.
+ */
 import {
   createHash,
   createPublicKey,

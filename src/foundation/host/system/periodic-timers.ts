@@ -1,6 +1,7 @@
 /**
  * Periodic timers that share wake-ups. A member has about ten. With independent phases they woke an
- * idle member over 50 times a second, and a wake-up costs more than their work.
+ * idle member over 50 times a second, and a wake-up costs more than their work. A periodic check
+ * should return early when nothing is wrong.
  */
 import type { Timer } from "#io";
 
