@@ -159,9 +159,9 @@ export class Agent {
     return !hasAddress(this.#state.unconfirmed ?? [], url) || this.#isConfirmed(url);
   }
 
-  /** No other host responds to this one. */
-  get isAlone(): boolean {
-    return this.#neighbors.reports().length === 0;
+  /** The names of the other hosts that respond to this one. */
+  get neighborNames(): string[] {
+    return this.#neighbors.reports().map(({ name }) => name);
   }
 
   /** The reports of all hosts that respond, this one first. */

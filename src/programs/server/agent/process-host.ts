@@ -115,7 +115,7 @@ export class ProcessHost implements MemberHost {
       standbys: () => agent.standbys(),
     }).catch((error: unknown) => {
       // Another host may have an intact copy of the same state.
-      if (!(error instanceof RestoreFailed) || agent.isAlone) throw error;
+      if (!(error instanceof RestoreFailed) || agent.neighborNames.length === 0) throw error;
       logger.error("cannot restore this host's backups", { error: error.message });
       this.#backupProbe.restoreFailed(error.message);
       throw new RestoreWithdrawn();
@@ -156,13 +156,12 @@ export class ProcessHost implements MemberHost {
     const clusterId = (): string | undefined => agent().report().cluster?.id;
     const ports = this.#standbyPorts;
     this.#clientTls = ports.tls;
-    const isAlone = (): boolean => agent().isAlone;
     this.#standbyHealth = new StandbyHealth({
       config,
       ports,
       peerPorts,
       clusterId,
-      isAlone,
+      neighbors: () => agent().neighborNames,
       logger,
     });
     this.answerPeers(reportRoutes(this.#standbyHealth.reporter, NO_MEMBER));

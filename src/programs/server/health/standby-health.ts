@@ -22,14 +22,14 @@ const WAIT_MS = 1_000;
 /** A host is cut off once no other has responded at this many checks in a row. */
 const ALONE_CHECKS = 3;
 const START_PATHS = "--data-dir, --witness-dir or the key of --auth-token";
-const CUT_OFF = "no other host responds to it; check its firewall, its DNS and its TLS files";
 
 export interface StandbyHealthOptions {
   readonly config: ServerConfig;
   readonly ports: Pick<ClientPorts, "tls">;
   readonly peerPorts: Pick<PeerPorts, "diallingTls" | "secret" | "tls">;
   readonly clusterId: () => string | undefined;
-  readonly isAlone: () => boolean;
+  /** The names of the other hosts that respond. */
+  readonly neighbors: () => readonly string[];
   readonly logger: Pick<Logger, "outputProblem">;
 }
 
@@ -44,6 +44,7 @@ export class StandbyHealth {
   readonly #witness: IdleOutput | undefined;
   readonly #backups: IdleOutput | undefined;
   #aloneChecks = 0;
+  #lastNeighbors: readonly string[] = [];
   /** As a member would read it now. */
   #signer: TokenSigner | undefined;
 
@@ -82,8 +83,16 @@ export class StandbyHealth {
       this.#start.failure ??
       this.#audit?.refusal ??
       this.#options.ports.tls?.failure ??
-      (this.#aloneChecks >= ALONE_CHECKS && this.#options.isAlone() ? CUT_OFF : undefined)
+      this.#isolation()
     );
+  }
+
+  /** With only one other host, the fault is as likely to be there. */
+  #isolation(): string | undefined {
+    if (this.#aloneChecks < ALONE_CHECKS || this.#options.neighbors().length > 0) return undefined;
+    const before = this.#lastNeighbors.length === 1 ? `, but ${this.#lastNeighbors[0]} did` : "";
+    const advice = "check the firewalls on both sides, its DNS and its TLS files";
+    return `no other host responds to it${before}; ${advice}`;
   }
 
   async close(): Promise<void> {
@@ -92,7 +101,9 @@ export class StandbyHealth {
   }
 
   #tick(): void {
-    this.#aloneChecks = this.#options.isAlone() ? this.#aloneChecks + 1 : 0;
+    const neighbors = this.#options.neighbors();
+    this.#aloneChecks = neighbors.length === 0 ? this.#aloneChecks + 1 : 0;
+    if (neighbors.length > 0) this.#lastNeighbors = neighbors;
     this.#writes.tick(systemClock.monotonicMs());
     void this.#start.run();
     this.#audit?.check();
