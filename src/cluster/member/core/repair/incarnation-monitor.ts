@@ -266,16 +266,19 @@ export class IncarnationMonitor {
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
     const { id, name, own, origin, state, raft, discovery } = this.#options;
-    // Two clusters that began empty with different tokens only share an address.
-    const foreign = this.#conflictingPeers().filter(
-      (one) => this.#isRelated(one) || one.origin !== "empty" || origin() !== "empty",
-    );
     const { store, machine } = state.current;
     const members = machine.members();
     const rowsOf = (reports: readonly PeerReport[]) => {
       const urls = reports.flatMap((one) => ownRow(one)?.peerUrls ?? []);
       return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
     };
+    // Clusters that began empty with different tokens only conflict if each lists the other.
+    const isStranger = (one: PeerReport): boolean =>
+      !this.#isRelated(one) &&
+      one.origin === "empty" &&
+      origin() === "empty" &&
+      (rowsOf([one]).length === 0 || rowAt(one, discovery?.peerUrls ?? []) === undefined);
+    const foreign = this.#conflictingPeers().filter((one) => !isStranger(one));
     const away = rowsOf(foreign);
     const here = members
       .filter((row) => row.id === id || (row.name !== "" && !away.includes(row)))
