@@ -31,10 +31,7 @@ function openGuard(core: Core): MemoryGuard | undefined {
     budgets,
     processMemory,
     stateBytes: () => state.current.stateBytes,
-    runningCompaction: () => {
-      const { store } = state.current;
-      return store.isCompacting ? store.compactRevision : undefined;
-    },
+    isCompacting: () => state.current.store.isCompacting,
     onStateFull: (stateBytes) => {
       // The cluster does not depend on a learner, so one that is too small must not stop it.
       if (cluster.voters.includes(id)) alarms.noMemory(budgets.state, stateBytes);

@@ -8,7 +8,7 @@ const budgets = memoryBudgetsOf(1_024 * MIB, MIB);
 
 function setUp() {
   const world = { live: 100 * MIB, garbage: 0, state: 0, nowMs: 0, alarms: 0, warnings: 0 };
-  const compaction: { revision?: number | undefined } = {};
+  const compaction = { isRunning: false };
   const soon: (() => void)[] = [];
   const guard = new MemoryGuard({
     budgets,
@@ -20,7 +20,7 @@ function setUp() {
       },
     },
     stateBytes: () => world.state,
-    runningCompaction: () => compaction.revision,
+    isCompacting: () => compaction.isRunning,
     onStateFull: () => void (world.alarms += 1),
     clock: { monotonicMs: () => world.nowMs },
     timers: { soon: (run) => void soon.push(run) },
@@ -99,17 +99,18 @@ test("MemoryGuard: the state reaches its budget → reported until it shrinks", 
   }
 });
 
-test("MemoryGuard: the state is full while a compaction runs → reported after that one compaction", () => {
+test("MemoryGuard: the state is full while compactions run → reported when they end, or when it has grown", () => {
   const { world, tick, compaction } = setUp();
-  world.state = budgets.state;
-  for (const [revision, alarms] of [
-    [5, 0],
-    [5, 0],
-    [6, 1],
-    [undefined, 2],
-    [7, 2],
-  ]) {
-    compaction.revision = revision;
+  for (const [isRunning, share, alarms] of [
+    [true, 1.5, 0],
+    [true, 1.55, 0],
+    [true, 1.6, 1],
+    [true, 1.6, 1],
+    [false, 1, 2],
+    [true, 1, 2],
+  ] as const) {
+    compaction.isRunning = isRunning;
+    world.state = share * budgets.state;
     tick();
     assert.equal(world.alarms, alarms);
   }

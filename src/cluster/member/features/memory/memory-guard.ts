@@ -29,6 +29,8 @@ const BACKOFF_MS_MAX = 5_000;
 /** Garbage must not keep the use for long where `health` warns. */
 const WARNED_RECLAIM_MS = 5_000;
 const WARNED_RETRY_MS = 30_000;
+/** A full state may grow by this share of its budget while it is compacted. */
+const GROWN_SHARE = 1 / 16;
 const LOG_INTERVAL_MS = 10_000;
 
 /** A member's memory under a limit. */
@@ -52,8 +54,7 @@ export interface MemoryGuardOptions {
   readonly processMemory: ProcessMemory;
   /** The memory that the key index, leases and v2 keys take. */
   readonly stateBytes: () => number;
-  /** The revision of the compaction that is running, if one is. */
-  readonly runningCompaction: () => number | undefined;
+  readonly isCompacting: () => boolean;
   /** Called at each tick while the state is over its budget. */
   readonly onStateFull: (stateBytes: number) => void;
   readonly clock: Clock;
@@ -75,8 +76,8 @@ export class MemoryGuard implements MemberMemory {
   #reclaimAtMs = 0;
   #logAtMs = 0;
   #warnedSinceMs: number | undefined;
-  /** The compaction whose end the alarm waits for. */
-  #awaitedCompaction: number | undefined;
+  /** While the alarm waits for a compaction: the size of the state at which it waits no longer. */
+  #awaitedUpToBytes: number | undefined;
 
   constructor(options: MemoryGuardOptions) {
     this.#options = options;
@@ -107,19 +108,19 @@ export class MemoryGuard implements MemberMemory {
   tick(): void {
     this.#measure();
     this.#reclaimIfWarned();
-    if (!this.isStateFull) this.#awaitedCompaction = undefined;
+    if (!this.isStateFull) this.#awaitedUpToBytes = undefined;
     else if (!this.#awaitsCompaction()) this.#options.onStateFull(this.stateBytes);
   }
 
   /**
    * Each member compacts at its own pace, and a slow one must not raise again an alarm that was
-   * disarmed after that compaction. It waits for one only, since they may follow without a pause.
+   * disarmed after that compaction. They may follow without a pause, so growth ends the wait too.
    */
   #awaitsCompaction(): boolean {
-    const running = this.#options.runningCompaction();
-    this.#awaitedCompaction =
-      running === undefined ? undefined : (this.#awaitedCompaction ?? running);
-    return running !== undefined && running === this.#awaitedCompaction;
+    const upToBytes = this.#awaitedUpToBytes ?? this.stateBytes + this.budgets.state * GROWN_SHARE;
+    const waits = this.#options.isCompacting() && this.stateBytes < upToBytes;
+    this.#awaitedUpToBytes = waits ? upToBytes : undefined;
+    return waits;
   }
 
   /** An idle member allocates nothing, so it would never reach the high mark and reclaim there. */
