@@ -9,9 +9,15 @@ export function memoryDisk(options: string) {
   execFileSync("mount", ["-t", "tmpfs", "-o", options, "tmpfs", path]);
   atExit(() => void execFileSync("umount", ["--lazy", path]));
   const remount = (more: string) => void execFileSync("mount", ["-o", `remount,${more}`, path]);
-  const leaveFree = (bytes: number): void => {
+  /** The kernel refuses a size below the use, which a running member may raise at any moment. */
+  const leaveFree = (bytes: number, attempts = 20): void => {
     const { blocks, bfree, bsize } = statfsSync(path);
-    remount(`size=${(blocks - bfree) * bsize + bytes}`);
+    try {
+      remount(`size=${(blocks - bfree) * bsize + bytes}`);
+    } catch (error) {
+      if (attempts === 1) throw error;
+      leaveFree(bytes, attempts - 1);
+    }
   };
   return { path, remount, leaveFree };
 }
