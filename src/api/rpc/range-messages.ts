@@ -123,7 +123,7 @@ export function* sendInManyMessages(
       call.sendChunk(writer.view());
       yield (yield* sendHeld(call, held)) ? undefined : "drain";
       left -= message.records;
-      limit.records = nextRecordsMax(limit.records, message, requestBytesMax);
+      limit.records = nextRecordsMax(limit, message, requestBytesMax);
       yield* prepared(cursor);
       message = yield* encodeMessage(cursor, held, limit, left);
     }
@@ -164,10 +164,10 @@ export function* sendSelected(
 }
 
 /** The count doubles after a small message and halves after a large one (RS-03). */
-function nextRecordsMax(recordsMax: number, sent: Amount, requestBytesMax: number): number {
-  if (sent.bytes > 2 * requestBytesMax) return Math.max(1, Math.floor(recordsMax / 2));
-  const isSmall = sent.records === recordsMax && sent.bytes < requestBytesMax / 2;
-  return isSmall ? recordsMax * 2 : recordsMax;
+function nextRecordsMax(limit: Amount, sent: Amount, requestBytesMax: number): number {
+  if (sent.bytes > limit.bytes) return Math.max(1, Math.floor(limit.records / 2));
+  const isSmall = sent.records === limit.records && sent.bytes < requestBytesMax / 2;
+  return isSmall ? limit.records * 2 : limit.records;
 }
 
 /** Announces a message of a RangeStream, and leaves its first bytes in `writer`. */

@@ -17,7 +17,10 @@ export async function hasSocketHolder(lockDirectory: string): Promise<boolean> {
   return false;
 }
 
-/** The kernel accepts the connection even for a suspended process. In doubt, the answer is yes. */
+/**
+ * The kernel accepts the connection even for a suspended process. An unexpected error counts as a
+ * listener, so that a directory is never opened twice.
+ */
 function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ path }, () => {

@@ -7,7 +7,7 @@
 import { parentOf } from "#base";
 import { WriteCheck } from "#datadir";
 import { waitAtMost } from "#io";
-import { diagnose, type Finding, findingText } from "#runbook";
+import { diagnose, type Finding, failing, findingText } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature, Ports } from "../../core/feature.ts";
 import { type OpenPath, PresenceCheck } from "./presence-check.ts";
@@ -56,11 +56,11 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
       },
       warnings: () => {
         const nowMs = clock.monotonicMs();
-        const causes = [
-          ["disk-unwritable", lost === undefined && writes.problem(nowMs)],
-          ["witness-failing", core.repair.witness?.problem(nowMs)],
-        ] as const;
-        return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
+        const unwritable = lost === undefined ? writes.problem(nowMs) : undefined;
+        return [
+          ...failing("disk-unwritable", name, unwritable),
+          ...failing("witness-failing", name, core.repair.witness?.problem(nowMs)),
+        ];
       },
     },
     stored: undefined,
