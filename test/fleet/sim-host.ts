@@ -88,6 +88,7 @@ export class SimulatedHost {
         usesMachineId: false,
         name: this.name,
         zone: this.zone,
+        voterZones: [],
         version: "1",
         peerUrls: this.node.peerUrls,
         dataDirectory: DATA,

@@ -65,7 +65,9 @@ function findingsText(member: Probe["member"], states: readonly StateName[]): st
 }
 
 function nonLearner({ member }: Probe): string | undefined {
-  return member.status().isLearner ? "the local member is a learner" : undefined;
+  return member.isLearner && !member.replica.isServing
+    ? "the local member is a learner"
+    : undefined;
 }
 
 /** Each check's last result and its totals, for etcd_server_healthcheck(s_total). */

@@ -32,6 +32,7 @@ export class MemberStateReader {
     await waitAtMost(timers, PROBE_WAIT_MS, this.#probing);
     const status = member.status();
     const { fsyncSeconds, history } = member.capacity;
+    const { lagMs } = member.replica;
     return {
       id: member.id.toString(16),
       failure: this.#failure,
@@ -57,6 +58,7 @@ export class MemberStateReader {
       // JSON has no Infinity.
       fsyncSeconds: fsyncSeconds && Math.min(fsyncSeconds, Number.MAX_VALUE),
       electionTimeoutMs,
+      lagSeconds: lagMs && Math.floor(lagMs / 1_000),
       leaderPriority: member.priorities.of(member.id),
       isLeaderHeld: status.leader === member.id && member.priorities.isHeld,
     };

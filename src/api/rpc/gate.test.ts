@@ -206,6 +206,13 @@ test("Gate: a learner serves only Status and serializable ranges (FR-25)", async
   }
 });
 
+test("Gate: a replica that has caught up is admitted like a voter", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.isLearner = true;
+  rpc.member.replica.isServing = true;
+  assert.equal((await rpc.call("Cluster/MemberList", EMPTY)).code, 0);
+});
+
 test("Gate: a learner refuses all streams except Snapshot (FR-25)", async () => {
   const rpc = new RpcFixture();
   rpc.member.isLearner = true;

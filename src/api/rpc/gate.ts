@@ -1,7 +1,7 @@
 /**
  * Admits calls before a service sees them. It refuses calls that require a leader while there is
- * none (FR-21), calls that a learner may not serve (FR-25), and calls that use the state of a
- * quarantined member (integrity/).
+ * none (FR-21), calls that a learner other than a replica may not serve (FR-25), and calls that
+ * use the state of a quarantined member (integrity/).
  */
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
@@ -60,7 +60,8 @@ export class Gate {
 
   #refusalOf(policy: Policy, request: Buffer): EtcdError | undefined {
     const { member } = this.#options;
-    if (member.isLearner && !isForLearner(policy, request)) return errors.NotSupportedForLearner;
+    const isLimited = member.isLearner && !member.replica.isServing;
+    if (isLimited && !isForLearner(policy, request)) return errors.NotSupportedForLearner;
     const quarantine = quarantineErrorOf(member);
     if (quarantine === undefined || policy.inQuarantine === "served") return undefined;
     const isClusterWide = quarantine === errors.Corrupt;

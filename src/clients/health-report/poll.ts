@@ -160,6 +160,7 @@ function mergedMember(
   return {
     ...member,
     id,
+    ...(rows.some(({ isReplica }) => isReplica === true) && { isReplica: true }),
     zone: [...rows.map((row) => row.zone), ...zones.map((one) => one?.get(member.id))].find(
       Boolean,
     ),

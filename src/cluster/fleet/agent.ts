@@ -130,6 +130,7 @@ export class Agent {
     const listings = cluster === undefined ? this.#options.listings() : [];
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
+      voterZones: [...this.#options.settings.voterZones],
       secretUse: this.#options.settings.secretUse,
       formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
       unconfirmed: this.#state.unconfirmed,
@@ -191,7 +192,7 @@ export class Agent {
     const view = this.#observer.view(this.#observerInput());
     if (view === undefined) return [];
     return [
-      ...[...view.standbys, ...view.unfit].map(({ name, peerUrls, version }) => {
+      ...view.free.map(({ name, peerUrls, version }) => {
         return { name, peerUrls, release: `Holdfast ${version}` };
       }),
       ...missingStandbys(view).map(({ name, peerUrls }) => ({

@@ -9,6 +9,7 @@ import type { Agent } from "./agent.ts";
 import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type PublicId, publicStatus, withRealId } from "./public-status.ts";
+import { hasVoterZones } from "./record.ts";
 import { type FleetStatus, stopObjection } from "./status.ts";
 
 export function respond(status: number, type: string, body: string): HttpResponse {
@@ -37,13 +38,13 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
 }
 
 /**
- * A load balancer must not send clients to a host before its member votes. A new member knows its
+ * A load balancer must not send clients to a host before its member serves. A new member knows its
  * role only once it has caught up, which a passed health check has waited for.
  */
 function unlessLearner(health: HttpResponse, agent: Agent): HttpResponse {
   const { member } = agent.report();
   const isLearner = member?.members.some((row) => row.id === member.id && row.isLearner);
-  if (health.status !== 200 || isLearner !== true) return health;
+  if (health.status !== 200 || isLearner !== true || hasVoterZones(member?.record)) return health;
   const reason = "this host's member is a learner, and serves no clients yet";
   return respond(503, "application/json", JSON.stringify({ health: "false", reason }));
 }

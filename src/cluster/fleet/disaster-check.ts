@@ -1,7 +1,11 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
 import { quorumSize } from "#base";
-import { isSameCluster } from "./record.ts";
+import { hasVoterZones, isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./report.ts";
+
+export const CUT_LINK_WARNING =
+  "Stop the lost voters and their clients first: a cut link looks the same from here, and they would\n" +
+  "go on accepting writes that the new cluster never gets.";
 
 export interface DisasterCheck {
   readonly text: string;
@@ -10,7 +14,10 @@ export interface DisasterCheck {
 }
 
 /** `hosts` holds the reports of all hosts that respond, this host's first. */
-export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): DisasterCheck {
+export function checkDisaster(
+  hosts: readonly [HostReport, ...HostReport[]],
+  wallMs: number,
+): DisasterCheck {
   const [self] = hosts;
   const own = self.member;
   const peers = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
@@ -29,10 +36,12 @@ export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): Di
     return { text: `${lines.join("\n")}\n` };
   }
   const survivors = peers.filter(({ member }) => member !== undefined);
-  if (own === undefined || own.applied === 0) {
-    const others = survivors.filter((host) => host !== self);
+  if (own === undefined || own.applied === 0 || isIncomplete(own)) {
+    const others = survivors.filter((host) => host !== self && !isIncomplete(host.member));
     const advice = others.length > 0 ? `run this on one of ${namesOf(others)}` : "restore a backup";
-    return refuse(`${self.name} has no data; ${advice}`);
+    const lack =
+      (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
+    return refuse(`${self.name} ${lack}; ${advice}`);
   }
   const voters = own.members.filter(({ isLearner }) => !isLearner);
   const lost = voters.filter(({ id }) => !survivors.some(({ member }) => member?.id === id));
@@ -42,7 +51,9 @@ export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): Di
       "a majority of the voters is running; wait for the election, and check their logs",
     );
   }
-  const ahead = survivors.filter(({ member }) => member !== undefined && isAhead(member, own));
+  const ahead = survivors.filter(
+    ({ member }) => member !== undefined && !isIncomplete(member) && isAhead(member, own),
+  );
   if (ahead.length > 0) return refuse(`${namesOf(ahead)} has newer data; run this there`);
   const loss =
     lost.length >= quorum
@@ -52,10 +63,35 @@ export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): Di
   const lines = [
     `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are lost (${namesOf(lost)}).`,
     `${self.name} has the newest data: revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
+    ...survivors.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     loss,
     "If the lost hosts can be started with their disks, do that instead.",
+    ...(hasVoterZones(own.record) && lost.length >= quorum ? [CUT_LINK_WARNING] : []),
   ];
   return { text: `${lines.join("\n")}\n` };
+}
+
+/** The zones of this host and of the other survivors. */
+export function survivorZones(hosts: readonly [HostReport, ...HostReport[]]): string[] {
+  const [self] = hosts;
+  return hosts
+    .filter(({ cluster }) => isSameCluster(cluster, self.cluster))
+    .map(({ zone }) => zone);
+}
+
+/** A member gives its name to the cluster once it has caught up. */
+function isIncomplete(member: MemberReport | undefined): boolean {
+  const row = member?.members.find(({ id }) => id === member.id);
+  return row === undefined || (row.isLearner && row.name === "");
+}
+
+function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
+  if (member?.lagMs === undefined) return [];
+  const time = new Date(wallMs - member.lagMs).toISOString().replace(/\.\d+Z$/, "Z");
+  const ago = Math.ceil(member.lagMs / 1_000);
+  return [
+    `${name} last heard the leader at ${time} (${ago}s ago), and has every write before that.`,
+  ];
 }
 
 function isAhead(a: MemberReport, b: MemberReport): boolean {

@@ -1,6 +1,11 @@
 export { Agent } from "./agent.ts";
 export { clientRoutes, fleetMetrics, serveCommand } from "./client-api.ts";
-export { checkDisaster, type DisasterCheck } from "./disaster-check.ts";
+export {
+  checkDisaster,
+  CUT_LINK_WARNING,
+  type DisasterCheck,
+  survivorZones,
+} from "./disaster-check.ts";
 export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
 export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";

@@ -72,6 +72,12 @@ export class LocalMember {
     return alarms.map(({ memberId }) => formatId(memberId));
   }
 
+  /** The members that are not known to support voter zones. */
+  get outdated(): { readonly name: string }[] {
+    const obstacles = this.#member.negotiation.obstacles("voterZones");
+    return obstacles.map(({ id, name }) => ({ name: name || formatId(id) }));
+  }
+
   /** On the leader: the time since the member last took part in Raft. */
   silentMs(id: string): number {
     return this.#member.fleet.silentMs(parseId(id));
@@ -93,6 +99,7 @@ export class LocalMember {
   report(others: readonly HostReport[]): MemberReport {
     const { leader, raftTerm, currentRevision, incarnation, clusterVersion, fleet } = this.#member;
     const { applied, lastTerm, lastIndex } = fleet.logPosition();
+    const { lagMs } = this.#member.replica;
     const ids = others.flatMap(({ member }) => member?.id ?? []);
     return {
       id: this.id,
@@ -106,6 +113,7 @@ export class LocalMember {
       isServing: this.#isPublished && !this.isQuarantined,
       // A quarantined member may wait for its repair, and not for its disk.
       diskStalledMs: this.isQuarantined ? 0 : Math.floor(fleet.diskStalledMs()),
+      lagMs: lagMs && Math.floor(lagMs),
       members: this.#rows(),
       removed: ids.filter((id) => this.#member.isRemovedMember(parseId(id))),
       record: incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation),

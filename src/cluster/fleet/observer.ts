@@ -29,7 +29,10 @@ export interface ObserverOptions {
 }
 
 /** This host's member, if it runs, and the reports of all responding hosts with this one first. */
-type Observed = Pick<LocalMember, "leaderTerm" | "committed" | "storeBytes" | "repairing"> &
+type Observed = Pick<
+  LocalMember,
+  "leaderTerm" | "committed" | "storeBytes" | "repairing" | "outdated"
+> &
   Pick<LocalMember, "match" | "silentMs" | "isConnected" | "leaderPriority">;
 
 export interface ObserverInput {
@@ -118,6 +121,8 @@ export class Observer {
       progress: (id, agent) => this.#progress(id, agent, source, local),
       priorityOf: local && ((id) => local.leaderPriority(id)),
       repairing: local?.repairing ?? [],
+      outdated: local?.outdated ?? [],
+      lastIndex: source.lastIndex,
       deadAfterMs,
       isSizeLimit,
       standbyMs: ({ boot }) => nowMs - (this.#standbySinceMs.get(boot) ?? nowMs),

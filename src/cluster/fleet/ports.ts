@@ -11,6 +11,8 @@ export interface AgentSettings {
   readonly usesMachineId: boolean;
   readonly name: string;
   readonly zone: string;
+  /** The zones of --voter-zones; none if it was not given. */
+  readonly voterZones: readonly string[];
   readonly version: string;
   readonly peerUrls: readonly string[];
   /** How the peer port uses the cluster secret. Undefined if it does not. */
@@ -58,6 +60,8 @@ export type ManagedMember = Pick<
   | "isRemovedMember"
   | "alarms"
   | "priorities"
+  | "negotiation"
+  | "replica"
   | "readIndex"
   | "fleet"
 >;

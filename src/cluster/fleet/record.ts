@@ -57,6 +57,10 @@ export const FLEET_RECORD = object({
   incarnation: string,
   /** The number of voters wanted; 0 until the first leader has set it. */
   size: count,
+  /** The zones whose hosts may vote. Empty for all, and missing if never set. Since 0.5.0. */
+  voterZones: array(string).optional(),
+  /** The end of the log when the voter zones were cleared (voter-zones.ts in #apply). */
+  voterZonesUntil: count.optional(),
   placements: array(PLACEMENT),
   /** Since 0.5.0. */
   standbys: array(RECORDED_STANDBY).optional(),
@@ -81,11 +85,25 @@ export function isRunOn(
   return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
 }
 
-/** Whether priorities may move leadership to a member: they must not undo a restart or a drain. */
+export function hasVoterZones(record: FleetRecord | undefined): boolean {
+  return (record?.voterZones ?? []).length > 0;
+}
+
+export function mayVoteIn(
+  zone: string,
+  { voterZones = [] }: Pick<FleetRecord, "voterZones">,
+): boolean {
+  return voterZones.length === 0 || voterZones.includes(zone);
+}
+
+/** Whether priorities may move leadership to a member. They must not undo an operator's command. */
 export function mayGetLeadership(record: FleetRecord, id: string): boolean {
   const { restart, placements, drained } = record;
   if (restart?.state === "running") return false;
-  return !placements.some(({ memberId, host }) => memberId === id && drained.includes(host));
+  return !placements.some(
+    ({ memberId, host, zone }) =>
+      memberId === id && (drained.includes(host) || !mayVoteIn(zone, record)),
+  );
 }
 
 /** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
@@ -118,6 +136,26 @@ export function amend(
   return { ...record, ...changes, revision: record.revision + 1, events };
 }
 
+interface Recovery {
+  readonly incarnation: string;
+  readonly at: string;
+  readonly isCopy?: boolean;
+  /** The recovered member's ID in the lost cluster. */
+  readonly memberId: string;
+  /** The zones of the hosts that respond, the recovered one first. Empty without an agent. */
+  readonly zones: readonly string[];
+}
+
+/** A recovery from a replica moves the votes to the zones of the surviving replicas. */
+function voterZonesAfter(
+  before: FleetRecord,
+  { memberId, zones }: Recovery,
+): FleetRecord["voterZones"] {
+  const own = zones[0] ?? before.placements.find((one) => one.memberId === memberId)?.zone;
+  if (own === undefined || mayVoteIn(own, before)) return before.voterZones;
+  return [...new Set([own, ...zones])].filter((zone) => !mayVoteIn(zone, before)).sort();
+}
+
 /**
  * The fleet record that disaster recovery writes, so that hosts of `lost` join the new cluster.
  * With `isCopy`, that cluster still runs elsewhere, and its hosts must never do so.
@@ -125,11 +163,12 @@ export function amend(
 export function recordAfterDisaster(
   row: string | undefined,
   lost: ClusterRef,
-  recovery: { readonly incarnation: string; readonly at: string; readonly isCopy?: boolean },
+  recovery: Recovery,
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
   const changes = {
     incarnation: recovery.incarnation,
+    voterZones: voterZonesAfter(before, recovery),
     placements: [],
     standbys: undefined,
     drained: [],

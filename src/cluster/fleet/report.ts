@@ -28,6 +28,8 @@ const MEMBER_REPORT = object({
   isServing: boolean,
   /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
+  /** Of a replica that has caught up once: the time since it last had every committed write. */
+  lagMs: count.optional(),
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
@@ -64,6 +66,8 @@ export const HOST_REPORT = object({
   id: string,
   name: string,
   zone: string,
+  /** The host's --voter-zones. Absent up to 0.4.0, which cannot run in a fleet that has any. */
+  voterZones: array(string).optional(),
   version: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */

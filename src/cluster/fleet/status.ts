@@ -3,7 +3,14 @@ import { quorumSize, type ZoneTolerance, zoneTolerance } from "#base";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { missingStandbys } from "./plan/standbys.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
-import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
+import {
+  type FleetView,
+  hostsWithId,
+  isHealthy,
+  isReplica,
+  type MemberView,
+  votersOf,
+} from "./plan/view.ts";
 import {
   type ClusterRef,
   type FleetEvent,
@@ -23,11 +30,13 @@ export interface HostStatus {
   readonly version: string;
   readonly peerUrls: readonly string[];
   /** "waiting": the host is in no cluster yet. "foreign": it belongs to another cluster. */
-  readonly role: "leader" | "voter" | "learner" | "standby" | "waiting" | "foreign";
+  readonly role: "leader" | "voter" | "learner" | "replica" | "standby" | "waiting" | "foreign";
   readonly health: "healthy" | "catching-up" | "down";
   readonly memberId?: string | undefined;
   /** How many entries the member's apply was behind the leader when it reported. */
   readonly lag?: number | undefined;
+  /** Of a replica: the time since it last had every committed write. */
+  readonly lagSeconds?: number;
   readonly isDrained: boolean;
   readonly setAside: readonly string[];
   readonly note?: string | undefined;
@@ -37,6 +46,8 @@ export interface FleetStatus {
   readonly cluster?: ClusterRef | undefined;
   readonly leader?: string | undefined;
   readonly size: number;
+  /** Missing or empty if every zone may vote. */
+  readonly voterZones?: readonly string[] | undefined;
   readonly voters: number;
   readonly healthyVoters: number;
   readonly standbys: number;
@@ -79,6 +90,7 @@ export function statusOf(
     cluster,
     leader: members.find(({ isLeader }) => isLeader)?.name,
     size: record.size,
+    ...(record.voterZones && { voterZones: record.voterZones }),
     voters: voters.length,
     healthyVoters,
     standbys: view.standbys.length,
@@ -123,7 +135,9 @@ function finish(rows: readonly HostStatus[]): HostStatus[] {
 
 function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
   const { agent, isLeader, isLearner, isActive, hostId } = member;
-  const follower = isLearner ? "learner" : "voter";
+  const learner = isReplica(member) ? "replica" : "learner";
+  const follower = isLearner ? learner : "voter";
+  const lagMs = agent?.member?.lagMs;
   const running = member.isCaughtUp ? "healthy" : "catching-up";
   return {
     id: hostId ?? "",
@@ -135,6 +149,7 @@ function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
     health: isActive ? running : "down",
     memberId: member.id,
     lag,
+    ...(lagMs !== undefined && { lagSeconds: Math.floor(lagMs / 1_000) }),
     isDrained: member.isDrained,
     setAside: agent?.setAside ?? [],
     note: hostId === undefined && isActive ? "it has no agent" : undefined,
@@ -145,7 +160,7 @@ function otherStatus(host: HostReport, view: FleetView): HostStatus {
   const status = hostStatus(host, view.cluster);
   const isDrained = view.record.drained.includes(host.id);
   // Only one host per host id can get a member, so a clone is not shown as a standby.
-  const isClone = !view.standbys.includes(host) && hostsWithId(host.id, view).length > 1;
+  const isClone = !view.free.includes(host) && hostsWithId(host.id, view).length > 1;
   return {
     ...status,
     isDrained,
@@ -189,7 +204,7 @@ export function stopObjection(
   if (memberId === undefined) return undefined;
   const own = status.hosts.find((host) => host.memberId === memberId);
   if (status.leader === undefined) return "the cluster has no leader";
-  if (own === undefined || own.role === "learner") return undefined;
+  if (own === undefined || own.role === "learner" || own.role === "replica") return undefined;
   const restarting = status.restart?.current;
   if (restarting !== undefined && !isRunOn(restarting, own)) {
     return `${restarting.name} is restarting`;

@@ -25,7 +25,13 @@ export interface Context extends PeerOptions {
 /** What a member says of itself in its headers. */
 export type Identity = Pick<
   Context,
-  "serverVersion" | "holdfastVersion" | "zone" | "peerUrls" | "processId" | "compressesValues"
+  | "serverVersion"
+  | "holdfastVersion"
+  | "zone"
+  | "isReplica"
+  | "peerUrls"
+  | "processId"
+  | "compressesValues"
 > & { readonly handler: Pick<PeerHandler, "id" | "clusterId"> & Partial<PeerHandler> };
 
 export function makeContext(options: PeerOptions): Context {
@@ -69,6 +75,7 @@ function commonHeaders(context: Identity): Record<string, string> {
     [HEADER.holdfastVersion]: context.holdfastVersion,
     [HEADER.features]: PEER_FEATURES.join(","),
     ...(zone ? { [HEADER.zone]: Buffer.from(zone).toString("base64url") } : {}),
+    ...(context.isReplica === true && { [HEADER.replica]: "true" }),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(context.compressesValues === true && { [HEADER.compressedRecords]: COMPRESSED_RECORDS }),

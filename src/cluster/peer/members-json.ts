@@ -10,11 +10,12 @@ export function encodeMembers(members: readonly PeerMember[]): string {
 }
 
 function encodeMember(member: PeerMember): string {
-  const { id, peerUrls, isLearner, staysLearner, name, clientUrls } = member;
+  const { id, peerUrls, isLearner, staysLearner, isReplica, name, clientUrls } = member;
   const rest = JSON.stringify({
     peerURLs: peerUrls,
     ...(isLearner ? { isLearner } : {}),
     ...(staysLearner ? { staysLearner } : {}),
+    ...(isReplica ? { isReplica } : {}),
     ...(name === "" ? {} : { name }),
     ...(clientUrls.length === 0 ? {} : { clientURLs: clientUrls }),
   });
@@ -35,7 +36,7 @@ export function decodeMembers(text: string): PeerMember[] {
 
 function decodeMember(row: unknown): PeerMember {
   const fields = (row ?? {}) as Record<string, unknown>;
-  const { id, peerURLs, isLearner, staysLearner, name, clientURLs } = fields;
+  const { id, peerURLs, isLearner, staysLearner, isReplica, name, clientURLs } = fields;
   if (typeof id !== "bigint" || id <= 0n || id >= 1n << 64n) {
     throw new Error("a member in the list has no id");
   }
@@ -46,5 +47,6 @@ function decodeMember(row: unknown): PeerMember {
     clientUrls: stringsOf(clientURLs),
     isLearner: isLearner === true,
     ...(staysLearner === true ? { staysLearner } : {}),
+    ...(isReplica === true ? { isReplica } : {}),
   };
 }

@@ -174,9 +174,14 @@ class Network implements PeerNetwork {
   }
 
   releaseOf(id: bigint): PeerRelease | undefined {
-    const { handler, holdfastVersion: version, zone } = this.#context;
+    const { handler, holdfastVersion: version, zone, isReplica } = this.#context;
     if (id !== handler.id) return this.#peers.get(id)?.release;
-    return { version, features: PEER_FEATURES, ...(zone ? { zone } : {}) };
+    return {
+      version,
+      features: PEER_FEATURES,
+      ...(zone ? { zone } : {}),
+      ...(isReplica === true && { isReplica }),
+    };
   }
 
   isHoldfast(id: bigint): boolean {

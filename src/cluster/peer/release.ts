@@ -10,7 +10,8 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
   const features = headers[HEADER.features]?.split(",") ?? [];
   const version = headers[HEADER.holdfastVersion] ?? "";
   const zone = Buffer.from(headers[HEADER.zone] ?? "", "base64url").toString();
-  return { version, features, ...(zone !== "" && { zone }) };
+  const isReplica = headers[HEADER.replica] === "true";
+  return { version, features, ...(zone !== "" && { zone }), ...(isReplica && { isReplica }) };
 }
 
 /**

@@ -30,6 +30,8 @@ export interface PeerOptions {
   readonly holdfastVersion: string;
   /** The zone announced to peers, if it is not empty. */
   readonly zone?: string;
+  /** Whether --replica is announced to peers. */
+  readonly isReplica?: boolean;
   /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
   /** Connecting may take 1 s longer than this (PE-35). */

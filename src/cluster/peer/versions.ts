@@ -24,6 +24,8 @@ export const HEADER = {
   features: "x-holdfast-features",
   /** The sender's --zone in base64url, since it may be any text. Missing if it has none. */
   zone: "x-holdfast-zone",
+  /** "true" if the sender was started with --replica. */
+  replica: "x-holdfast-replica",
   /** The ID of the responding member. */
   memberId: "x-holdfast-member-id",
   /** Random for each process, in requests and responses (process-check.ts). */

@@ -8,6 +8,8 @@ import type { Absence, Picture, PictureMember, PictureStandby } from "./picture.
 const CLOCK_SECONDS_MAX = 1;
 /** A member lags if it is this many entries behind: more than commit between two reports. */
 const LAG_ENTRIES_MAX = 1_000;
+/** Longer than an election, during which every replica's lag grows. */
+const REPLICA_LAG_SECONDS_MAX = 10;
 
 const EXPLAINS_NO_QUORUM: ReadonlySet<string> = new Set([
   "rolled-back-no-quorum",
@@ -157,13 +159,15 @@ function presenceFindings(picture: Picture, member: PictureMember, row: MemberRo
       return [diagnose("address-taken", { name, foreignMember: absence.text })];
     }
     const facts = { name, id, place: placeOf(picture) };
+    if (member.isReplica === true) return [diagnose("replica-unreachable", facts)];
     return [
       diagnose("unreachable", { ...facts, isSeenByMembers: isSeenByMembers(picture, member) }),
     ];
   }
   const found = report === undefined || report.isPartial === true ? unchecked(name, absence) : [];
   if (report === undefined || report.faults.length > 0) return found;
-  if (role === "no leader") return [diagnose("isolated", { name }), ...found];
+  const isCutOff = role === "replica" && report.member?.status?.leader === undefined;
+  if (role === "no leader" || isCutOff) return [diagnose("isolated", { name }), ...found];
   // Reads are expected to fail on a learner and under an alarm.
   const failure = report.member?.failure;
   if (failure === undefined || role === "learner" || picture.alarms.length > 0) return found;
@@ -182,12 +186,15 @@ function unchecked(name: string, absence: Absence | undefined): Finding[] {
 }
 
 function progressFindings({ report }: PictureMember, row: MemberRow): Finding[] {
-  const { name, lagEntries: entries = 0, quotaShare = 0 } = row;
+  const { name, role, lagEntries: entries = 0, lagSeconds: seconds = 0, quotaShare = 0 } = row;
   const { revision = 0, isCompacted = false } = report?.member?.status ?? {};
   const percent = Math.round(quotaShare * 100);
   const use = { name, place: report?.place, percent, revision, isCompacted };
   return [
-    ...(entries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries })] : []),
+    ...(entries > LAG_ENTRIES_MAX && role !== "replica"
+      ? [diagnose("lagging", { name, entries })]
+      : []),
+    ...(seconds > REPLICA_LAG_SECONDS_MAX ? [diagnose("replica-lagging", { name, seconds })] : []),
     ...(quotaShare > NEARLY_USED_SHARE ? [diagnose("quota-nearly-used", use)] : []),
   ];
 }

@@ -6,6 +6,7 @@ export type Role =
   | "leader"
   | "follower"
   | "learner"
+  | "replica"
   | "no leader"
   | "unstarted"
   /** The member runs, but takes no part in Raft until it has been repaired. */
@@ -25,6 +26,8 @@ export interface MemberRow {
   readonly term: number | undefined;
   /** Entries that the leader has committed and this member has not applied. */
   readonly lagEntries: number | undefined;
+  /** Of a replica: the time since it last had every committed write. */
+  readonly lagSeconds?: number;
   readonly dbBytes: number | undefined;
   /** The fraction of the quota in use, from 0 to 1. */
   readonly quotaShare: number | undefined;
@@ -72,7 +75,7 @@ export function rowsOf(picture: Picture): MemberRow[] {
 
 function rowOf(picture: Picture, member: PictureMember, committed: number | undefined): MemberRow {
   const { status, links = [], ...state } = member.report?.member ?? {};
-  const { fsyncSeconds, leaderPriority, isLeaderHeld }: Partial<MemberState> = state;
+  const { fsyncSeconds, lagSeconds, leaderPriority, isLeaderHeld }: Partial<MemberState> = state;
   const clocks = links.flatMap(({ clockSeconds }) => clockSeconds ?? []).map(Math.abs);
   return {
     id: member.id,
@@ -85,6 +88,7 @@ function rowOf(picture: Picture, member: PictureMember, committed: number | unde
       status === undefined || committed === undefined
         ? undefined
         : Math.max(0, committed - status.applied),
+    ...(lagSeconds !== undefined && { lagSeconds }),
     dbBytes: status?.dbBytes,
     quotaShare: status?.quotaBytes ? status.inUseBytes / status.quotaBytes : undefined,
     fsyncSeconds,
@@ -105,7 +109,7 @@ function roleOf(picture: Picture, member: PictureMember): Role {
   }
   if (report.faults.some(({ state }) => RECOVERING.has(state))) return "recovering";
   const { id, status } = report.member ?? {};
-  if (status?.isLearner === true) return "learner";
+  if (status?.isLearner === true) return member.isReplica === true ? "replica" : "learner";
   if (status?.leader === undefined) return "no leader";
   return status.leader === id ? "leader" : "follower";
 }

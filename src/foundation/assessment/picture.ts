@@ -56,6 +56,8 @@ const MEMBER_STATE = object({
   links: array(LINK),
   fsyncSeconds: number.optional(),
   electionTimeoutMs: number.optional(),
+  /** On a replica: the time since it last had every committed write. */
+  lagSeconds: number.optional(),
   leaderPriority: number.optional(),
   isLeaderHeld: boolean.optional(),
   /** The peer URLs that its flags advertise, unless it keeps the member list up to date itself. */
@@ -101,6 +103,7 @@ const PICTURE_MEMBER = object({
   peerUrls: array(string),
   clientUrls: array(string),
   isLearner: boolean,
+  isReplica: boolean.optional(),
   zone: string.optional(),
 });
 

@@ -54,7 +54,7 @@ export {
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.ts";
-export { chooseSuccessor, othersNeeded, restartRank } from "./member-rules.ts";
+export { chooseSuccessor, othersNeeded, REPLICAS_MAX, restartRank } from "./member-rules.ts";
 export { quorumSize } from "./quorum-size.ts";
 export {
   fatalZones,

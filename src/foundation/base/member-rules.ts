@@ -5,6 +5,9 @@
 import { PRIORITY_DEFAULT } from "./limits.ts";
 import { quorumSize } from "./quorum-size.ts";
 
+/** The leader sends every write to each replica. */
+export const REPLICAS_MAX = 9;
+
 /**
  * How many of the other voters must be healthy before one of `voters` goes. A stopped voter still
  * counts toward the size of the quorum, and a removed one does not.

@@ -48,9 +48,11 @@ export interface PeerMember {
   readonly isLearner: boolean;
   /** The member replaces a learner that lost its data, so must not be promoted. Default: false. */
   readonly staysLearner?: boolean;
+  /** The learner is a replica. Default: false. */
+  readonly isReplica?: boolean;
 }
 
-/** What a member announces to its peers: its Holdfast version, features and zone. */
+/** What a member announces to its peers. */
 export interface PeerRelease {
   /** The Holdfast version, such as "0.3.0"; empty for etcd. */
   readonly version: string;
@@ -58,6 +60,8 @@ export interface PeerRelease {
   readonly features: readonly string[];
   /** The member's --zone. Missing if it has none, and before Holdfast 0.3. */
   readonly zone?: string;
+  /** The member was started with --replica. */
+  readonly isReplica?: true;
 }
 
 /** For messages: "etcd", or "Holdfast" and its version. */

@@ -8,6 +8,7 @@ import { CLUSTER_STATES } from "./cluster-states.ts";
 import { MEMBER_STATES } from "./member-states.ts";
 import { OUTPUT_STATES } from "./output-states.ts";
 import { QUOTA_STATES } from "./quota-states.ts";
+import { REPLICA_STATES } from "./replica-states.ts";
 import { REPORT_STATES } from "./report-states.ts";
 import { RESOURCE_STATES } from "./resource-states.ts";
 import { RULE_STATES } from "./rule-states.ts";
@@ -20,6 +21,7 @@ const TABLE = {
   ...SETTING_STATES,
   ...ALARM_STATES,
   ...CLUSTER_STATES,
+  ...REPLICA_STATES,
   ...REPORT_STATES,
   ...AGREEMENT_STATES,
   ...RESOURCE_STATES,

@@ -82,6 +82,12 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   },
   {
     group: "Cluster",
+    name: "fleet voter-zones",
+    summary: "Moves the votes to other zones; all other hosts run replicas",
+    load: async () => (await fleet()).voterZones,
+  },
+  {
+    group: "Cluster",
     name: "fleet drain",
     summary: "Moves the member off a host",
     load: async () => (await fleet()).drain,

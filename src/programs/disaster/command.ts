@@ -268,8 +268,8 @@ function printRecovered(survivor: Survivor, io: DisasterIo): number {
         `${survivor.faults.join("; ")}): the disk may be failing. The previous data is kept in before-disaster-*`,
     );
   }
-  const former = survivor.store.mark?.before.members ?? [];
-  io.stdout(`${recoveredText(survivor)}\n${rejoinText({ ...survivor, own, former })}`);
+  const { members: former = [], replicas = [] } = survivor.store.mark?.before ?? {};
+  io.stdout(`${recoveredText(survivor)}\n${rejoinText({ ...survivor, own, former, replicas })}`);
   return Exit.SUCCESS;
 }
 

@@ -16,6 +16,8 @@ export interface RecoveryMark {
     readonly revision: number;
     readonly keys: number;
     readonly members: readonly MemberRecord[];
+    /** The IDs of the members that were replicas. */
+    readonly replicas: readonly bigint[];
   };
   /** The directory that holds the data from before the recovery. */
   readonly keptDirectory: string;
@@ -32,6 +34,7 @@ export function putMark(backend: Backend, mark: RecoveryMark): void {
     revision: before.revision,
     keys: before.keys,
     members: before.members.map(encodeMemberRecord),
+    replicas: before.replicas.map((id) => id.toString(16)),
     keptDirectory: mark.keptDirectory,
     keptWalDirectory: mark.keptWalDirectory,
   };
@@ -51,6 +54,7 @@ export function readMark(backend: Backend): RecoveryMark | undefined {
       revision: row.revision,
       keys: row.keys,
       members: row.members.flatMap((member) => decodeMemberRecord(member) ?? []),
+      replicas: (row.replicas ?? []).map((id) => BigInt(`0x${id}`)),
     },
     keptDirectory: row.keptDirectory,
     keptWalDirectory: row.keptWalDirectory,
@@ -65,6 +69,8 @@ interface Row {
   readonly revision: number;
   readonly keys: number;
   readonly members: readonly string[];
+  /** Since 0.5.0. */
+  readonly replicas?: readonly string[];
   readonly keptDirectory: string;
   readonly keptWalDirectory?: string;
 }

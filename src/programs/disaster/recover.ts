@@ -84,6 +84,8 @@ export interface RecoverOptions {
   readonly disk: Disk;
   /** The data is a copy, and its cluster runs elsewhere. The new cluster does not replace that. */
   readonly isCopy?: boolean;
+  /** In a fleet: the zones of the hosts that respond, the recovered one first. */
+  readonly zones?: readonly string[];
   /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
 }
@@ -197,8 +199,9 @@ async function makeSingleMemberCluster(
   survivor: IntactSurvivor,
   replay: Replay,
   paths: DataDirectory,
-  { disk, plan, isCopy = false }: DraftOptions,
+  options: DraftOptions,
 ): Promise<void> {
+  const { disk, plan } = options;
   const { backend } = replay;
   const { log } = survivor;
   const before = {
@@ -223,21 +226,7 @@ async function makeSingleMemberCluster(
   };
   writeMembership(backend, [record]);
   backend.delete("local", CHECKPOINT_KEY);
-  const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
-  const lost = {
-    id: formatId(log.clusterId),
-    incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
-  };
-  const at = new Date(systemClock.wallMs()).toISOString();
-  backend.put(
-    "cluster",
-    RECORDS.fleet.key,
-    Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at, isCopy })),
-  );
-  backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
-  const earlier = ancestorsIn(backend.get("cluster", CLUSTER_ANCESTRY));
-  // A copy does not succeed its original, so a restore must never prefer its backups.
-  writeAncestors(backend, clusterId, isCopy ? [] : [lost.incarnation ?? lost.id, ...earlier]);
+  recordSuccession(backend, log, { clusterId, incarnation }, options);
   bumpRevision(backend, replay.revision + REVISION_BUMP);
   // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };
@@ -247,7 +236,12 @@ async function makeSingleMemberCluster(
   const digest = { index: point.index, a: lanes.readInt32LE(0), b: lanes.readInt32LE(4) };
   backend.put("meta", META_DIGEST, encodeStateDigest(digest));
   putMark(backend, {
-    before: { ...before, memberId: log.memberId, clusterId: log.clusterId },
+    before: {
+      ...before,
+      memberId: log.memberId,
+      clusterId: log.clusterId,
+      replicas: survivor.replicas,
+    },
     keptDirectory: plan.keptDirectory,
     keptWalDirectory: plan.log?.kept,
   });
@@ -264,6 +258,38 @@ async function makeSingleMemberCluster(
     { clock: systemClock, bootstrap },
   );
   await wal.close();
+}
+
+/** Records the new incarnation and the one that it replaces, for the fleet and for backups. */
+function recordSuccession(
+  backend: Backend,
+  log: IntactSurvivor["log"],
+  { clusterId, incarnation }: { readonly clusterId: bigint; readonly incarnation: string },
+  { isCopy = false, zones = [] }: RecoverOptions,
+): void {
+  const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
+  const lost = {
+    id: formatId(log.clusterId),
+    incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
+  };
+  const at = new Date(systemClock.wallMs()).toISOString();
+  backend.put(
+    "cluster",
+    RECORDS.fleet.key,
+    Buffer.from(
+      recordAfterDisaster(fleet, lost, {
+        incarnation,
+        at,
+        isCopy,
+        memberId: formatId(log.memberId),
+        zones,
+      }),
+    ),
+  );
+  backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
+  const earlier = ancestorsIn(backend.get("cluster", CLUSTER_ANCESTRY));
+  // A copy does not succeed its original, so a restore must never prefer its backups.
+  writeAncestors(backend, clusterId, isCopy ? [] : [lost.incarnation ?? lost.id, ...earlier]);
 }
 
 function emptyTable(backend: Backend, table: "members" | "members_removed" | "alarm"): void {

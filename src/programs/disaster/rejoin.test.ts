@@ -20,6 +20,7 @@ test("rejoinText: adds each lost member in turn, with the --initial-cluster of t
     walDirectory: "/wal/m2",
     own,
     former: [member(3n), member(2n), member(1n)],
+    replicas: [],
   });
   const flat = text.replaceAll(/ \\\n\s+/g, " ");
   const start = "holdfast --name m2 --data-dir '/var/lib/my data' --wal-dir /wal/m2";
@@ -50,7 +51,13 @@ test("rejoinText: a member advertised by host name listens on 0.0.0.0 at the sam
     peerUrls: ["https://m1.example.com:2380", "https://[fd00::1]:2380"],
     clientUrls: ["http://localhost:2379", "https://m1.example.com:443", "http://10.0.0.1:2379"],
   };
-  const text = rejoinText({ directory: "/d", walDirectory: undefined, own, former: [] });
+  const text = rejoinText({
+    directory: "/d",
+    walDirectory: undefined,
+    own,
+    former: [],
+    replicas: [],
+  });
   const valueOf = (flag: string): string | undefined =>
     new RegExp(`${flag} (\\S+)`).exec(text)?.[1];
   assert.equal(valueOf("--listen-peer-urls"), "'https://0.0.0.0:2380,https://[fd00::1]:2380'");
@@ -63,4 +70,18 @@ test("rejoinText: a member advertised by host name listens on 0.0.0.0 at the sam
 test("quote: quotes only words with shell metacharacters", () => {
   assert.equal(quote("/var/lib/etcd-1_a.b"), "/var/lib/etcd-1_a.b");
   assert.equal(quote("it's $HOME"), `'it'\\''s $HOME'`);
+});
+
+test("rejoinText: replicas stay replicas, unless one of them was recovered: then the roles swap", () => {
+  const former = [1n, 2n, 3n, 4n].map((id) => member(id));
+  const stepsAfter = (id: bigint): string[] => {
+    const facts = { directory: "/d", walDirectory: undefined, former, replicas: [3n, 4n] };
+    const text = rejoinText({ ...facts, own: { ...member(id), id: 77n } });
+    return text.match(/without --replica|Add \w+|--replica|member promote/g) ?? [];
+  };
+  assert.equal(stepsAfter(1n).join(), "Add m2,member promote,Add m3,--replica,Add m4,--replica");
+  assert.equal(
+    stepsAfter(3n).join(),
+    "without --replica,Add m4,member promote,Add m1,--replica,Add m2,--replica",
+  );
 });

@@ -13,6 +13,8 @@ export interface RejoinFacts {
   readonly own: MemberRecord;
   /** All previous members, sorted by ID. The recovered one is recognized by its peer URLs. */
   readonly former: readonly MemberRecord[];
+  /** The IDs of those that were replicas. */
+  readonly replicas: readonly bigint[];
 }
 
 /** Variables, because the command that promotes a member runs `holdfast ctl` twice. */
@@ -27,14 +29,21 @@ const TLS_LINES = [
 ];
 
 export function rejoinText(facts: RejoinFacts): string {
-  const { own, former } = facts;
+  const { own, former, replicas } = facts;
+  const wasReplica = former.some(
+    (member) => sharesUrl(member, own) && replicas.includes(member.id),
+  );
+  // After a recovery from a replica, the two sites swap their roles.
+  const isReplica = ({ id }: MemberRecord): boolean => replicas.includes(id) !== wasReplica;
   const others = former
     .filter((member) => !sharesUrl(member, own))
-    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+    .sort(
+      (a, b) => Number(isReplica(a)) - Number(isReplica(b)) || (nameOf(a) < nameOf(b) ? -1 : 1),
+    );
   const usesTls = [...own.peerUrls, ...own.clientUrls].some((url) => url.startsWith("https:"));
   const lines = [
     ...(usesTls ? TLS_LINES : []),
-    "1. Start the service as usual (systemctl start holdfast), or by hand:",
+    `1. Start the service ${wasReplica ? "without --replica" : "as usual"} (systemctl start holdfast), or by hand:`,
     "",
     ...startLines(own, facts.directory, facts.walDirectory),
     "",
@@ -47,7 +56,7 @@ export function rejoinText(facts: RejoinFacts): string {
   let known = [own];
   for (const [position, other] of others.entries()) {
     known = [...known, other];
-    lines.push(...joinLines(position + 3, own, other, known));
+    lines.push(...joinLines(position + 3, own, { ...other, isLearner: isReplica(other) }, known));
   }
   return lines.join("\n");
 }
@@ -56,6 +65,7 @@ function checkText(own: MemberRecord): string {
   return `Check that it is healthy:\n\n   ${ctl(own)} endpoint health`;
 }
 
+/** `other.isLearner`: it is to be a replica. */
 function joinLines(
   step: number,
   own: MemberRecord,
@@ -65,8 +75,8 @@ function joinLines(
   const name = nameOf(other);
   // Look the member up by its peer URLs: it has no name until it has started.
   const listed = other.peerUrls.join(",");
-  return [
-    `${step}. Add ${name}. On any host:`,
+  const start = [
+    `${step}. Add ${name}${other.isLearner ? " as a replica" : ""}. On any host:`,
     "",
     `   ${ctl(own)} member add ${quote(name)} --learner --peer-urls=${urls(other.peerUrls)}`,
     "",
@@ -74,6 +84,10 @@ function joinLines(
     "",
     ...startLines(other, undefined, undefined, known),
     "",
+  ];
+  if (other.isLearner) return start;
+  return [
+    ...start,
     `   Promote it; this fails until it has caught up, so retry if needed:`,
     "",
     `   ${ctl(own)} member promote $(${ctl(own)} member list | awk -F', ' '$4=="${listed}"{print $1}')`,
@@ -104,6 +118,7 @@ function startLines(
     const cluster = known.flatMap((row) => row.peerUrls.map((url) => `${nameOf(row)}=${url}`));
     flags.push(`--initial-cluster ${quote(cluster.join(","))}`, "--initial-cluster-state existing");
   }
+  if (member.isLearner) flags.push("--replica");
   const lines = ["holdfast", ...flags].map((part, at) =>
     at === 0 ? `   ${part}` : `     ${part}`,
   );

@@ -1,6 +1,8 @@
 /** Formats the reports of `holdfast disaster` for the operator. No I/O. */
+import type { MemberRecord } from "#apply";
 import { quorumSize } from "#base";
 import { formatId } from "#datadir";
+import { CUT_LINK_WARNING } from "#fleet";
 import type { Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";
 
@@ -11,9 +13,8 @@ export function survivorText(survivor: Survivor): string {
   if (log !== undefined) {
     const own = members.find(({ id }) => id === log.memberId);
     const name = own === undefined || own.name === "" ? "(no name yet)" : own.name;
-    const role = own === undefined ? ", removed" : own.isLearner ? ", a learner" : "";
     rows.push(
-      ["member", `${name}, id ${formatId(log.memberId)}${role}`],
+      ["member", `${name}, id ${formatId(log.memberId)}${roleOf(survivor, own)}`],
       ["cluster", `${formatId(log.clusterId)}${incarnationOf(survivor)}`],
       ["members", members.map(nameOf).sort().join(", ")],
       ["term", String(log.term)],
@@ -29,10 +30,22 @@ export function survivorText(survivor: Survivor): string {
   }
   if (log !== undefined)
     rows.push(["last write", `${timeText(log.lastWriteMs)} (WAL modification time)`]);
+  if (survivor.currentAtMs !== undefined)
+    rows.push([
+      "leader heard",
+      `${timeText(survivor.currentAtMs)} (it has every write before that)`,
+    ]);
   rows.push(["integrity", integrityOf(survivor)]);
   if (store?.mark !== undefined) rows.push(["recovered", "yes, and not started since"]);
   const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
   return [directory, ...lines, ...faults.map((fault) => `  FAULT         ${fault}`), ""].join("\n");
+}
+
+function roleOf({ isIncomplete, currentAtMs }: Survivor, own: MemberRecord | undefined): string {
+  if (isIncomplete) return ", has never caught up";
+  if (own === undefined) return ", removed";
+  if (currentAtMs !== undefined) return ", a replica";
+  return own.isLearner ? ", a learner" : "";
 }
 
 function incarnationOf({ store }: Survivor): string {
@@ -94,6 +107,12 @@ function missingLines({
           "every acknowledged",
         "write is on at least one of them, and the most advanced one has all of them",
       ];
+  if (isMajority && chosen.currentAtMs !== undefined) {
+    lines.push(
+      `This replica last heard the leader at ${timeText(chosen.currentAtMs)}, and has every write before that.`,
+      ...CUT_LINK_WARNING.split("\n"),
+    );
+  }
   if (missing.known > 0) {
     lines.push(
       `At least ${missing.known} entries are missing: index ${log.lastIndex + missing.known} is known ` +

@@ -5,17 +5,19 @@
  * verdict.ts compares the results of several directories.
  */
 import { statSync } from "node:fs";
-import { closing } from "#base";
+import { closing, parseJsonObject } from "#base";
 import { openAlarms } from "#alarm";
 import { CLUSTER_INCARNATION, decodeMemberRecord, type MemberRecord } from "#apply";
-import { type AppliedPoint, type Backend, openStoreReadOnly } from "#backend";
+import { type AppliedPoint, type Backend, openStoreReadOnly, scanAll } from "#backend";
 import {
   changeMembers,
   type DataDirectory,
   findDataDirectory,
+  formatId,
   bootEpochPaths,
   readWatermarks,
   readBootEpoch,
+  readCurrentAt,
   RECOVERY_READY,
   REJOIN_NOTE,
   requestOf,
@@ -31,7 +33,7 @@ import {
 } from "#host";
 import { openStore } from "#mvcc";
 import { listSegments, readWal, walExists, WalReader } from "#wal";
-import { AlarmAction, type AlarmRequest, AlarmType, type Entry } from "#wire";
+import { AlarmAction, type AlarmRequest, AlarmType, type Entry, RECORDS } from "#wire";
 import { yieldToLoop } from "#io";
 import { readMark, type RecoveryMark } from "./mark.ts";
 
@@ -94,11 +96,19 @@ export interface Survivor extends Place {
   readonly repair: RepairFacts;
   /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
+  /** The IDs of the members that were started with --replica, and are learners. */
+  readonly replicas: readonly bigint[];
+  /** Of a replica: when it last had every committed write, by its host's clock. */
+  readonly currentAtMs: number | undefined;
+  /** It joined as a learner and has never caught up, so it may lack any part of the data. */
+  readonly isIncomplete: boolean;
   /** The IDs of members marked as corrupt, as far as this one knows. */
   readonly divergent: readonly bigint[];
   /** The path of the store that was read; undefined if there is none. */
   readonly storeDirectory: string | undefined;
 }
+
+type Announced = Partial<Record<string, { readonly isReplica?: unknown }>>;
 
 const NOTHING_KNOWN: RepairFacts = {
   committed: 0,
@@ -154,6 +164,9 @@ function unread(place: Place, ...faults: string[]): Survivor {
     store: undefined,
     repair: NOTHING_KNOWN,
     members: [],
+    replicas: [],
+    currentAtMs: undefined,
+    isIncomplete: false,
     divergent: [],
     storeDirectory: undefined,
   };
@@ -164,7 +177,12 @@ class Inspection {
   readonly #paths: DataDirectory;
   readonly #faults: string[] = [];
   readonly #members = new Map<bigint, MemberRecord>();
+  /** The IDs of removed members, in hex. */
+  readonly #removed = new Set<string>();
   readonly #divergent = new Set<bigint>();
+  /** The feature record, which has what each member has announced. */
+  #features: string | undefined;
+  #currentAtMs: number | undefined;
   #store: StoreFacts | undefined;
   #log: LogFacts | undefined;
   #repair = NOTHING_KNOWN;
@@ -198,6 +216,7 @@ class Inspection {
     if (this.#storeDirectory !== undefined) giveOwner(`${root}/member`, this.#storeDirectory);
     return {
       ...this.#place,
+      ...this.#replicaFacts(),
       isLocked: false,
       isUnfinished: false,
       faults: this.#faults,
@@ -207,6 +226,22 @@ class Inspection {
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
       divergent: [...this.#divergent],
       storeDirectory: this.#storeDirectory,
+    };
+  }
+
+  #replicaFacts(): Pick<Survivor, "currentAtMs" | "isIncomplete" | "replicas"> {
+    const self = this.#log?.memberId ?? 0n;
+    const own = this.#members.get(self);
+    const announced = Object(parseJsonObject(this.#features ?? "")?.["members"]) as Announced;
+    const learners = [...this.#members.values()].filter(({ isLearner }) => isLearner);
+    return {
+      replicas: learners
+        .map(({ id }) => id)
+        .filter((id) => announced[formatId(id)]?.isReplica === true),
+      currentAtMs: own?.isLearner === true ? this.#currentAtMs : undefined,
+      // A member gives its name to the cluster once it has caught up.
+      isIncomplete:
+        own === undefined ? !this.#removed.has(formatId(self)) : own.isLearner && own.name === "",
     };
   }
 
@@ -245,6 +280,8 @@ class Inspection {
       const member = decodeMemberRecord(value.toString());
       if (member !== undefined) this.#members.set(member.id, member);
     }
+    for (const { key } of scanAll(backend, "members_removed")) this.#removed.add(key.toString());
+    this.#features = backend.get("cluster", RECORDS.features.key)?.toString();
   }
 
   /** Reads the WAL from the store's applied index. Without a store, still finds the WAL's end. */
@@ -291,6 +328,7 @@ class Inspection {
   async #readRepairFacts(): Promise<void> {
     const { bootEpoch, watermarks } = bootEpochPaths(this.#paths);
     const known = (await readWatermarks(hostDisk, watermarks)) ?? [];
+    this.#currentAtMs = await readCurrentAt(hostDisk, this.#paths);
     this.#repair = {
       committed: Math.max(0, ...known.map(({ stable }) => stable)),
       quarantine: (await readBootEpoch(hostDisk, bootEpoch))?.lost,
@@ -303,11 +341,15 @@ class Inspection {
     changeMembers(entry, {
       members: () => [...rows.values()],
       putMember: (member) => void rows.set(member.id, member),
-      removeMember: (id) => void rows.delete(id),
+      removeMember: (id) => {
+        rows.delete(id);
+        this.#removed.add(formatId(id));
+      },
     });
     const operation = requestOf(entry)?.operation;
     if (operation?.kind === "alarm") this.#followAlarm(operation.alarm);
     if (operation?.kind !== "memberAttributesSet") return;
+    this.#features = operation.features ?? this.#features;
     const member = rows.get(operation.memberId);
     if (member !== undefined) rows.set(member.id, { ...member, ...operation.attributes });
   }

@@ -53,6 +53,13 @@ export interface HashDisagreement {
 
 /** Explains why no survivor is usable, and what to do. */
 function noneText(survivors: readonly Survivor[]): string {
+  const joining = survivors.find((survivor) => isIntact(survivor) && survivor.isIncomplete);
+  if (joining !== undefined) {
+    return (
+      `${joining.directory} was joining and has never caught up, so it has only part of the data; ` +
+      "give another survivor, or restore a backup (holdfast utl snapshot restore)"
+    );
+  }
   if (survivors.some(({ isLocked }) => isLocked)) {
     return "a directory is in use, see FAULT; stop that member and try again";
   }
@@ -69,7 +76,7 @@ export function assessSurvivors(
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
   const divergent = divergentIn(intact);
-  const ranked = intact.toSorted(byProgress);
+  const ranked = intact.filter(({ isIncomplete }) => !isIncomplete).sort(byProgress);
   const chosen = ranked.find(({ log }) => !divergent.has(log.memberId)) ?? ranked[0];
   if (chosen === undefined) {
     return {
@@ -177,11 +184,12 @@ function warningsOf(
   divergent: ReadonlySet<bigint>,
 ): string[] {
   const warnings: string[] = [];
-  for (const { directory, log } of survivors) {
-    // Only a survivor that is damaged or marked as corrupt can be ahead of the chosen one.
+  for (const { directory, log, isIncomplete } of survivors) {
+    // Only a survivor that is damaged, incomplete or marked as corrupt can be ahead.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;
-    const reason = divergent.has(log.memberId) ? "its cluster had marked it as corrupt" : "damaged";
+    const unusable = isIncomplete ? "it has never caught up" : "damaged";
+    const reason = divergent.has(log.memberId) ? "its cluster had marked it as corrupt" : unusable;
     warnings.push(
       `${directory} is more advanced (last term ${log.lastTerm}, index ${log.lastIndex}), but ${reason}: ` +
         (entries > 0 ? `${entries} entries of its log are not recovered` : "it is not used"),
@@ -212,7 +220,7 @@ function warningsOf(
   const own = chosen.members.find(({ id }) => id === chosen.log.memberId);
   if (own === undefined) {
     warnings.push(`member ${chosen.log.memberId.toString(16)} had been removed from its cluster`);
-  } else if (own.isLearner) {
+  } else if (own.isLearner && chosen.currentAtMs === undefined) {
     warnings.push(`${own.name} was a learner: it may be far behind the voting members`);
   }
   return warnings;

@@ -1,7 +1,7 @@
 /** Both sides of `holdfast disaster` when a fleet agent is running: the command and the agent. */
 import { hostDisk } from "#host";
 import { askAgent } from "./agent-socket.ts";
-import { recover } from "./recover.ts";
+import { recover, type RecoverOptions } from "./recover.ts";
 import { recoveredText } from "./report.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { isIntact, assessSurvivors } from "./verdict.ts";
@@ -37,13 +37,16 @@ export async function recoverThroughAgent(
 }
 
 /** Recovers the member, which its agent has stopped and locked. Returns the summary text. */
-export async function recoverStopped(place: Place, isCopy: boolean): Promise<string> {
+export async function recoverStopped(
+  place: Place,
+  fleet: Pick<RecoverOptions, "isCopy" | "zones">,
+): Promise<string> {
   const survivor = await readSurvivor(place);
   const { chosen, refusals } = assessSurvivors([survivor], undefined);
   if (chosen === undefined || refusals.length > 0) {
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }
-  await recover(chosen, { disk: hostDisk, isCopy, onStep: () => undefined });
+  await recover(chosen, { disk: hostDisk, ...fleet, onStep: () => undefined });
   const recovered = await readSurvivor(place);
   if (isIntact(recovered)) return recoveredText(recovered);
   throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);

@@ -191,6 +191,12 @@ export class Raft {
     else this.#tickElection(mayCampaign);
   }
 
+  /** Only a member that cannot campaign, such as a learner, keeps its leader for that long. */
+  get isLeaderOverdue(): boolean {
+    const isFollowing = this.role === "follower" && this.lead !== NONE;
+    return isFollowing && this.#electionElapsed >= this.#randomizedTimeout;
+  }
+
   #tickElection(mayCampaign: boolean): void {
     this.#electionElapsed += 1;
     if (!this.isPromotable || this.#electionElapsed < this.#randomizedTimeout) return;
@@ -752,10 +758,11 @@ export class Raft {
     return true;
   }
 
-  #broadcastHeartbeat(context: Buffer): void {
+  /** Only voters confirm a read, so learners are left out of a round that is made for one. */
+  #broadcastHeartbeat(context: Buffer, isForRead = false): void {
     for (const id of this.tracker.ids) {
-      if (id === this.id) continue;
       const progress = this.tracker.progress(id) as Progress;
+      if (id === this.id || (isForRead && progress.isLearner)) continue;
       const message = this.#message(MessageType.HEARTBEAT, id);
       // Cap the commit index at `match`: beyond it, the member's entries may be missing or stale.
       message.commit = Math.min(progress.match, this.log.committed);
@@ -888,7 +895,7 @@ export class Raft {
       return "ok";
     }
     if (!this.#readOnly.add(this.log.committed, message)) return "proposalDropped";
-    this.#broadcastHeartbeat(this.#readOnly.heartbeatContext());
+    this.#broadcastHeartbeat(this.#readOnly.heartbeatContext(), true);
     return "ok";
   }
 

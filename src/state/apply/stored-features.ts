@@ -12,6 +12,7 @@ import { QUOTA_FEATURE, type QuotaResult, QuotaTable } from "#quotas";
 import { V2_FEATURE, type V2Result, V2Store } from "#v2store";
 import type { RaftOperation } from "#wire";
 import { recordFeature, StoredRecord } from "./stored-record.ts";
+import { VOTER_ZONES_FEATURE, VoterZones } from "./voter-zones.ts";
 
 /** Add rows at the end. Members announce a negotiated feature by its name, so never rename one. */
 export const STORED_FEATURES = {
@@ -24,22 +25,25 @@ export const STORED_FEATURES = {
   features: recordFeature("features"),
   priorities: recordFeature("priorities"),
   tokenId: recordFeature("tokenId"),
+  voterZones: VOTER_ZONES_FEATURE,
 } satisfies { [Name in FeatureName]: StoredFeature<States[Name], RaftOperation, FeatureResult> };
 
 export type FeatureResult = AlarmResult | AuthResult | LeaseResult | QuotaResult | V2Result;
 
 /** Reads each feature's state from the store. */
 export function openStates({ backend, store, lessor, alarms }: StateParts) {
+  const fleet = new StoredRecord(backend, "fleet");
   return {
     alarms,
     auth: new AuthStore(backend),
     leases: lessor,
     quota: new QuotaTable(backend, store),
     v2: new V2Store(backend),
-    fleet: new StoredRecord(backend, "fleet"),
+    fleet,
     features: new StoredRecord(backend, "features"),
     priorities: new StoredRecord(backend, "priorities"),
     tokenId: new StoredRecord(backend, "tokenId"),
+    voterZones: new VoterZones(fleet),
   };
 }
 

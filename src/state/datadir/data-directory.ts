@@ -40,6 +40,8 @@ export interface DataDirectory {
   readonly replaced: string;
   readonly snapshots: string;
   readonly peers: string;
+  /** See replica-file.ts. */
+  readonly replica: string;
   readonly forced: string;
   /** The certificates that other hosts revoke. Missing if they revoke none. */
   readonly revocations: string;
@@ -172,6 +174,7 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
     replaced: `${member}/store.old`,
     snapshots: `${member}/snap`,
     peers: `${member}/peers.json`,
+    replica: `${member}/replica.json`,
     forced: `${member}/forced`,
     revocations: `${member}/revocations.json`,
     eventLog: `${member}/care.jsonl`,

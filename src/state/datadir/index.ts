@@ -15,6 +15,7 @@ export {
 export { beginRenames, endRenames } from "./etcd-guard.ts";
 export { isForceLeftOver, markForced, unmarkForced } from "./forced-file.ts";
 export { readPeers, writePeers } from "./peers-file.ts";
+export { readCurrentAt, writeCurrentAt } from "./replica-file.ts";
 export { setLogAside, setStoreAside } from "./set-aside.ts";
 export { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "./ids.ts";
 export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";

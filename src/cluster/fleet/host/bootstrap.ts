@@ -12,6 +12,7 @@
 import { quorumSize } from "#base";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
+import { mayVoteIn } from "../record.ts";
 import { compareText, type HostReport, namesOf } from "../report.ts";
 import { chooseRestorer } from "./newest-backups.ts";
 
@@ -53,6 +54,11 @@ export function decideBootstrap(
       `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all its ` +
         `members are lost for good, stop the agent on ${namesOf(settled)}, remove agent.json from ` +
         "its data directory and start it again",
+    );
+  }
+  if (!mayVoteIn(self.zone, self)) {
+    return wait(
+      `no cluster found at --join; zone ${self.zone} is not in --voter-zones, so this host does not create one`,
     );
   }
   if (self.bootstrapExpect === 0) {
@@ -132,7 +138,7 @@ function silentAmong(all: readonly HostReport[]): readonly string[] {
 function candidatesAmong(all: readonly HostReport[]): HostReport[] {
   const restores = ({ backups }: HostReport): number => Number(backups === "restorable");
   return all
-    .filter(({ bootstrapExpect }) => bootstrapExpect > 0)
+    .filter((host) => host.bootstrapExpect > 0 && mayVoteIn(host.zone, host))
     .sort(
       (a, b) =>
         restores(b) - restores(a) ||

@@ -58,7 +58,13 @@ test("originalAmong: only the same member elsewhere proves a copy, and a leader 
 });
 
 test("decideHost: a copy has become a cluster → the other copies join it, and the original's hosts never do", () => {
-  const row = recordAfterDisaster(undefined, CLUSTER, { incarnation: "2", at: "", isCopy: true });
+  const row = recordAfterDisaster(undefined, CLUSTER, {
+    incarnation: "2",
+    at: "",
+    isCopy: true,
+    memberId: "y",
+    zones: [],
+  });
   const separate = host("y", {
     cluster: { id: "d", incarnation: "2" },
     member: member("y", { leader: "y", record: readRecord(row, "2") }),

@@ -1,9 +1,12 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
-import { boolean, count, type Infer, literal, object, string, union } from "#schema";
+import { array, boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
+import { mayVoteIn } from "../record.ts";
+import { namesOf } from "../report.ts";
+import { releaseObjection, zonesText } from "./replicas.ts";
 import { missingStandbys } from "./standbys.ts";
 import { type Step, step } from "./step.ts";
-import { type FleetView, hostsWithId, votersOf } from "./view.ts";
+import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
 
 /** Every write waits for a majority, so more voters only slow the cluster down. */
 export const SIZE_MAX = 9;
@@ -14,6 +17,8 @@ export const FLEET_COMMAND = union(
   // `host` is a name or a host id.
   object({ kind: literal("drain"), host: string, undo: boolean }),
   object({ kind: literal("restart"), cancel: boolean }),
+  // No zones clears them.
+  object({ kind: literal("voter-zones"), zones: array(string) }),
 );
 
 /** The request is wrong or not allowed now. Repeating it does not help. */
@@ -33,12 +38,60 @@ export function planCommand(command: FleetCommand, view: FleetView): Step {
       return drain(command.host, command.undo, view);
     case "restart":
       return command.cancel ? cancelRestart(view) : restart(view);
+    case "voter-zones":
+      return command.zones.length === 0
+        ? clearVoterZones(view)
+        : setVoterZones(command.zones, view);
   }
 }
 
 function resize(size: number): Step {
   if (size < 1 || size > SIZE_MAX) throw new FleetRefusal(`the size must be 1 to ${SIZE_MAX}`);
   return step(`set the size to ${size}`, undefined, { size });
+}
+
+function setVoterZones(zones: readonly string[], view: FleetView): Step {
+  const { record, members, standbys } = view;
+  const voterZones = [...new Set(zones)].sort();
+  const text = `set the voter zones to ${zonesText(voterZones)}`;
+  // A repeated command joins the switchover in progress.
+  if (zonesText(record.voterZones?.toSorted() ?? []) === zonesText(voterZones)) return step(text);
+  const objection = releaseObjection(view);
+  if (objection !== undefined) throw new FleetRefusal(objection);
+  const isInside = ({ zone }: { zone: string }): boolean => mayVoteIn(zone, { voterZones });
+  const unknown = voterZones.find(
+    (one) => ![...members, ...view.hosts].some(({ zone }) => zone === one),
+  );
+  if (unknown !== undefined) {
+    throw new FleetRefusal(
+      `no host is in zone "${unknown}"; "holdfast ctl fleet status" lists the zones`,
+    );
+  }
+  const inside = members.filter((member) => isInside(member) && !member.isDrained);
+  const ready = inside.filter(isHealthy).length + standbys.filter(isInside).length;
+  if (ready < record.size && !votersOf(view).every(isInside)) {
+    const late = inside.filter((member) => !isHealthy(member));
+    const advice =
+      late.length > 0 ? `${namesOf(late)} is down or catching up` : "start more hosts there";
+    throw new FleetRefusal(
+      `${record.size} voters are needed, and zone ${zonesText(voterZones)} has ${ready} ready; ${advice}`,
+    );
+  }
+  return step(text, undefined, { voterZones });
+}
+
+/** Without voter zones the fleet would spread its voters over the replicas' zones too. */
+function clearVoterZones(view: FleetView): Step {
+  const hosts = [...replicasOf(view), ...view.outsiders];
+  if (hosts.length > 0) {
+    throw new FleetRefusal(
+      `${namesOf(hosts)} would get votes; first drain each, or add its zone to the voter zones`,
+    );
+  }
+  return step("clear the voter zones", undefined, {
+    voterZones: [],
+    voterZonesUntil: view.lastIndex,
+  });
 }
 
 function drain(wanted: string, undo: boolean, view: FleetView): Step {

@@ -5,7 +5,7 @@
 import { assert, quorumSize } from "#base";
 import { sharesUrl } from "../report.ts";
 import type { Action, Step } from "./step.ts";
-import { type FleetView, isHealthy, votersOf } from "./view.ts";
+import { type FleetView, isHealthy, isReplica, learnersOf, votersOf } from "./view.ts";
 
 /** A rolling restart takes a host down only while the cluster can spare it. */
 export function assertSafeRestart({ changes }: Step, { members, record }: FleetView): void {
@@ -13,7 +13,8 @@ export function assertSafeRestart({ changes }: Step, { members, record }: FleetV
   // A step that sets `revision` only copies another member's newer record, so it is exempt.
   if (host === undefined || changes?.revision !== undefined) return;
   assert(record.restart?.current === undefined, "two hosts restart at once", host);
-  assert(members.every(isHealthy), "restarting a host while a member is unhealthy", host);
+  const isReady = members.every((member) => isHealthy(member) || isReplica(member));
+  assert(isReady, "restarting a host while a member is unhealthy", host);
 }
 
 export function assertSafe(action: Action, view: FleetView): void {
@@ -21,7 +22,10 @@ export function assertSafe(action: Action, view: FleetView): void {
   assert(record.restart?.current === undefined, "fleet step during a host's restart", action);
   assert(hasQuorum(view), "fleet step without a quorum", action);
   if (action.kind === "add") {
-    assert(!members.some(({ isLearner }) => isLearner), "second learner", action);
+    const isForReplica = view.outsiders.some(({ peerUrls }) =>
+      sharesUrl(peerUrls, action.peerUrls),
+    );
+    assert(isForReplica || learnersOf(view).length === 0, "second learner", action);
     const isTaken = members.some(({ peerUrls }) => sharesUrl(peerUrls, action.peerUrls));
     return assert(!isTaken, "learner at a member's address", action);
   }
@@ -37,6 +41,7 @@ export function assertSafe(action: Action, view: FleetView): void {
       return assert(!isTaken, "two members at one address", action);
     }
     case "promote":
+      assert(!target.isOutside, "promoting a replica", action);
       return assert(target.isLearner && isHealthy(target), "promoting no healthy learner", action);
     case "transfer":
       return assert(

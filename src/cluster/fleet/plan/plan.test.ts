@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER, host, member, rows, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
+import { next, view } from "../../../../test/fixtures/fleet-view.ts";
 import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";
@@ -10,75 +11,7 @@ import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { assertSafe, assertSafeRestart } from "./invariants.ts";
 import { plan } from "./plan.ts";
-import { type FleetView, viewOf } from "./view.ts";
-
-/**
- * Builds a view from hosts written as "name:zone:traits"; the first host leads. Traits: learner,
- * standby, new (a standby for 15 s), behind, down, dead, wiped, keyless (could not start again),
- * and clone (has the host id of b).
- */
-function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
-  const all = hosts.split(" ").map((text) => {
-    const [name = "", zone = "", traits = ""] = text.split(":");
-    return {
-      name,
-      zone,
-      id: /clone/.test(traits) ? "b" : name,
-      is: (pattern: RegExp) => pattern.test(traits),
-    };
-  });
-  const members = all.filter(({ is }) => !is(/standby/));
-  const placements = members.map(({ name, zone, id }) => ({
-    memberId: name,
-    host: id,
-    name,
-    zone,
-  }));
-  return viewOf({
-    cluster: CLUSTER,
-    leader: all[0]?.name,
-    record: { ...readRecord(undefined, "1"), size: 3, placements, ...changes },
-    members: members.map(({ name, is }) => ({
-      id: name,
-      name,
-      peerUrls: urlsOf(name),
-      clientUrls: [],
-      isLearner: is(/learner/),
-    })),
-    hosts: all
-      .filter(({ is }) => !is(/down|dead/))
-      .map(({ name, zone, id, is }) =>
-        host(name, {
-          id,
-          zone,
-          cluster: CLUSTER,
-          cannotRestart: is(/keyless/),
-          ...(!is(/standby|wiped/) && { hasData: true, member: member(name) }),
-        }),
-      ),
-    progress: (id) => {
-      const is = (pattern: RegExp): boolean =>
-        all.some((one) => one.name === id && one.is(pattern));
-      return {
-        isActive: !is(/down|dead|wiped/),
-        isCaughtUp: !is(/behind/),
-        downMs: is(/dead/) ? 60_000 : 1_000,
-      };
-    },
-    repairing: [],
-    deadAfterMs: 60_000,
-    standbyMs: ({ name }) =>
-      all.some((one) => one.name === name && one.is(/new/)) ? 15_000 : 60_000,
-    restartWaitedMs,
-  });
-}
-
-function next(...parts: Parameters<typeof view>): string {
-  const result = plan(view(...parts), 0);
-  if (result.state === "acting") assertSafeRestart(result, view(...parts));
-  if (result.state === "acting" && result.action) assertSafe(result.action, view(...parts));
-  return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
-}
+import type { FleetView } from "./view.ts";
 
 test("plan: the hosts are at different steps of a TLS transition → a dead voter keeps its seat", () => {
   const ruleWith = (uses: (string | undefined)[], changes?: Partial<FleetRecord>): string => {
@@ -365,7 +298,12 @@ test("decideHost: a host switches to another cluster only if disaster recovery c
       undefined,
     ).kind;
   };
-  const recovered = recordAfterDisaster(undefined, CLUSTER, { incarnation: "2", at: "" });
+  const recovered = recordAfterDisaster(undefined, CLUSTER, {
+    incarnation: "2",
+    at: "",
+    memberId: "a",
+    zones: [],
+  });
   assert.equal(kindBeside(recovered, "2"), "enter");
   assert.equal(kindBeside(undefined, "2"), "none");
   assert.equal(
@@ -376,7 +314,7 @@ test("decideHost: a host switches to another cluster only if disaster recovery c
   const again = recordAfterDisaster(
     recovered,
     { id: "d", incarnation: "2" },
-    { incarnation: "3", at: "" },
+    { incarnation: "3", at: "", memberId: "a", zones: [] },
   );
   assert.equal(kindBeside(again, "3"), "enter");
 });
@@ -392,14 +330,14 @@ test("disaster: is refused where another survivor has newer data, or a majority 
   const survivor = (id: string, lastIndex: number) =>
     host(id, { cluster: CLUSTER, member: member(id, { members, lastIndex }) });
   assert.match(
-    checkDisaster([survivor("a", 9), survivor("b", 10)]).refusal ?? "",
+    checkDisaster([survivor("a", 9), survivor("b", 10)], 0).refusal ?? "",
     /b has newer data/,
   );
   assert.match(
-    checkDisaster([survivor("a", 9), survivor("b", 9), survivor("c", 9)]).refusal ?? "",
+    checkDisaster([survivor("a", 9), survivor("b", 9), survivor("c", 9)], 0).refusal ?? "",
     /majority/,
   );
-  const { text, refusal } = checkDisaster([survivor("b", 10), survivor("a", 9)]);
+  const { text, refusal } = checkDisaster([survivor("b", 10), survivor("a", 9)], 0);
   assert.equal(refusal, undefined);
   assert.match(text, /3 of 5 voters are lost \(c, d, e\)[^]*after index 10 may be missing/);
 });

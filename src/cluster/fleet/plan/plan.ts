@@ -6,18 +6,28 @@ import { othersNeeded, quorumSize } from "#base";
 import { duplicateText } from "../duplicate-ids.ts";
 import type { Placement } from "../record.ts";
 import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
+import { addReplica, awaitReplicas, explainZones, seedVoterZones, zonesText } from "./replicas.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
-import { blocked, type Plan, seconds, step } from "./step.ts";
+import { blocked, invite, type Plan, seconds, step } from "./step.ts";
 import {
   type FleetView,
   hostsWithId,
   isDead,
   isHealthy,
+  isReplica,
+  learnersOf,
   type MemberView,
+  replicasOf,
   successorAmong,
   votersOf,
 } from "./view.ts";
-import { bestStandby, improvesSpread, isInFullestZone, surplusVoter } from "./zones.ts";
+import {
+  bestLearner,
+  bestStandby,
+  improvesSpread,
+  isInFullestZone,
+  surplusVoter,
+} from "./zones.ts";
 
 /**
  * Up to this many voters, a dead one keeps its seat until a replacement is ready: removing it would
@@ -28,8 +38,10 @@ const VOTERS_KEPT = 3;
 interface Voters {
   readonly all: readonly MemberView[];
   readonly dead: readonly MemberView[];
-  /** Voters that are dead or drained. */
+  /** Voters that are dead, drained or outside the voter zones. */
   readonly leaving: readonly MemberView[];
+  /** Voters that leave only because of their zone. Each votes until its seat is taken. */
+  readonly outside: readonly MemberView[];
   readonly staying: readonly MemberView[];
 }
 
@@ -37,21 +49,27 @@ interface Voters {
 export function plan(view: FleetView, initialSize: number): Plan {
   const all = votersOf(view);
   const dead = all.filter((voter) => isDead(voter, view));
-  const leaving = all.filter((voter) => voter.isDrained || dead.includes(voter));
-  const voters = { all, dead, leaving, staying: all.filter((voter) => !leaving.includes(voter)) };
+  const isGone = (voter: MemberView): boolean => voter.isDrained || dead.includes(voter);
+  const leaving = all.filter((voter) => isGone(voter) || voter.isOutside);
+  const outside = leaving.filter((voter) => !isGone(voter));
+  const staying = all.filter((voter) => !leaving.includes(voter));
+  const voters = { all, dead, leaving, outside, staying };
   return (
     awaitRestart(view) ??
     requireAgents(view) ??
     keepRecord(view, initialSize) ??
+    seedVoterZones(view) ??
     cancelSharedDrain(view) ??
     requireQuorum(all) ??
     awaitRepair(view) ??
     updateAddress(view) ??
     awaitTlsTransition(view, voters) ??
     removeGone(view, voters) ??
+    switchOver(view, voters) ??
     finishLearner(view, voters) ??
     addLearner(view, voters) ??
     shrink(view, voters) ??
+    addReplica(view) ??
     nextRestart(view) ??
     explainWait(view, voters)
   );
@@ -108,7 +126,8 @@ function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
 
 /** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
 function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined {
-  if (members.some(({ isLearner }) => isLearner)) return undefined;
+  const isSuccessor = (one: MemberView): boolean => one.isNew || (one.isLearner && !one.isOutside);
+  if (members.some(isSuccessor)) return undefined;
   const id = repairing.find((old) => !members.some((member) => member.id === old));
   if (id === undefined) return undefined;
   const host = hosts.find(({ member }) => member?.id === id);
@@ -147,7 +166,10 @@ function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): Plan | unde
   return blocked("tls-transition", text);
 }
 
-/** Removes a member that lost its data, is drained or is dead. The others have a quorum. */
+/**
+ * Removes a member that lost its data, is drained or is dead. The others have a quorum. A replica
+ * that has served is kept while it is down, since its site may only be cut off.
+ */
 function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | undefined {
   for (const member of view.members) {
     const remove = { kind: "remove", id: member.id } as const;
@@ -156,6 +178,7 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
     if (isLost) return step(`remove ${name}: its host has lost its data`, remove, failure);
     if (isDrained && (isLearner || !isActive)) return step(`remove ${name}: it is drained`, remove);
     const isRemovable = all.length > VOTERS_KEPT || staying.length >= view.record.size;
+    if (isReplica(member) && !member.isNew) continue;
     if (isLearner ? isDead(member, view) : dead.includes(member) && isRemovable) {
       return step(`remove ${name}: ${deathOf(member, view)}`, remove, failure);
     }
@@ -191,8 +214,23 @@ function probationMs(host: HostReport, view: FleetView, { staying }: Voters): nu
   return staying.length < view.record.size ? 0 : view.deadAfterMs - view.standbyMs(host);
 }
 
+/**
+ * Paces the move of the votes into the voter zones. A removal follows each promotion at once,
+ * because an even split does not survive a cut link. The next promotion waits until the removed
+ * voter's host serves again, so that its site keeps its endpoints.
+ */
+function switchOver(view: FleetView, voters: Voters): Plan | undefined {
+  const { staying, outside } = voters;
+  const surplus = staying.length + outside.length - view.record.size;
+  const voter = surplusVoter(outside);
+  if (voter === undefined || surplus < 0) return undefined;
+  if (!staying.every(isHealthy)) return awaitVoters(view, staying);
+  if (surplus > 0) return removeVoter(voter, "it is outside the voter zones", view);
+  return addReplica(view) ?? awaitReplicas(view);
+}
+
 function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
-  const learner = view.members.find(({ isLearner }) => isLearner);
+  const learner = bestLearner(learnersOf(view), voters.staying);
   if (learner === undefined) return undefined;
   const { id, name } = learner;
   if (!isWanted(learner.zone, view, voters)) {
@@ -212,16 +250,10 @@ function addLearner(view: FleetView, voters: Voters): Plan | undefined {
     (host) => isWanted(host.zone, view, voters) && probationMs(host, view, voters) <= 0,
   );
   const host = bestStandby(wanted, voters, view.record.failedHost);
-  if (host === undefined) return undefined;
-  const invited = { host: host.id, ticket: host.ticket };
-  return step(
-    `add ${host.name} as a learner`,
-    { kind: "add", peerUrls: host.peerUrls },
-    { invited },
-  );
+  return host && invite(host, "learner");
 }
 
-/** Removes a drained or surplus voter, if the healthy ones that remain are a quorum. */
+/** Removes a drained or surplus voter. */
 function shrink(view: FleetView, { all, staying }: Voters): Plan | undefined {
   const { record } = view;
   const drained = all.filter(({ isDrained }) => isDrained);
@@ -229,11 +261,17 @@ function shrink(view: FleetView, { all, staying }: Voters): Plan | undefined {
     drained.length === 0 && staying.length > record.size ? staying : drained,
   );
   if (voter === undefined) return undefined;
-  const { id, name } = voter;
   // A distant voter may lag for a moment. Removing it would undo the spread, only to redo it.
   if (!voter.isDrained && voter.isActive && !isInFullestZone(voter, staying)) {
-    return blocked("catching-up", `${name} is catching up`);
+    return blocked("catching-up", `${voter.name} is catching up`);
   }
+  return removeVoter(voter, voter.isDrained ? "it is drained" : `the size is ${record.size}`, view);
+}
+
+/** Only if the healthy voters that remain are a quorum. */
+function removeVoter(voter: MemberView, why: string, view: FleetView): Plan {
+  const { id, name } = voter;
+  const all = votersOf(view);
   const rest = all.filter((other) => other !== voter);
   const healthy = rest.filter(isHealthy);
   const successor = successorAmong(healthy, view);
@@ -245,27 +283,36 @@ function shrink(view: FleetView, { all, staying }: Voters): Plan | undefined {
     const text = `transfer the leadership to ${successor.name} before ${name} is removed`;
     return step(text, { kind: "transfer", id: successor.id });
   }
-  const why = voter.isDrained ? "it is drained" : `the size is ${record.size}`;
   return step(`remove ${name}: ${why}`, { kind: "remove", id });
 }
 
-function explainWait(view: FleetView, voters: Voters): Plan {
-  const { all, dead, staying } = voters;
-  const { size } = view.record;
-  const down = staying.find(({ isActive }) => !isActive);
-  if (down !== undefined) {
-    const left = seconds(view.deadAfterMs - down.downMs);
-    const state = down.isHung ? "has a disk that hangs" : "is down";
-    return blocked("dead-after", `${down.name} ${state}, and counts as dead in ${left}`);
+/** Some of `voters` are not healthy. */
+function awaitVoters(view: FleetView, voters: readonly MemberView[]): Plan {
+  const down = voters.find(({ isActive }) => !isActive);
+  if (down === undefined) {
+    return blocked(
+      "catching-up",
+      `${namesOf(voters.filter((one) => !isHealthy(one)))} is catching up`,
+    );
   }
-  if (dead.length > 0) {
-    const text = `no standby can replace ${namesOf(dead)}${hungText(dead)}; start another host`;
+  const left = seconds(view.deadAfterMs - down.downMs);
+  const state = down.isHung ? "has a disk that hangs" : "is down";
+  return blocked("dead-after", `${down.name} ${state}, and counts as dead in ${left}`);
+}
+
+function explainWait(view: FleetView, voters: Voters): Plan {
+  const { all, dead, outside, staying } = voters;
+  const { size, voterZones = [] } = view.record;
+  if (staying.some(({ isActive }) => !isActive)) return awaitVoters(view, staying);
+  const where = voterZones.length === 0 ? "" : ` in zone ${zonesText(voterZones)}`;
+  if (dead.length + outside.length > 0) {
+    const text = `no standby can replace ${namesOf([...dead, ...outside])}${hungText(dead)}; start another host${where}`;
     return blocked("no-standby", text);
   }
   if (all.length < size && (view.isSizeLimit !== true || view.unfit.length > 0)) {
     return blocked(
       "no-standby",
-      `${all.length} of ${size} voters; start ${size - all.length} more hosts`,
+      `${all.length} of ${size} voters; start ${size - all.length} more hosts${where}`,
     );
   }
   const [moved] = movedMembers(view);
@@ -273,9 +320,15 @@ function explainWait(view: FleetView, voters: Voters): Plan {
     const text = `${moved.member.name} is at ${moved.urls.join(",")}, which another member is listed with; drain one of them`;
     return blocked("address-in-use", text);
   }
-  const behind = all.filter((voter) => !isHealthy(voter));
-  if (behind.length > 0) return blocked("catching-up", `${namesOf(behind)} is catching up`);
-  const text = `${all.length} of ${all.length} voters are healthy`;
+  if (!all.every(isHealthy)) return awaitVoters(view, all);
+  return awaitReplicas(view) ?? explainZones(view) ?? converged(view, voters);
+}
+
+function converged(view: FleetView, voters: Voters): Plan {
+  const { all, staying } = voters;
+  const replicas = replicasOf(view);
+  const ofReplicas = ` and ${replicas.filter(isHealthy).length} of ${replicas.length} replicas`;
+  const text = `${all.length} of ${all.length} voters${replicas.length > 0 ? ofReplicas : ""} are healthy`;
   const [next] = view.standbys
     .filter(({ zone }) => improvesSpread(zone, staying))
     .sort((a, b) => view.standbyMs(b) - view.standbyMs(a));

@@ -7,6 +7,7 @@ import {
   type FleetView,
   isDead,
   isHealthy,
+  isReplica,
   type MemberView,
   successorAmong,
   votersOf,
@@ -41,7 +42,7 @@ function stop({ pending }: Restart, reason: string): Plan {
 export function nextRestart(view: FleetView): Plan | undefined {
   const { restart } = view.record;
   if (restart?.state !== "running") return undefined;
-  const unhealthy = view.members.filter((member) => !isHealthy(member));
+  const unhealthy = view.members.filter((member) => !isHealthy(member) && !isReplica(member));
   const dead = unhealthy.filter((member) => isDead(member, view));
   if (dead.length > 0)
     return stop(restart, `${namesOf(dead)} is down, and no standby can replace it`);

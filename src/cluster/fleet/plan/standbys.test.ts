@@ -23,7 +23,14 @@ function fleet(
   const placements = members.map(({ id }) => ({ memberId: id, host: id, name: id, zone: "" }));
   const voters = members.map(({ id }) => standby(id, { hasData: true, member: member(id) }));
   return viewOf({
-    ...{ cluster: CLUSTER, leader: "a", members, hosts: [...voters, ...others], repairing: [] },
+    ...{
+      cluster: CLUSTER,
+      leader: "a",
+      members,
+      hosts: [...voters, ...others],
+      repairing: [],
+      outdated: [],
+    },
     ...{ deadAfterMs: 1_000, standbyMs: () => 0, restartWaitedMs: 0, isSizeLimit },
     record: { ...readRecord(undefined, "1"), size: 3, placements, ...record },
     progress: () => ({ isActive: true, isCaughtUp: true, downMs: 0 }),

@@ -26,7 +26,7 @@ export function missingStandbys({ record, hosts, members }: FleetView): Recorded
 export function recordStandbys(view: FleetView, plan: Plan): Step | undefined {
   if (plan.state !== "converged") return undefined;
   const recorded = view.record.standbys ?? [];
-  const present = [...view.standbys, ...view.unfit].map(recordOf);
+  const present = view.free.map(recordOf);
   const arrived = present.filter((one) => !recorded.some(({ host }) => host === one.host));
   const standbys = [...present, ...missingStandbys(view).slice(arrived.length)].sort((a, b) =>
     a.host < b.host ? -1 : 1,

@@ -1,5 +1,6 @@
 /** What the planner answers: one step to take, or the rule that forbids every step. */
 import type { FleetRecord } from "../record.ts";
+import type { HostReport } from "../report.ts";
 
 export type Action =
   | { readonly kind: "add"; readonly peerUrls: readonly string[] }
@@ -27,6 +28,7 @@ export type Rule =
   | "no-standby"
   | "address-in-use"
   | "tls-transition"
+  | "voter-zones"
   | "restarting";
 
 export interface Blocked {
@@ -39,6 +41,16 @@ export type Plan = Step | Blocked | { readonly state: "converged"; readonly text
 
 export function step(text: string, action?: Action, changes?: Partial<FleetRecord>): Step {
   return { state: "acting", text, ...(action && { action }), ...(changes && { changes }) };
+}
+
+/** Adds a learner, which only this run of the host's agent may start. */
+export function invite(host: HostReport, role: "learner" | "replica"): Step {
+  const { id, name, ticket, peerUrls } = host;
+  return step(
+    `add ${name} as a ${role}`,
+    { kind: "add", peerUrls },
+    { invited: { host: id, ticket } },
+  );
 }
 
 export function blocked(rule: Rule, text: string): Blocked {

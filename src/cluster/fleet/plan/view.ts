@@ -1,6 +1,12 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
 import { chooseSuccessor } from "#base";
-import { type ClusterRef, type FleetRecord, isSameCluster } from "../record.ts";
+import {
+  type ClusterRef,
+  type FleetRecord,
+  hasVoterZones,
+  isSameCluster,
+  mayVoteIn,
+} from "../record.ts";
 import { compareText, type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
@@ -24,6 +30,10 @@ export interface MemberView extends MemberRow, Progress {
   /** The member's host is up but no longer has its data, so the member cannot come back. */
   readonly isLost: boolean;
   readonly isDrained: boolean;
+  /** A learner that has not caught up for the first time. */
+  readonly isNew: boolean;
+  /** Its host is outside the voter zones. */
+  readonly isOutside: boolean;
 }
 
 export interface Observation {
@@ -38,6 +48,10 @@ export interface Observation {
   readonly priorityOf?: ((id: string) => number) | undefined;
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
   readonly repairing: readonly string[];
+  /** The members that are not known to support voter zones. */
+  readonly outdated: readonly { readonly name: string }[];
+  /** The end of the log. */
+  readonly lastIndex: number;
   readonly deadAfterMs: number;
   readonly isSizeLimit?: boolean | undefined;
   /** How long the host has been a standby that responds, without a break. */
@@ -50,9 +64,13 @@ export interface FleetView extends Omit<Observation, "progress"> {
   readonly members: readonly MemberView[];
   /** The responding hosts of this cluster. */
   readonly hosts: readonly HostReport[];
-  /** The hosts that could take a member, at most one for each host id. */
+  /** The hosts that have no member and are not drained, at most one for each host id. */
+  readonly free: readonly HostReport[];
+  /** The free hosts that could take a voter. */
   readonly standbys: readonly HostReport[];
-  /** The hosts that would be standbys, but say that they could not run a member. */
+  /** The free hosts that could take a replica. */
+  readonly outsiders: readonly HostReport[];
+  /** The free hosts that say that they could not run a member. */
   readonly unfit: readonly HostReport[];
 }
 
@@ -67,13 +85,23 @@ export function viewOf(observation: Observation): FleetView {
     !record.drained.includes(host.id) &&
     !members.some((member) => isPlaceOf(member, host));
   const free = hosts.filter(isFree).filter((host, at, all) => all[at - 1]?.id !== host.id);
-  const standbys = free.filter((host) => host.unfit === undefined);
+  const usable = free.filter(
+    (host) => host.unfit === undefined && (host.voterZones !== undefined || !hasVoterZones(record)),
+  );
+  // Until the fleet has stored its voter zones, a host's own flag keeps it from voting.
+  const standbys = usable.filter((host) =>
+    mayVoteIn(host.zone, record.voterZones === undefined ? host : record),
+  );
+  const outsiders = usable.filter((host) => !mayVoteIn(host.zone, record));
   const unfit = free.filter((host) => host.unfit !== undefined);
-  return { ...observation, hosts, members, standbys, unfit };
+  return { ...observation, hosts, members, free, standbys, outsiders, unfit };
 }
 
 /** The member runs, or used to run, on this host or at its address. */
-function isPlaceOf(member: Pick<MemberView, "hostId" | "peerUrls">, host: HostReport): boolean {
+export function isPlaceOf(
+  member: Pick<MemberView, "hostId" | "peerUrls">,
+  host: HostReport,
+): boolean {
   return member.hostId === host.id || sharesUrl(member.peerUrls, host.peerUrls);
 }
 
@@ -88,6 +116,7 @@ function memberView(
   const starting = isNew ? hosts.find((host) => sharesUrl(host.peerUrls, row.peerUrls)) : undefined;
   const host = agent ?? starting;
   const hostId = host?.id ?? placement?.host;
+  const zone = host?.zone ?? placement?.zone ?? "";
   const { isActive, isCaughtUp, isHung = false, downMs } = progress(row.id, agent);
   // An empty host with this id at another address may be a clone, while the original only reboots.
   const isEmptied = (other: HostReport): boolean =>
@@ -103,7 +132,9 @@ function memberView(
     downMs,
     isLeader: row.id === leader,
     hostId,
-    zone: host?.zone ?? placement?.zone ?? "",
+    zone,
+    isNew,
+    isOutside: hostId !== undefined && !mayVoteIn(zone, record),
     agent,
     isLost: agent === undefined && !isActive && hosts.some(isEmptied),
     isDrained: hostId !== undefined && record.drained.includes(hostId),
@@ -126,11 +157,25 @@ export function votersOf({ members }: FleetView): MemberView[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
+/** A learner that is not to be promoted. */
+export function isReplica({ isLearner, isOutside }: MemberView): boolean {
+  return isLearner && isOutside;
+}
+
+export function replicasOf({ members }: FleetView): MemberView[] {
+  return members.filter(isReplica);
+}
+
+/** The learners that are to be promoted, or else removed. */
+export function learnersOf({ members }: FleetView): MemberView[] {
+  return members.filter(({ isLearner, isOutside }) => isLearner && !isOutside);
+}
+
 /** Which of `candidates` should lead when the leader restarts or leaves. */
 export function successorAmong(candidates: readonly MemberView[], { priorityOf }: FleetView) {
-  return chooseSuccessor(candidates, ({ id, isDrained }) => ({
+  return chooseSuccessor(candidates, ({ id, isDrained, isOutside }) => ({
     priority: priorityOf?.(id),
-    isLeaving: isDrained,
+    isLeaving: isDrained || isOutside,
   }));
 }
 

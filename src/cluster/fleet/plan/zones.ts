@@ -31,6 +31,19 @@ export function bestStandby(
   )[0];
 }
 
+/** Picks the learner to promote: a healthy one, in the zone with the fewest staying voters. */
+export function bestLearner(
+  learners: readonly MemberView[],
+  staying: readonly MemberView[],
+): MemberView | undefined {
+  return learners.toSorted(
+    (a, b) =>
+      Number(isHealthy(b)) - Number(isHealthy(a)) ||
+      countIn(a.zone, staying) - countIn(b.zone, staying) ||
+      compareText(a.name, b.name),
+  )[0];
+}
+
 /**
  * The voter to remove: first those that are down, then those that lag, then from the fullest zone,
  * and the leader last.

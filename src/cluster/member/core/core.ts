@@ -11,6 +11,7 @@ import { AlarmRaiser } from "./cluster/alarm-raiser.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { Elections } from "./cluster/elections.ts";
 import { Negotiation } from "./cluster/negotiation.ts";
+import { Replicas } from "./cluster/replicas.ts";
 import { Lifecycle } from "./common/lifecycle.ts";
 import { electionTicksOf, requestTimeoutMsOf } from "./common/settings.ts";
 import type { MemberEnvironment, MemberInputs, RecoveredMember } from "./inputs.ts";
@@ -57,6 +58,7 @@ interface Replication extends Base {
   readonly proposer: Proposer;
   readonly forwarder: LeaderForwarder;
   readonly negotiation: Negotiation;
+  readonly replicas: Replicas;
   readonly alarms: AlarmRaiser;
 }
 
@@ -170,7 +172,8 @@ function openReplication(base: Base): Replication {
     ...parts,
     onUnsupported: (error) => lifecycle.fail(error),
   });
-  return { ...parts, negotiation, alarms: new AlarmRaiser(parts) };
+  const replicas = new Replicas({ ...parts, negotiation });
+  return { ...parts, negotiation, replicas, alarms: new AlarmRaiser(parts) };
 }
 
 function openMembership(replication: Replication): Membership {
@@ -183,6 +186,7 @@ function openMembership(replication: Replication): Membership {
     ...replication,
     snapshotIndex: recovered.snapshotIndex,
     confState: () => confStates.current,
+    hasReplicas: () => replication.replicas.count > 0,
     matchOf: (id) =>
       raft.isLeader && network.connectedSinceMs(id) !== undefined
         ? raft.progressOf(id)?.match

@@ -60,6 +60,8 @@ export interface RecoveredMember {
   readonly incarnation: string | undefined;
   /** Whether the cluster was bootstrapped empty or from a backup. Used while the store is empty. */
   readonly origin: ClusterOrigin | undefined;
+  /** When this member, as a replica, last had every committed write, by the wall clock. */
+  readonly currentAtMs: number | undefined;
 }
 
 /** What the member's owner provides, and is notified of. */

@@ -113,7 +113,9 @@ export class PeerSide implements PeerHandler {
   }
 
   members(): readonly PeerMember[] {
-    return this.#core.state.current.machine.members();
+    const { state, replicas } = this.#core;
+    const members = state.current.machine.members();
+    return members.map((row) => (replicas.has(row.id) ? { ...row, isReplica: true } : row));
   }
 
   versions(): PeerVersions {

@@ -42,6 +42,7 @@ export class Runner {
     this.applier = new EntryApplier({ ...core, listeners: listenersOf(features) });
     this.loop = this.#openLoop();
     core.proposer.memoryLimit = ports.memory;
+    core.proposer.replicas = core.replicas;
     cluster.leaderChoice = ports.leaderChoice;
     this.#listen();
 

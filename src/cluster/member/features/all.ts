@@ -10,6 +10,7 @@ import { openLeases } from "./leases/feature.ts";
 import { openMemory } from "./memory/feature.ts";
 import { openPriorities } from "./priority/feature.ts";
 import { openQuotas } from "./quotas/feature.ts";
+import { openReplica } from "./replica/feature.ts";
 
 /** Events reach the features in this order. The return type is inferred to give `Services`. */
 export function openFeatures(core: Core) {
@@ -27,6 +28,7 @@ export function openFeatures(core: Core) {
     quotas: openQuotas(core),
     compaction: openCompaction(core),
     fleet: openFleet(core, priorities.port),
+    replica: openReplica(core),
   } satisfies Record<string, Feature>;
   const ports: Ports = {
     memory: memory.port,

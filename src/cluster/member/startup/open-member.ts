@@ -16,6 +16,7 @@ import {
   bootEpochPaths,
   nextBootEpoch,
   openDataDirectory,
+  readCurrentAt,
   readPeers,
   readWatermarks,
   recordFormat,
@@ -341,6 +342,7 @@ async function recover(
       knownPeers,
       incarnation,
       origin: log.entries[0]?.index === 1 ? "empty" : (await readPeers(disk, paths))?.origin,
+      currentAtMs: await readCurrentAt(disk, paths),
     },
     recovery,
   );

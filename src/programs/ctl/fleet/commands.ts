@@ -10,6 +10,8 @@ import { readFindings, readStatus, sendCommand } from "./api.ts";
 import { findingsText, HEADER, hostRow, planLine, planText, statusText } from "./print.ts";
 
 const POLL_MS = 250;
+/** What the fleet waits for is shown once it has lasted this long. */
+const TELL_WAIT_MS = 5_000;
 
 const WAIT_FLAGS = [
   switchFlag("no-wait", "return as soon as the leader has accepted the command"),
@@ -64,6 +66,38 @@ export const resize: Command = {
   },
 };
 
+export const voterZones: Command = {
+  usage: "[options] <zone>[,<zone>...]",
+  arity: [0, Infinity],
+  description:
+    "Replicas in these zones get the votes one at a time, and the former voters become replicas. It is\n" +
+    "refused unless enough of them have caught up. To follow it after an interruption, run it again.",
+  examples: [
+    { line: "etcdctl fleet voter-zones west", says: "switch over to the site west" },
+    {
+      line: "etcdctl fleet voter-zones --clear",
+      says: "let every zone vote, as before a downgrade",
+    },
+  ],
+  flags: [switchFlag("clear", "let every zone vote, and run no replicas"), ...WAIT_FLAGS],
+  run: async (context, args, flags) => {
+    const zones = args.flatMap((text) => text.split(",").map((zone) => zone.trim()));
+    if (zones.includes("") || flags.on("clear") !== (zones.length === 0)) {
+      throw badArgs(
+        'give either the zones or --clear; "fleet status" shows the present voter zones',
+      );
+    }
+    await sendCommand(context, { kind: "voter-zones", zones });
+    const isInside = (zone: string): boolean => zones.length === 0 || zones.includes(zone);
+    await follow(context, ({ voterZones: now = [], hosts, plan: { state, rule } }) => {
+      const isStored = new Set(zones).size === now.length && now.every(isInside);
+      const voters = hosts.filter(({ role }) => role === "leader" || role === "voter");
+      const isMoved = voters.every(({ zone }) => isInside(zone));
+      return isStored && isMoved && state !== "acting" && rule !== "catching-up";
+    });
+  },
+};
+
 export const drain: Command = {
   usage: "[options] <host>",
   arity: [1, 1],
@@ -106,7 +140,7 @@ export const restart: Command = {
 
 /** The fleet can make no more progress until another host arrives. */
 function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
-  return state === "converged" || rule === "no-standby";
+  return state === "converged" || rule === "no-standby" || rule === "voter-zones";
 }
 
 /** Prints the leader's decisions, starting with the one for this command, until `isDone`. */
@@ -116,6 +150,7 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
   const endMs = performance.now() + flags.durationMs("timeout");
   let printed: Set<string> | undefined;
   let last = "";
+  let waiting = { text: "", tellAtMs: Infinity };
   while (performance.now() < endMs) {
     // Tolerate a failed status request: the endpoint may be the host that is restarting.
     const now = await readStatus(context).catch((error: unknown) => errorText(error));
@@ -129,10 +164,18 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
       }
       if (isDone(now)) return context.out(planLine(now));
     }
+    // A countdown in the text is no news.
+    const wait = last.replaceAll(/\d+s\b/g, "");
+    if (wait !== waiting.text) waiting = { text: wait, tellAtMs: performance.now() + TELL_WAIT_MS };
+    if (performance.now() >= waiting.tellAtMs) {
+      context.err(`${last}\n`);
+      waiting.tellAtMs = Infinity;
+    }
     await sleep(holdingTimers, POLL_MS);
   }
   throw new CliError(`not finished within --timeout; the fleet continues. ${last}`);
 }
 
 /** Matches the fleet events that record an operator's command. */
-const COMMAND_EVENT = /^(set the size|drain |stop draining|restart all)/;
+const COMMAND_EVENT =
+  /^(set the size|(set|clear) the voter zones|drain |stop draining|restart all)/;

@@ -9,7 +9,8 @@ export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMB
 const EVENTS_SHOWN = 10;
 
 export function hostRow(host: HostStatus): string[] {
-  const { name, zone, role, health, version, lag, memberId, peerUrls, isDrained } = host;
+  const { name, zone, role, health, version, lagSeconds, memberId, peerUrls, isDrained } = host;
+  const lag = lagSeconds === undefined ? host.lag : `${lagSeconds}s`;
   const drained = memberId === undefined ? "drained" : `${role} (draining)`;
   const cells = [name, zone, isDrained ? drained : role, health, version, lag, memberId, peerUrls];
   return cells.map((cell) => String(cell ?? "") || "-");
@@ -33,7 +34,7 @@ export function statusText(status: FleetStatus): string {
   const summary =
     `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
     `The cluster can tolerate ${plural(failureTolerance, "failure")}.\n`;
-  const zones = status.zones ?? [];
+  const { zones = [], voterZones = [] } = status;
   const needed = (zones.length > 1 ? fatalZones(zones) : []).map(
     (zone) => `Warning: the cluster would not survive the loss of zone ${zone}.\n`,
   );
@@ -42,6 +43,7 @@ export function statusText(status: FleetStatus): string {
     "\n",
     ...zoneTable(zones, voters).map((line) => `${line}\n`),
     voters === 0 ? "" : summary,
+    voterZones.length === 0 ? "" : `Voter zones: ${voterZones.join(", ")}.\n`,
     ...needed,
     planLine(status),
     restart?.state === "stopped" ? `The last restart stopped: ${restart.reason}\n` : "",

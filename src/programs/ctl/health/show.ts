@@ -68,7 +68,7 @@ function cellsOf(row: MemberRow): string[] {
     row.id,
     roleText(row),
     row.version ?? "-",
-    row.lagEntries === undefined ? "-" : String(row.lagEntries),
+    row.lagSeconds === undefined ? String(row.lagEntries ?? "-") : `${row.lagSeconds}s`,
     bytesText(row.dbBytes),
     secondsText(row.fsyncSeconds),
     secondsText(row.clockSeconds),

@@ -46,6 +46,11 @@ export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: MemberVie
   return { ...notes, current: id, startSeconds: { ...notes.startSeconds, [id]: startSeconds } };
 }
 
+/** A replica that is down or cut off could not catch up after a restart. It is left alone. */
+export function isSkipped(view: ClusterView, one: MemberView): boolean {
+  return one.isReplica && view.leader !== undefined && !isServing(view, one);
+}
+
 /** Learners, then followers, the leader last. */
 export function inOrder({ leader }: ClusterView, members: readonly MemberView[]): MemberView[] {
   const rank = (one: MemberView): number =>
@@ -53,7 +58,7 @@ export function inOrder({ leader }: ClusterView, members: readonly MemberView[])
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** Throws CliError with advice if a member is unhealthy, except `turn`, the one to restart. */
+/** Throws CliError with advice if a member is unhealthy, except replicas and `turn`. */
 export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
   const problem = problemOfOthers(view, turn);
   if (problem === undefined) return;
@@ -67,7 +72,7 @@ export function problemOfOthers(
   view: ClusterView,
   turn: MemberView | undefined,
 ): string | undefined {
-  const others = view.members.filter((one) => one !== turn);
+  const others = view.members.filter((one) => one !== turn && !one.isReplica);
   const problems = others.flatMap((one) => problemsOf(view, one));
   if (view.leader === undefined && problems.length === 0) problems.push("there is no leader");
   return problems.length === 0 ? undefined : problems.join("; ");

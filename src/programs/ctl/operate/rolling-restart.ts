@@ -7,6 +7,7 @@ import {
   checkMajority,
   inOrder,
   isRestarted,
+  isSkipped,
   NOTES_MS_MAX,
   notesOfTurn,
   type RollingNotes,
@@ -46,7 +47,7 @@ export class RollingRestart {
     });
     const passed = done.map((one) => `-  ${one.name}: already done`);
     const rule = "Each member must catch up with the leader before the next one restarts.";
-    return `${[...passed, ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
+    return `${[...passed, ...skippedLines(view), ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
   }
 
   /** Throws CliError at the first failure. Running it again resumes. */
@@ -55,6 +56,7 @@ export class RollingRestart {
     let notes = this.#notes(await viewOf(reader));
     const restarted: string[] = [];
     let hasMoved = false;
+    let skipped: string[] = [];
     for (;;) {
       const { view, turns, done, turn } = await this.#next(notes);
       if (restarted.length === 0) {
@@ -65,6 +67,7 @@ export class RollingRestart {
         // If the leader's turn came, in this run or in the one that it resumes, the hold is ours.
         const isOurs = hasMoved || (view.leader !== undefined && isRestarted(notes, view.leader));
         if (isOurs) await releaseLeadership(this.#options, view);
+        skipped = skippedLines(view);
         break;
       }
       const isDone = done.includes(turn);
@@ -84,7 +87,9 @@ export class RollingRestart {
     }
     this.#options.notes.remove();
     const all = restarted.length === 1 ? "1 member" : `${restarted.length} members`;
-    tell(io, `${all} restarted; every member has caught up with the leader`);
+    for (const line of skipped) tell(io, line);
+    const each = skipped.length === 0 ? "every member" : "each";
+    tell(io, `${all} restarted; ${each} has caught up with the leader`);
   }
 
   /** Picks the next member once the others are healthy. Throws CliError on timeout. */
@@ -122,8 +127,11 @@ export class RollingRestart {
     }
     checkOthers(view, undefined);
     for (const one of view.members) checkMajority(view, one);
-    const starts = view.members.map(({ id, name, startSeconds, member }) => {
+    const starts = view.members.map((one) => {
+      const { id, name, startSeconds, member } = one;
       if (startSeconds !== undefined) return [id, startSeconds] as const;
+      // If it returns in time, it gets its turn.
+      if (isSkipped(view, one)) return [id, 0] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(
         `${name}: ${url} does not report the process start time, so there is no way to verify that it was ` +
@@ -148,7 +156,7 @@ export class RollingRestart {
     return {
       turns: inOrder(
         view,
-        view.members.filter((_, at) => areDone[at] === false),
+        view.members.filter((one, at) => areDone[at] === false && !isSkipped(view, one)),
       ),
       done: view.members.filter((_, at) => areDone[at]),
     };
@@ -214,7 +222,15 @@ function unfinished(view: ClusterView, { current }: RollingNotes): MemberView | 
   return current === undefined ? undefined : view.members.find(({ id }) => id === current);
 }
 
-function roleOf({ member }: MemberView): string {
+function skippedLines(view: ClusterView): string[] {
+  const skipped = view.members.filter((one) => isSkipped(view, one));
+  return skipped.map(
+    ({ name }) => `-  ${name}: this replica is down or cut off; restart it by hand`,
+  );
+}
+
+function roleOf({ member, isReplica }: MemberView): string {
+  if (isReplica) return "replica";
   return member.isLearner ? "learner" : "follower";
 }
 

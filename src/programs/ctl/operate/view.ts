@@ -16,6 +16,7 @@ export interface MemberView {
   readonly id: string;
   /** The member's name, or its id if it has no name yet. */
   readonly name: string;
+  readonly isReplica: boolean;
   /** Undefined if the member did not respond. */
   readonly status: StatusResponse | undefined;
   /** The process start time by the member's clock; undefined if /metrics is unavailable. */
@@ -38,8 +39,10 @@ export interface ClusterView {
 
 /** Rejects when no endpoint can list the members. */
 export async function viewOf(reader: ClusterReader): Promise<ClusterView> {
-  const { members: polls, alarms } = await pollCluster(reader);
-  const members = polls.map((poll) => memberView(poll, alarms));
+  const { members: polls, alarms, picture } = await pollCluster(reader);
+  const members = polls.map((poll, at) =>
+    memberView(poll, alarms, picture.members[at]?.isReplica === true),
+  );
   const leaders = members.filter(({ status, member }) => status?.leader === member.id);
   const leader = leaders.sort((a, b) => termOf(b) - termOf(a))[0];
   return { members, leader, committed: leader?.status?.raftIndex ?? 0 };
@@ -48,11 +51,13 @@ export async function viewOf(reader: ClusterReader): Promise<ClusterView> {
 function memberView(
   { member, status, metrics }: MemberPoll,
   alarms: readonly MemberAlarm[],
+  isReplica: boolean,
 ): MemberView {
   const id = member.id.toString(16);
   return {
     member,
     id,
+    isReplica,
     name: member.name === "" ? id : member.name,
     // Ignore a status from a different member that now has this address.
     status: status?.header.memberId === member.id ? status : undefined,

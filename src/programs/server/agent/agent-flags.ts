@@ -100,6 +100,15 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
       'the agent does not take --force-new-cluster; run "holdfast disaster" instead',
     );
   }
+  if (flags.replica) {
+    throw new ConfigError(
+      "the agent does not take --replica; give every host --zone and --voter-zones",
+    );
+  }
+  const voterZones = [...new Set(flags["voter-zones"])].sort();
+  if (voterZones.length > 0 && flags.zone === "") {
+    throw new ConfigError("--voter-zones needs this host's --zone");
+  }
   const wildcard = peerUrls.find((url) => /\/\/(0\.0\.0\.0|\[::\]):|:0\/?$/.test(url));
   if (wildcard !== undefined) {
     throw new ConfigError(
@@ -110,6 +119,7 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     ...hostIdentityOf({ flag: flags["host-id"], usedMachineId, machineId: readMachineId() }),
     name,
     zone: flags.zone,
+    voterZones,
     version: HOLDFAST_VERSION,
     peerUrls,
     secretUse: peerSecretUseOf(config),

@@ -1,6 +1,6 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import { Agent, checkDisaster, httpTransport, usedMachineId } from "#fleet";
+import { Agent, checkDisaster, httpTransport, survivorZones, usedMachineId } from "#fleet";
 import { errorText } from "#base";
 import { pathsOf, resumeConversion } from "#datadir";
 import { finishRecovery, recoverStopped, serveAgentSocket } from "#disaster";
@@ -115,11 +115,12 @@ function serveDisaster(
   logger: Logger,
 ): ReturnType<typeof serveAgentSocket> {
   return serveAgentSocket(place.directory, {
-    check: () => checkDisaster(agent.hosts()),
+    check: () => checkDisaster(agent.hosts(), systemClock.wallMs()),
     recover: async () => {
       logger.warn("recovering the cluster from this host's data, as the operator asked");
       const isCopy = agent.report().originalAt !== undefined;
-      const text = await agent.withMemberStopped(() => recoverStopped(place, isCopy));
+      const zones = survivorZones(agent.hosts());
+      const text = await agent.withMemberStopped(() => recoverStopped(place, { isCopy, zones }));
       await host.serving;
       return text;
     },

@@ -120,7 +120,8 @@ class MemberHealth {
           const release = member.negotiation.releaseOf(row.id);
           const known = { zone: release?.zone, release: release && releaseText(release) };
           const { name, peerUrls, clientUrls, isLearner } = row;
-          return { id: formatId(row.id), name, peerUrls, clientUrls, isLearner, ...known };
+          const role = { isLearner, ...(member.replica.has(row.id) && { isReplica: true }) };
+          return { id: formatId(row.id), name, peerUrls, clientUrls, ...role, ...known };
         }),
       standbys,
       findingsOf: ({ name, peerUrls }, isRoot) => revocations.findingsOf(name, peerUrls, isRoot),

@@ -92,6 +92,7 @@ export function memberOptions(
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,
         zone: flags.zone,
+        isReplica: flags.replica,
         compressesValues: flags["value-compression"],
         peerUrls: config.advertisePeerUrls,
         electionTimeoutMs: flags["election-timeout"],

@@ -64,7 +64,7 @@ export interface RunningMember {
   /** Lowercase hex, as in `member list`. */
   readonly memberId: string;
   readonly clusterId: string;
-  /** Resolves once clients are served, which in a cluster requires a leader. */
+  /** Resolves once clients are served, which requires a leader, except on a restarted replica. */
   readonly serving: Promise<void>;
   /** Resolves with the error if the member cannot continue. The caller must then close it. */
   readonly failed: Promise<Error>;
@@ -160,9 +160,9 @@ async function start(
     metricsUrls: ports.metricsUrls,
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
-    serving: member.published.then((isPublished) => {
+    serving: Promise.race([member.published, member.replica.leaderless]).then((isPublished) => {
       // The member stopped before it could serve, which `failed` or `close` reports.
-      if (!isPublished) return new Promise<never>(() => undefined);
+      if (isPublished === false) return new Promise<never>(() => undefined);
       serveGrpc();
       return announce(ports.clientUrls, logger);
     }),

@@ -2,7 +2,7 @@
  * How a member without a WAL enters its cluster: it rejoins a running cluster that knows its peer
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
-import { scaledTimeoutMs } from "#base";
+import { REPLICAS_MAX, scaledTimeoutMs } from "#base";
 import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
@@ -47,7 +47,9 @@ export interface StartModeParts {
     | "initialClusterState"
     | "clusterToken"
     | "minorVersion"
-  > & { readonly flags: Pick<ServerConfig["flags"], "max-learners" | "election-timeout"> };
+  > & {
+    readonly flags: Pick<ServerConfig["flags"], "max-learners" | "election-timeout" | "replica">;
+  };
   readonly http: HttpClient;
   /** The peer URLs of members that have called this one. */
   readonly callers: () => readonly string[];
@@ -97,6 +99,12 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
   switch (start.kind) {
     case "configured":
       if (!isNew) return withClusterFacts(await join(parts), related);
+      if (config.flags.replica) {
+        throw new ConfigError(
+          `a replica cannot create a cluster; run holdfast ctl member add ${config.name} --learner ` +
+            `--peer-urls=${peerUrls.join(",")}, and start it with the flags that this prints`,
+        );
+      }
       warnOfOtherCluster(parts, related, bootstrap?.clusterId);
       return { kind: "bootstrap", members: config.initialCluster };
     case "join":
@@ -188,7 +196,9 @@ async function join(parts: StartModeParts): Promise<JoinMode> {
   const { clusterId, members } = cluster;
   const id = await match(parts, members, clusterId);
   await checkVersions(parts, members, id);
-  const learners = members.filter(({ isLearner }) => isLearner).length;
+  const all = members.filter(({ isLearner }) => isLearner);
+  const replicas = all.filter(({ isReplica }) => isReplica === true);
+  const learners = all.length - Math.min(replicas.length, REPLICAS_MAX);
   if (learners > config.flags["max-learners"]) {
     throw new ConfigError(
       `membership: too many learner members in cluster (${learners}, and --max-learners is ` +

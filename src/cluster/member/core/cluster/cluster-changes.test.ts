@@ -86,7 +86,7 @@ async function setUp(options: { isStrict?: boolean } = {}) {
     clock: time,
     digests: systemDigests,
     isStrict: options.isStrict ?? true,
-    learnersMax: 2,
+    learnersMax: () => 2,
     confStates,
     newRequestId: () => {
       requests += 1n;

@@ -56,7 +56,7 @@ export interface ClusterChangesOptions {
   readonly clock: Clock;
   readonly digests: Digests;
   readonly isStrict: boolean;
-  readonly learnersMax: number;
+  readonly learnersMax: () => number;
   readonly confStates: ConfStates;
   readonly newRequestId: () => bigint;
   readonly onEffect: (effect: MembershipEffect) => void;
@@ -87,7 +87,8 @@ export class ClusterChanges {
     waiter: Waiter<MembershipChange>,
     isReplacement = false,
   ): void {
-    const { clock, digests, learnersMax, newRequestId } = this.#options;
+    const { clock, digests, newRequestId } = this.#options;
+    const learnersMax = this.#options.learnersMax();
     const learners = this.#members().filter((member) => member.isLearner).length;
     const plan = {
       requestId: newRequestId(),

@@ -2,6 +2,7 @@
  * Membership and leadership on this member: serves clients' requests to change them, and reacts to
  * changes from Raft and the log. The other files in this folder are its components.
  */
+import { REPLICAS_MAX } from "#base";
 import { formatId } from "#datadir";
 import { errors } from "#errors";
 import type { Consistency } from "#integrity";
@@ -23,6 +24,8 @@ import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
+import type { Negotiation } from "./negotiation.ts";
+import type { Replicas } from "./replicas.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
@@ -54,6 +57,8 @@ export interface ClusterServiceOptions {
   /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
   readonly survey: PeerSurvey | undefined;
   readonly consistency: Pick<Consistency, "areKnownToDiffer">;
+  readonly negotiation: Pick<Negotiation, "releaseOf">;
+  readonly replicas: Pick<Replicas, "count">;
 }
 
 export class ClusterService implements MemberCluster {
@@ -88,7 +93,7 @@ export class ClusterService implements MemberCluster {
       newRequestId: () => proposer.newRequestId(),
       leadership: this.leadership,
       isStrict: settings.strictReconfig,
-      learnersMax: settings.learnersMax,
+      learnersMax: () => this.#learnersMax(),
       onEffect: (effect) => this.#changed(effect),
     });
     this.versions = new ClusterVersionMonitor({
@@ -101,6 +106,14 @@ export class ClusterService implements MemberCluster {
       incarnation: () => state.current.machine.incarnation,
       isLeader: () => raft.isLeader,
     });
+  }
+
+  /** Replicas do not count against --max-learners, except beside etcd, which would count them. */
+  #learnersMax(): number {
+    const { settings, state, replicas, negotiation } = this.#options;
+    const members = state.current.machine.members();
+    const hasEtcd = members.some(({ id }) => negotiation.releaseOf(id)?.version === "");
+    return settings.learnersMax + (hasEtcd ? 0 : Math.min(replicas.count, REPLICAS_MAX));
   }
 
   get voters(): readonly bigint[] {

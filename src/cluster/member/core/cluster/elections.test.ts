@@ -14,6 +14,7 @@ function setUp(
     hasPreVote?: boolean;
     voters?: bigint[];
     quorumMs?: number;
+    isReplica?: boolean;
   } = {},
 ) {
   const time = new ManualTime();
@@ -22,6 +23,7 @@ function setUp(
   const driver = {
     leader: 0n,
     transferTerm: 0,
+    isLeaderOverdue: false,
     campaign: () => void steps.push("campaign"),
     forgetLeader: () => {
       steps.push("forget");
@@ -39,6 +41,7 @@ function setUp(
     id: 1n,
     driver,
     raft: driver,
+    replicas: { includesSelf: options.isReplica === true },
     distance: { update: () => ({ ...LOCAL_ROUND_TRIPS, quorumMs: options.quorumMs ?? 0 }) },
     detector: { mayCampaign: true },
     timers: time,
@@ -183,4 +186,18 @@ test("Elections: with distant voters, a campaign is not repeated before its vote
   assert.deepEqual(steps, ["forget", "campaign"]);
   time.advance(500);
   assert.deepEqual(steps, ["forget", "campaign", "campaign"]);
+});
+
+test("Elections: a replica forgets a leader that is gone or silent, and another learner keeps it", () => {
+  for (const isReplica of [true, false]) {
+    const { time, steps, driver, elections } = setUp({ voters: [2n, 3n, 4n], isReplica });
+    driver.leader = 2n;
+    elections.tick();
+    assert.deepEqual(steps, []);
+    elections.processGone(2n);
+    Object.assign(driver, { leader: 3n, isLeaderOverdue: true });
+    elections.tick();
+    time.advance(10_000);
+    assert.deepEqual(steps, isReplica ? ["forget", "forget"] : []);
+  }
 });

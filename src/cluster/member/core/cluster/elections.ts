@@ -14,7 +14,8 @@ import type { Distance } from "../replication/round-trips.ts";
 export interface ElectionsOptions {
   readonly id: bigint;
   readonly driver: Pick<Driver, "campaign" | "forgetLeader" | "tick">;
-  readonly raft: Pick<RaftStatus, "leader" | "transferTerm">;
+  readonly raft: Pick<RaftStatus, "isLeaderOverdue" | "leader" | "transferTerm">;
+  readonly replicas: { readonly includesSelf: boolean };
   readonly distance: Pick<Distance, "update">;
   readonly detector: { readonly mayCampaign: boolean };
   readonly timers: Timers;
@@ -68,6 +69,9 @@ export class Elections {
    * pre-vote it also campaigns if the next heartbeat does not come.
    */
   tick(): void {
+    const { raft, replicas } = this.#options;
+    // A learner never campaigns, so it would keep a lost leader. A replica's clients must be told.
+    if (raft.isLeaderOverdue && replicas.includesSelf) this.#options.driver.forgetLeader();
     if (this.#startTicks >= START_TICKS) return;
     this.#startTicks += 1;
     const { driver, detector, id, voters, isConnected, electionTicks } = this.#options;
@@ -84,8 +88,10 @@ export class Elections {
   }
 
   processGone(gone: bigint): void {
-    const { driver, raft, id, voters } = this.#options;
-    if (gone !== raft.leader || gone === id || !voters().includes(id)) return;
+    const { driver, raft, id, voters, replicas } = this.#options;
+    if (gone !== raft.leader || gone === id) return;
+    if (replicas.includesSelf) return driver.forgetLeader();
+    if (!voters().includes(id)) return;
     driver.forgetLeader();
     this.#transferTerm = raft.transferTerm;
     this.#tryAfter(0, gone);

@@ -45,7 +45,8 @@ export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
 
 export function isSameRelease(a: PeerRelease | undefined, b: PeerRelease | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return a.version === b.version && a.zone === b.zone && isSameList(a.features, b.features);
+  const isSamePlace = a.zone === b.zone && a.isReplica === b.isReplica;
+  return a.version === b.version && isSamePlace && isSameList(a.features, b.features);
 }
 
 /** Whether `record` holds these releases and features, and no others. */
@@ -75,9 +76,12 @@ export function encodeFeatureRecord(members: Releases, inUse: readonly string[])
 export function decodeFeatureRecord(text: string): FeatureRecord {
   const { members, inUse } = Object(JSON.parse(text)) as Record<string, unknown>;
   const rows = Object.entries(Object(members) as object).flatMap(([id, row]) => {
-    const { version, features, zone } = Object(row) as Record<string, unknown>;
+    const { version, features, zone, isReplica } = Object(row) as Record<string, unknown>;
     if (typeof version !== "string") return [];
-    const place = typeof zone === "string" && { zone };
+    const place = {
+      ...(typeof zone === "string" && { zone }),
+      ...(isReplica === true && ({ isReplica } as const)),
+    };
     return [[id, { version, features: stringsOf(features), ...place }] as const];
   });
   return { members: Object.fromEntries(rows), inUse: stringsOf(inUse) };

@@ -52,6 +52,8 @@ export interface MemberSettings {
   readonly leaderPriority: number;
   readonly strictReconfig: boolean;
   readonly learnersMax: number;
+  /** While it is a learner, this member is a replica. Default: false. */
+  readonly isReplica?: boolean;
   readonly compactStepRecords: number;
   readonly compactRestMs: number;
   readonly retention: Retention;

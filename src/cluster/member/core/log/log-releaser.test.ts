@@ -16,6 +16,8 @@ interface World {
   fault: Error | undefined;
   /** The last index of the follower; undefined while it is not connected. */
   match?: number | undefined;
+  /** The first indexes of the WAL's segments, in a cluster with replicas. */
+  segments?: number[];
 }
 
 const SENT = { to: 2n, index: 100, sizeBytes: 1_000 };
@@ -24,9 +26,13 @@ function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from =
   const calls: string[] = [];
   const failures: Error[] = [];
   const time = new ManualTime();
-  const world: Pick<World, "fault" | "match"> = { fault: undefined };
+  const world: Pick<World, "fault" | "match" | "segments"> = { fault: undefined };
   const releaser = new LogReleaser({
+    hasReplicas: () => world.segments !== undefined,
     wal: {
+      get segments() {
+        return (world.segments ?? []).map((firstIndex) => ({ firstIndex }));
+      },
       cut: async () => {
         await Promise.resolve();
         calls.push("cut");
@@ -240,4 +246,19 @@ test("LogReleaser: a receiver that is gone, gains no ground or never installs st
     world.time.advance(1);
     assert.ok(!world.releaser.isHeld, `at index ${match}`);
   }
+});
+
+test("LogReleaser: with replicas, only the segments beyond --max-wals are released", async () => {
+  const world = newWorld({ walsMax: 2 });
+  const releasedAfter = async (index: number, segments: number[]): Promise<string[]> => {
+    world.segments = segments;
+    world.calls.length = 0;
+    world.releaser.durable({ index, term: 1 });
+    await world.releaser.idle();
+    return world.calls.filter((call) => call.startsWith("raft"));
+  };
+  assert.deepEqual(await releasedAfter(500, [0]), []);
+  assert.deepEqual(await releasedAfter(900, [0, 600]), []);
+  assert.deepEqual(await releasedAfter(910, [0, 600, 905]), ["raft 600"]);
+  assert.deepEqual(await releasedAfter(920, [600, 905, 915]), ["raft 870"]);
 });

@@ -5,6 +5,9 @@
  *
  * Nothing is released while a snapshot is being sent, and then only what its receiver has: that
  * member needs the entries that follow the snapshot, or it would need another one at once.
+ *
+ * A replica may be away for long, and a snapshot may have to cross a slow link. So while there are
+ * replicas, only the segments that are to be purged are released. That takes no more disk space.
  */
 import type { AppliedPoint } from "#backend";
 import { storePassMsMax, toError } from "#base";
@@ -14,6 +17,7 @@ import type { ConfState } from "#wire";
 
 /** The part of wal/ that is used. */
 export interface ReleasableWal {
+  readonly segments: readonly { readonly firstIndex: number }[];
   cut(): Promise<number>;
   saveSnapshot(snapshot: WalSnapshot): Promise<void>;
   release(index: number): void;
@@ -29,6 +33,7 @@ export interface LogReleaserOptions {
   readonly confState: () => ConfState;
   /** The last index that a connected follower has; undefined if there is no such follower. */
   readonly matchOf: (id: bigint) => number | undefined;
+  readonly hasReplicas: () => boolean;
   readonly settings: {
     readonly snapshotCount: number;
     readonly snapshotCatchUpEntries: number;
@@ -51,6 +56,8 @@ export interface SentSnapshot {
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 /** A receiver whose lag has not shrunk in this many checks no longer holds the log. */
 const STALLED_CHECKS_MAX = 4;
+/** The segments kept for replicas if `walsMax` is 0, which purges none. */
+const REPLICA_SEGMENTS = 5;
 
 /** A snapshot's receiver for which the log is still kept. */
 interface Receiver {
@@ -185,7 +192,10 @@ export class LogReleaser {
   #unneededIndex(): number {
     let index = this.#holds > 0 ? 0 : this.#releasable;
     for (const { match } of this.#receivers.values()) index = Math.min(index, match);
-    return index;
+    const { wal, settings, hasReplicas } = this.#options;
+    if (index <= this.#released || !hasReplicas()) return index;
+    const oldestKept = wal.segments.at(-(settings.walsMax || REPLICA_SEGMENTS));
+    return Math.min(index, oldestKept?.firstIndex ?? 0);
   }
 
   #run(work: Promise<unknown>): void {

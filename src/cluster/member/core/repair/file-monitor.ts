@@ -72,8 +72,9 @@ export class FileMonitor {
       ...options,
       paths: [paths.wal, paths.store],
       hasQuota: () =>
-        state.current.quota.admits(1, clock.monotonicMs()) &&
-        proposer.memoryLimit?.isStateFull !== true,
+        !cluster.voters.includes(options.id) ||
+        (state.current.quota.admits(1, clock.monotonicMs()) &&
+          proposer.memoryLimit?.isStateFull !== true),
       isDispensable: () => this.#isDispensable(),
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => stateRepair.isAlone,
@@ -86,9 +87,10 @@ export class FileMonitor {
     this.#disk.oldAlarm();
   }
 
-  /** Whether the other voters form a quorum that is connected and known to have disk space. */
+  /** Whether this is a learner, or the other voters are a connected quorum with disk space. */
   #isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
+    if (!cluster.voters.includes(self)) return true;
     const alarms = state.current.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
     const others = cluster.voters.filter(
       (id) =>

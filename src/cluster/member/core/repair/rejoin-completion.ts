@@ -12,6 +12,7 @@ import { AlarmAction, AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";
+import type { MemberSettings } from "../common/settings.ts";
 import type { MembershipChange } from "../common/types.ts";
 import { promised } from "../common/waiter.ts";
 import type { ConfStates } from "../log/conf-states.ts";
@@ -19,6 +20,7 @@ import type { ConfStates } from "../log/conf-states.ts";
 export interface RejoinCompletionOptions {
   readonly id: bigint;
   readonly rejoin: Rejoin | undefined;
+  readonly settings: Pick<MemberSettings, "isReplica">;
   readonly dataDirectory: string;
   readonly cluster: Pick<ClusterService, "promote"> & {
     readonly leadership: { readonly leader: bigint };
@@ -43,7 +45,15 @@ export class RejoinCompletion {
   get awaitsPromotion(): boolean {
     const { id, confStates } = this.#options;
     const row = this.#rejoin?.members.find((member) => member.id === id);
-    return row?.isLearner === true && !row.staysLearner && !confStates.current.voters.includes(id);
+    return (
+      row?.isLearner === true && !this.#staysLearner && !confStates.current.voters.includes(id)
+    );
+  }
+
+  get #staysLearner(): boolean {
+    const { id, settings } = this.#options;
+    const row = this.#rejoin?.members.find((member) => member.id === id);
+    return row?.staysLearner === true || settings.isReplica === true;
   }
 
   /** Takes the next step, if one is left and possible. Not to be called while one is running. */
@@ -53,8 +63,7 @@ export class RejoinCompletion {
     if (rejoin === undefined || cluster.leadership.leader === NONE) return;
     const { learners, voters } = confStates.current;
     const isLearner = learners.includes(id);
-    const staysLearner = rejoin.members.some((row) => row.id === id && row.staysLearner);
-    if (isLearner && !staysLearner) return this.#promote();
+    if (isLearner && !this.#staysLearner) return this.#promote();
     if (!isLearner && !voters.includes(id)) return;
     await this.#clearAlarm(rejoin.oldId);
     await removeRejoin(disk, dataDirectory);

@@ -63,6 +63,8 @@ export class Proposer {
   observer: ChangeObserver | undefined;
   onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
   memoryLimit: MemoryLimit | undefined;
+  /** A replica must store whatever the voters accept, so its own quota limits nothing. */
+  replicas: { readonly includesSelf: boolean } | undefined;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -106,7 +108,7 @@ export class Proposer {
     const cost = costOfOperation(operation);
     if (cost > 0) {
       const { quota, backend } = state.current;
-      if (!quota.admits(cost, nowMs)) {
+      if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
         this.onQuotaExceeded?.(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }

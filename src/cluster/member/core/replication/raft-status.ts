@@ -29,6 +29,11 @@ export class RaftStatus {
     return this.role === "leader";
   }
 
+  /** This member has a leader, and has not heard from it for its election timeout. */
+  get isLeaderOverdue(): boolean {
+    return this.#node.raft.isLeaderOverdue;
+  }
+
   get term(): number {
     return this.#node.raft.term;
   }

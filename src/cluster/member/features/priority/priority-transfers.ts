@@ -9,6 +9,7 @@ import { NONE } from "#raft";
 import { diagnose, type Finding } from "#runbook";
 import type { Message } from "#wire";
 import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import type { Replicas } from "../../core/cluster/replicas.ts";
 import type { Driver } from "../../core/replication/driver.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
@@ -33,6 +34,7 @@ export interface PriorityTransfersOptions {
   readonly cluster: Pick<ClusterService, "isTransferring" | "moveLeader" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
   readonly consistency: Pick<Consistency, "areKnownToDiffer">;
+  readonly replicas: Pick<Replicas, "has">;
   readonly logger: Logger;
 }
 
@@ -176,11 +178,13 @@ export class PriorityTransfers {
     return ids.length === 0 ? undefined : ids;
   }
 
-  /** The members that this leader serves, and that `id` could not serve as leader. */
+  /** The members, except replicas, that this leader serves and `id` could not serve as leader. */
   #strandedBy(id: bigint): bigint[] {
-    const { network } = this.#options;
+    const { network, replicas } = this.#options;
     const disconnected = this.#followers.get(id)?.disconnected ?? NOBODY;
-    return disconnected.filter((peer) => network.connectedSinceMs(peer) !== undefined);
+    return disconnected.filter(
+      (peer) => network.connectedSinceMs(peer) !== undefined && !replicas.has(peer),
+    );
   }
 
   #forgetFollowers(): void {

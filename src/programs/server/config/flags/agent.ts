@@ -14,6 +14,12 @@ export const AGENT_FLAGS = {
     default: "0",
     help: "Number of voters; further hosts stand by. It is stored in the cluster at the first start, and `holdfast ctl fleet resize` changes it. 0 means 3, or --bootstrap-expect or the present number of voters if that is more.",
   },
+  "voter-zones": {
+    kind: "list",
+    agreement: "none",
+    help: "Zones (--zone) whose hosts may vote. Every other host runs a replica, and never creates the cluster. It is stored in the cluster once, and `holdfast ctl fleet voter-zones` changes it. The flag may be repeated.",
+    accumulates: true,
+  },
   "bootstrap-expect": {
     kind: "uint",
     agreement: "none",

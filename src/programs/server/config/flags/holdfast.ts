@@ -8,6 +8,13 @@ export const HOLDFAST_FLAGS = {
     agreement: "none",
     help: "Failure domain of this host, such as a rack or a site. `holdfast health` says whether the cluster survives the loss of each zone, and a fleet spreads its voters over zones.",
   },
+  replica: {
+    kind: "bool",
+    agreement: "none",
+    default: "false",
+    help: "Serve all requests without a vote. Add the member with `member add --learner` first. A fleet uses --voter-zones instead.",
+    setting: "isReplica",
+  },
   "backup-location": {
     kind: "string",
     agreement: "effect",

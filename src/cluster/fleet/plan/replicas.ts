@@ -1,0 +1,82 @@
+/** Voter zones, and the replicas on the hosts outside them. Pure. */
+import { REPLICAS_MAX } from "#base";
+import { hasVoterZones, mayVoteIn } from "../record.ts";
+import { namesOf, sharesUrl } from "../report.ts";
+import { blocked, invite, type Plan, step } from "./step.ts";
+import { type FleetView, isPlaceOf, type MemberView, replicasOf, votersOf } from "./view.ts";
+
+export function zonesText(zones: readonly string[]): string {
+  return zones.map((zone) => zone || '""').join(",");
+}
+
+/** Why the members cannot have voter zones; undefined if they can. */
+export function releaseObjection({ outdated }: FleetView): string | undefined {
+  if (outdated.length === 0) return undefined;
+  return `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not known to run; upgrade first`;
+}
+
+/** Stores a host's --voter-zones if the fleet never had any. A flag never moves a vote. */
+export function seedVoterZones(view: FleetView): Plan | undefined {
+  if (view.record.voterZones !== undefined || view.outdated.length > 0) return undefined;
+  const holdsAllVoters = (zones: readonly string[]): boolean =>
+    zones.length > 0 && votersOf(view).every(({ zone }) => zones.includes(zone));
+  const voterZones = view.hosts.map((host) => host.voterZones ?? []).find(holdsAllVoters);
+  if (voterZones === undefined) return undefined;
+  return step(`set the voter zones to ${zonesText(voterZones)}`, undefined, { voterZones });
+}
+
+/** The learners that are receiving their first copy. */
+function joiningOf({ members, hosts }: FleetView): MemberView[] {
+  return members.filter(
+    ({ isNew, peerUrls }) => isNew && hosts.some((host) => sharesUrl(host.peerUrls, peerUrls)),
+  );
+}
+
+/** One at a time, since each takes a copy of the store from the leader. */
+export function addReplica(view: FleetView): Plan | undefined {
+  if (joiningOf(view).length > 0 || replicasOf(view).length >= REPLICAS_MAX) return undefined;
+  const { outsiders, record } = view;
+  const host = outsiders.find(({ id }) => id !== record.failedHost) ?? outsiders[0];
+  return host && invite(host, "replica");
+}
+
+/** Waits for the hosts that respond outside the voter zones, and are about to serve as replicas. */
+export function awaitReplicas(view: FleetView): Plan | undefined {
+  const { record, members, hosts } = view;
+  const isBelowLimit = replicasOf(view).length < REPLICAS_MAX;
+  const leaving = hosts.filter(
+    (host) =>
+      isBelowLimit &&
+      host.hasData &&
+      !mayVoteIn(host.zone, record) &&
+      !record.drained.includes(host.id) &&
+      !members.some((member) => isPlaceOf(member, host)),
+  );
+  const awaited = [...leaving, ...joiningOf(view).filter(({ isOutside }) => isOutside)];
+  if (awaited.length === 0) return undefined;
+  return blocked("catching-up", `${namesOf(awaited)} is catching up as a replica`);
+}
+
+/** Why a host or a flag is not used as its operator must have meant. */
+export function explainZones(view: FleetView): Plan | undefined {
+  const { record, hosts, free, outsiders } = view;
+  if (record.voterZones === undefined) {
+    const host = hosts.find(({ voterZones = [] }) => voterZones.length > 0);
+    if (host === undefined) return undefined;
+    const zones = zonesText(host.voterZones ?? []);
+    const cause =
+      releaseObjection(view) ??
+      `it would move votes; to do that, run "holdfast ctl fleet voter-zones ${zones}"`;
+    return blocked("voter-zones", `--voter-zones of ${host.name} is not in effect: ${cause}`);
+  }
+  const old = free.filter(({ voterZones }) => hasVoterZones(record) && voterZones === undefined);
+  if (old.length > 0) {
+    return blocked(
+      "voter-zones",
+      `${namesOf(old)} gets no member before Holdfast 0.5.0; upgrade it`,
+    );
+  }
+  if (outsiders.length === 0 || replicasOf(view).length < REPLICAS_MAX) return undefined;
+  const text = `a fleet has at most ${REPLICAS_MAX} replicas, so ${namesOf(outsiders)} gets none; drain a host`;
+  return blocked("voter-zones", text);
+}

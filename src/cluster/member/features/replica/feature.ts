@@ -1,0 +1,90 @@
+/** What a replica does besides being a learner, and what the leader does for replicas. */
+import { STORED_FEATURES } from "#apply";
+import { gauge } from "#prometheus";
+import { NONE } from "#raft";
+import { diagnose } from "#runbook";
+import type { Core } from "../../core/core.ts";
+import type { Feature } from "../../core/feature.ts";
+import { Lag } from "./lag.ts";
+
+/** After a start, a replica waits this many election timeouts for a leader. */
+const LEADER_WAIT_TIMEOUTS = 3;
+
+export interface MemberReplica {
+  /** Whether that member is a replica. */
+  has(id: bigint): boolean;
+  /** This member is a replica, and serves clients. */
+  readonly isServing: boolean;
+  /** This member is a learner or is joining as one, and has not caught up. It serves nothing. */
+  readonly isCatchingUp: boolean;
+  /** Resolves if this replica has served before, and finds no leader. It serves what it has. */
+  readonly leaderless: Promise<void>;
+  /** The time since this replica last had every committed write. Undefined if it never had. */
+  readonly lagMs: number | undefined;
+}
+
+export function openReplica(core: Core): Feature<MemberReplica> {
+  const { id, replicas, raft, lifecycle, settings, recovered, owner, clock } = core;
+  const lag = new Lag(core, recovered.currentAtMs);
+  const leaderless = Promise.withResolvers<void>();
+  const joinsAsLearner = recovered.knownPeers.some((row) => row.id === id && row.isLearner);
+  let isLeaderless = false;
+  let leaderSeenMs = clock.monotonicMs();
+  const hasCaughtUp = (): boolean => lifecycle.isPublished || isLeaderless;
+  const service: MemberReplica = {
+    has: (member) => replicas.has(member),
+    get isServing() {
+      return hasCaughtUp() && replicas.includesSelf;
+    },
+    get isCatchingUp() {
+      if (hasCaughtUp()) return false;
+      // A joining member is missing from the configurations before its own addition.
+      return raft.progressOf(id)?.isLearner ?? (joinsAsLearner || raft.applied > 0);
+    },
+    leaderless: leaderless.promise,
+    get lagMs() {
+      return replicas.includesSelf ? lag.ms : undefined;
+    },
+  };
+  const serveIfLeaderless = (nowMs: number): void => {
+    if (raft.leader !== NONE) leaderSeenMs = nowMs;
+    const hasWaited = nowMs - leaderSeenMs >= LEADER_WAIT_TIMEOUTS * settings.electionTimeoutMs;
+    // Its own log comes first, or clients would read older data than before the restart.
+    if (!hasWaited || lag.ms === undefined || raft.applied < raft.committed) return;
+    isLeaderless = true;
+    core.logger.warn("this replica finds no leader; serving serializable reads and watches only");
+    leaderless.resolve();
+  };
+  return {
+    service,
+    stored: STORED_FEATURES.voterZones,
+    tick: (nowMs) => {
+      if (raft.isLeader && replicas.count > 0) enforceQuota(core, nowMs);
+      if (!replicas.includesSelf) return;
+      if (!hasCaughtUp()) serveIfLeaderless(nowMs);
+      if (!core.repair.isQuarantined) lag.tick(nowMs);
+    },
+    storeReplaced: undefined,
+    close: () => (lifecycle.hasFailed ? undefined : lag.close()),
+    findings: {
+      shownTo: "user",
+      list: () =>
+        settings.isReplica === true && core.cluster.voters.includes(id)
+          ? [diagnose("replica-votes", { name: owner.name, place: owner.place })]
+          : [],
+    },
+    metrics: () => {
+      const { lagMs } = service;
+      const help = "On a replica: the time since it last had every committed write.";
+      return lagMs === undefined
+        ? []
+        : [gauge("holdfast_replica_lag_seconds", help, () => lagMs / 1_000)];
+    },
+  };
+}
+
+/** A replica ignores its own quota, so the leader's limits the writes that arrive through it. */
+function enforceQuota({ state, alarms }: Core, nowMs: number): void {
+  const { quota, backend } = state.current;
+  if (!quota.admits(1, nowMs)) alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
+}

@@ -1,0 +1,82 @@
+/**
+ * Measures how old a replica's data may be. It asks for a linearizable read twice a second. When
+ * one is answered, every write that was acknowledged before it began is applied here. So the lag
+ * needs no other member's clock, and covers a cut link, a slow disk and a lost quorum alike.
+ */
+import { errorText } from "#base";
+import { type DataDirectory, writeCurrentAt } from "#datadir";
+import type { Clock, Disk, Logger } from "#io";
+import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
+
+const PROBE_PERIOD_MS = 500;
+const SAVE_PERIOD_MS = 5_000;
+
+export interface LagOptions {
+  readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly disk: Disk;
+  readonly paths: DataDirectory;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Lag {
+  readonly #options: LagOptions;
+  /** On the monotonic clock. Undefined until the replica has caught up for the first time. */
+  #currentAtMs: number | undefined;
+  #savedMs: number | undefined;
+  #probeAtMs = 0;
+  #saveAtMs = 0;
+  #isProbing = false;
+  #saving: Promise<void> | undefined;
+
+  /** `savedWallMs` is what an earlier run has saved. */
+  constructor(options: LagOptions, savedWallMs: number | undefined) {
+    this.#options = options;
+    if (savedWallMs === undefined) return;
+    const { clock } = options;
+    this.#currentAtMs = clock.monotonicMs() - Math.max(0, clock.wallMs() - savedWallMs);
+    this.#savedMs = this.#currentAtMs;
+  }
+
+  get ms(): number | undefined {
+    if (this.#currentAtMs === undefined) return undefined;
+    return this.#options.clock.monotonicMs() - this.#currentAtMs;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs >= this.#probeAtMs && !this.#isProbing) this.#probe(nowMs);
+    if (nowMs >= this.#saveAtMs && this.#saving === undefined) this.#save(nowMs);
+  }
+
+  #probe(nowMs: number): void {
+    this.#isProbing = true;
+    this.#probeAtMs = nowMs + PROBE_PERIOD_MS;
+    const settled = (): void => void (this.#isProbing = false);
+    const done = (): void => {
+      settled();
+      this.#currentAtMs = nowMs;
+    };
+    this.#options.barrier.readIndex({ done, refused: settled });
+  }
+
+  #save(nowMs: number): void {
+    const { disk, paths, clock, logger } = this.#options;
+    if (this.#currentAtMs === this.#savedMs) return;
+    this.#savedMs = this.#currentAtMs;
+    this.#saveAtMs = nowMs + SAVE_PERIOD_MS;
+    this.#saving = writeCurrentAt(disk, paths, clock.wallMs() - (this.ms ?? 0))
+      .catch((error: unknown) =>
+        logger.warn("cannot record when this replica last heard the leader", {
+          path: paths.replica,
+          error: errorText(error),
+        }),
+      )
+      .finally(() => (this.#saving = undefined));
+  }
+
+  async close(): Promise<void> {
+    await this.#saving;
+    this.#save(this.#options.clock.monotonicMs());
+    await this.#saving;
+  }
+}

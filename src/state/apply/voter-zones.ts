@@ -1,0 +1,46 @@
+/**
+ * A fleet's voter zones as a negotiated feature. They are a field of the fleet record, which every
+ * release stores. But a leader before 0.5.0 would promote or remove the replicas.
+ */
+import { parseJsonObject, stringsOf } from "#base";
+import type { StoredFeature } from "#feature";
+import { recordFeature, type StoredRecord } from "./stored-record.ts";
+
+export class VoterZones {
+  readonly #fleet: StoredRecord;
+  /** The record's text that `#fields` were read from. */
+  #text: string | undefined;
+  #fields = { isSet: false, lastIndex: 0 };
+
+  constructor(fleet: StoredRecord) {
+    this.#fleet = fleet;
+  }
+
+  /** `lastIndex` is the end of the log when the zones were last cleared, or 0. */
+  get fields(): { readonly isSet: boolean; readonly lastIndex: number } {
+    const { text } = this.#fleet;
+    if (text === this.#text) return this.#fields;
+    const { voterZones, voterZonesUntil } = parseJsonObject(text ?? "") ?? {};
+    this.#text = text;
+    this.#fields = {
+      isSet: stringsOf(voterZones).length > 0,
+      lastIndex: typeof voterZonesUntil === "number" ? voterZonesUntil : 0,
+    };
+    return this.#fields;
+  }
+}
+
+export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
+  ...recordFeature("fleet"),
+  entries: "none",
+  holdsData: () => false,
+  downgrade: {
+    isInUse: (zones) => zones.fields.isSet,
+    fence: {
+      lastIndex: (zones) => zones.fields.lastIndex,
+      message:
+        "not replicating to a member that lacks voter zones, which this fleet uses; run Holdfast " +
+        "0.5.0 or later on it, or run `holdfast ctl fleet voter-zones --clear`",
+    },
+  },
+};

@@ -1,0 +1,21 @@
+/**
+ * When a replica last had every committed write. Only a replica that has caught up once has this
+ * file. It outlives the process, for a start without a leader and for `holdfast disaster`.
+ */
+import { parseJsonObject } from "#base";
+import type { Disk } from "#io";
+import type { DataDirectory } from "./data-directory.ts";
+import { unsealed, writeSealed } from "./sealed-file.ts";
+import { readWhole } from "./whole-file.ts";
+
+/** `wallMs` is by this host's clock. Resolves when the file is durable. */
+export function writeCurrentAt(disk: Disk, paths: DataDirectory, wallMs: number): Promise<void> {
+  return writeSealed(disk, paths.replica, JSON.stringify({ currentAtMs: Math.floor(wallMs) }));
+}
+
+/** Undefined if the file is missing or corrupt. */
+export async function readCurrentAt(disk: Disk, paths: DataDirectory): Promise<number | undefined> {
+  const bytes = await readWhole(disk, paths.replica);
+  const { currentAtMs } = parseJsonObject((bytes && unsealed(bytes)) ?? "") ?? {};
+  return typeof currentAtMs === "number" ? currentAtMs : undefined;
+}
