@@ -91,7 +91,9 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   const expected = Math.max(quorumSize(hosts.length), ...hosts.map((host) => host.bootstrapExpect));
   if (hosts.length < expected) {
     const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
-    return wait([found, ...duplicatesAmong(all).map(duplicateText)].join("; "));
+    const hasOutsiders = all.some((host) => !mayVoteIn(host.zone, host));
+    const notes = hasOutsiders ? ["hosts outside --voter-zones do not count"] : [];
+    return wait([found, ...notes, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
   const objection = unseenHosts(self, all);
   if (objection !== undefined) return wait(`not creating a cluster, because ${objection}`);
