@@ -1,4 +1,5 @@
 /** Puts a span of keys back as it was, through the public API, for ctl and the console. */
+export { joinPairs } from "./join.ts";
 export { ForeignState, planUndo } from "./plan.ts";
 export {
   checkSameHistory,

@@ -3,6 +3,7 @@ import { bytesFromLatin1, type Key } from "#base";
 import { isRefusal } from "#client";
 import { shown } from "#key-view";
 import { decide } from "./decide.ts";
+import { Cursor, joinPairs } from "./join.ts";
 import { type Cluster, readPairs } from "./read.ts";
 import {
   type EarlierState,
@@ -30,14 +31,10 @@ export interface PlanOptions extends Rules {
  */
 export async function* planUndo(options: PlanOptions): AsyncGenerator<Step, undefined> {
   const { cluster, span } = options;
-  const earlier = await Cursor.open(options.earlier.pairs());
-  const now = await Cursor.open(readPairs(cluster, span, {}));
   const keptModRevisionOf = modRevisionReader(options);
   const isGone = leaseChecker(cluster);
-  for (;;) {
-    const key = smaller(earlier.key, now.key);
-    if (key === undefined) return;
-    const pairs = { key, earlier: await earlier.take(key), now: await now.take(key) };
+  for await (const pairs of joinPairs(options.earlier.pairs(), readPairs(cluster, span, {}))) {
+    const { key } = pairs;
     checkCommonPast(options.earlier, key, pairs.earlier, pairs.now);
     const lease = pairs.earlier?.lease ?? 0n;
     const isLeaseGone = lease !== 0n && options.leased !== "skip" && (await isGone(lease));
@@ -45,10 +42,6 @@ export async function* planUndo(options: PlanOptions): AsyncGenerator<Step, unde
     const step = decide(history, options, isLeaseGone);
     if (step !== undefined) yield step;
   }
-}
-
-function smaller(a: Key | undefined, b: Key | undefined): Key | undefined {
-  return a === undefined || (b !== undefined && b < a) ? b : a;
 }
 
 /** A key that was last written before the earlier state must be the same in both. */
@@ -66,7 +59,7 @@ export class ForeignState extends UndoRefused {}
 
 /** Returns a reader of mod revisions at `keepAfter`. It must be called with ascending keys. */
 function modRevisionReader({ cluster, span, keepAfter, onDeletesUnknown }: PlanOptions) {
-  let cursor: Cursor | undefined;
+  let cursor: Cursor<Pair> | undefined;
   let isCompacted = false;
   return async (key: Key): Promise<number | undefined> => {
     if (isCompacted) return undefined;
@@ -92,35 +85,4 @@ function leaseChecker({ client, options }: Cluster): (lease: bigint) => Promise<
     known.set(lease, isGone);
     return isGone;
   };
-}
-
-/** A position in pairs that are in key order. */
-class Cursor {
-  readonly #pairs: AsyncIterator<Pair, undefined> | Iterator<Pair, undefined>;
-  #next: Pair | undefined;
-
-  private constructor(pairs: AsyncIterable<Pair> | Iterable<Pair>) {
-    this.#pairs =
-      Symbol.iterator in pairs ? pairs[Symbol.iterator]() : pairs[Symbol.asyncIterator]();
-  }
-
-  static async open(pairs: AsyncIterable<Pair> | Iterable<Pair>): Promise<Cursor> {
-    const cursor = new Cursor(pairs);
-    cursor.#next = (await cursor.#pairs.next()).value;
-    return cursor;
-  }
-
-  get key(): Key | undefined {
-    return this.#next?.key;
-  }
-
-  /** Moves past `key`, and returns its pair if there is one. */
-  async take(key: Key): Promise<Pair | undefined> {
-    let last: Pair | undefined;
-    while (this.#next !== undefined && this.#next.key <= key) {
-      last = this.#next;
-      this.#next = (await this.#pairs.next()).value;
-    }
-    return last?.key === key ? last : undefined;
-  }
 }

@@ -33,13 +33,16 @@ export class Spool {
   }
 
   /** Returns a list of the items that can be iterated any number of times, until `close`. */
-  async store<T extends Item>(items: AsyncIterable<T> | Iterable<T>): Promise<Iterable<T>> {
+  async store<T extends Item>(
+    items: AsyncIterable<T> | Iterable<T>,
+    bytesOf: (item: T) => number = bytesOfItem,
+  ): Promise<Iterable<T>> {
     const blocks: Block[] = [];
     let pending: T[] = [];
     let bytes = 0;
     for await (const item of items) {
       pending.push(item);
-      bytes += bytesOfItem(item);
+      bytes += bytesOf(item);
       if (bytes < BLOCK_BYTES) continue;
       blocks.push(this.#keep(serialize(pending)));
       pending = [];
