@@ -12,6 +12,7 @@ export {
   type DirectoryLock,
   LOCK_DIRECTORY,
   lockDirectory,
+  shareDirectory,
 } from "./files/directory-lock.ts";
 export { systemCompressor } from "./system/compressor.ts";
 export { systemDigests } from "./system/digests.ts";

@@ -76,9 +76,23 @@ export async function lockDirectory(
   }
 }
 
-/** Takes an exclusive OFD lock on the whole file. False if another holds one. */
-export function tryLockFile(descriptor: number): boolean {
-  return (tryLock as (descriptor: number) => boolean)(descriptor);
+/**
+ * Keeps members off a data directory while it is read. Writes nothing, so it works on a read-only
+ * mount, and beside other readers. Throws DirectoryInUse.
+ */
+export function shareDirectory(directory: string): DirectoryLock {
+  const path = join(directory, LOCK_DIRECTORY, "holder");
+  const descriptor = unlessCode(["ENOENT"], () => openSync(path, "r"));
+  if (descriptor === undefined) return { release: () => Promise.resolve() };
+  if (tryLockFile(descriptor, true)) return { release: async () => closeSync(descriptor) };
+  const holder = holderOf(descriptor);
+  closeSync(descriptor);
+  throw new DirectoryInUse(`data directory ${directory} is in use by ${holder}: stop it first`);
+}
+
+/** Takes an OFD lock on the whole file, by default an exclusive one. False if that conflicts. */
+export function tryLockFile(descriptor: number, shared = false): boolean {
+  return (tryLock as (descriptor: number, options: object) => boolean)(descriptor, { shared });
 }
 
 /** Takes the lock. Returns undefined on success, or else a description of its holder. */
@@ -86,6 +100,10 @@ async function acquire(descriptor: number, place: string): Promise<string | unde
   if (tryLockFile(descriptor)) {
     return (await hasSocketHolder(place)) ? "a process of Holdfast 0.1" : undefined;
   }
+  return holderOf(descriptor);
+}
+
+function holderOf(descriptor: number): string {
   const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
   if (pid === undefined) return "another process";
   return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
