@@ -27,6 +27,8 @@ export interface Command<Context = Invocation> {
   readonly flags: readonly FlagSpec[];
   /** The minimum and maximum number of arguments. If unset, the command checks the count itself. */
   readonly arity?: readonly [min: number, max: number];
+  /** The exit code for an invalid command line, if it is not the program's. */
+  readonly usageExitCode?: number;
   /** Fails by throwing: a CliError sets the exit code, any other error exits with 1. */
   readonly run: (context: Context, args: readonly string[], flags: Flags) => Promise<void>;
 }

@@ -89,7 +89,7 @@ export async function resolveCommand<Context, Io extends CliOutput>(
     if (!(error instanceof FlagError)) throw error;
     const hint = `Run '${fullName(program, entry)} --help' for its options.`;
     io.stderr(`Error: ${error.message}\n${usageLine(program, entry, command)}${hint}\n`);
-    throw new CliExit(usageExitCodeOf(program));
+    throw new CliExit(command.usageExitCode ?? usageExitCodeOf(program));
   }
   if (line.isHelpWanted) {
     io.stdout(commandHelp(program, entry, command));
