@@ -66,6 +66,16 @@ const COMMANDS: readonly UtlEntry[] = [
     load: async () => (await import("./hashkv-command.ts")).hashKv,
   },
   {
+    name: "dump",
+    summary: "Lists the keys of a snapshot or a stopped member, or the entries in its WAL",
+    load: async () => (await import("./inspect/dump-command.ts")).dump,
+  },
+  {
+    name: "diff",
+    summary: "Shows which writes of a snapshot or a stopped member a cluster, or other data, lacks",
+    load: async () => (await import("./inspect/diff-command.ts")).diff,
+  },
+  {
     name: "migrate",
     summary: "Checks the storage version of a data directory against a target version",
     load: async () => (await import("./migrate-command.ts")).migrate,

@@ -1,4 +1,4 @@
-/** A temporary directory. It may hold decrypted data, so it is removed on a signal too. */
+/** A temporary directory. It may hold decrypted data, so it is removed at a signal or exit too. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CliError } from "#cli";
@@ -22,12 +22,14 @@ export async function withScratch<T>(
   const cleanUp = (): void => {
     if (path !== undefined) rmSync(path, { recursive: true, force: true, maxRetries: 3 });
     for (const signal of SIGNALS) process.off(signal, interrupt);
+    process.off("exit", cleanUp);
   };
   const interrupt = (signal: NodeJS.Signals): void => {
     cleanUp();
     process.kill(process.pid, signal);
   };
   for (const signal of SIGNALS) process.on(signal, interrupt);
+  process.on("exit", cleanUp);
   try {
     path = mkdtempSync(join(parent, `holdfast-${name}-`));
   } catch (error) {

@@ -77,7 +77,7 @@ export function withSnapshotState<T>(
 }
 
 /** False if the file has no checksum. Throws SnapshotCorrupt for a wrong one. */
-async function hasValidChecksum(path: string): Promise<boolean> {
+export async function hasValidChecksum(path: string): Promise<boolean> {
   const file = await hostDisk.open(path, "read");
   return (await closing(file, () => verifySnapshotFile(file, systemDigests.sha256()))).hasChecksum;
 }

@@ -1,0 +1,73 @@
+/**
+ * Compares old data with new, and decides which side changed each key since their histories parted.
+ *
+ * The new side is compacted at a recovery, and records no such point. But the old side had each
+ * write up to it, so the newest of those that the new side still holds is a lower bound.
+ */
+import type { Key } from "#base";
+import type { Store } from "#mvcc";
+import { bytesOfItem, joinPairs, type Pair, type Span, type Spool } from "#undo";
+import { decodeKeyValue, type KeyValue } from "#wire";
+import { pairsOf } from "./local-state.ts";
+
+/** Who changed a key: only the old side, only the new side, or both. */
+export type Verdict = "lost" | "later" | "both";
+
+/** A key whose value or lease differs. Undefined = that side lacks it. */
+export interface Difference {
+  readonly key: Key;
+  readonly old: KeyValue | undefined;
+  readonly now: Pair | undefined;
+}
+
+export interface Comparison {
+  /** In key order. Valid until the spool is closed. */
+  readonly differences: Iterable<Difference>;
+  /** Both sides have the same history at least up to here. */
+  readonly sharedRevision: number;
+}
+
+export async function compare(
+  store: Store,
+  newPairs: AsyncIterable<Pair> | Iterable<Pair>,
+  span: Span,
+  spool: Spool,
+): Promise<Comparison> {
+  let sharedRevision = 0;
+  async function* find(): AsyncGenerator<Difference> {
+    for await (const { key, earlier: old, now } of joinPairs(pairsOf(store, span), newPairs)) {
+      if (now !== undefined && now.modRevision > sharedRevision && hasHad(store, now)) {
+        sharedRevision = now.modRevision;
+      }
+      if (!isSame(old, now)) yield { key, old, now };
+    }
+  }
+  const differences = await spool.store(find(), bytesOf);
+  return { differences, sharedRevision };
+}
+
+/** `since` is the last revision that both sides have. */
+export function verdictOf({ old, now }: Difference, since: number): Verdict {
+  // A missing key counts as changed if the other side shows that it existed at `since`.
+  if (old === undefined) return (now?.modRevision ?? 0) > since ? "later" : "lost";
+  const isOldChanged = old.modRevision > since;
+  const isNewChanged = now === undefined ? old.createRevision <= since : now.modRevision > since;
+  if (isOldChanged === isNewChanged) return "both";
+  return isOldChanged ? "lost" : "later";
+}
+
+/** Whether the store's history has this very write. */
+function hasHad(store: Store, pair: Pair): boolean {
+  if (pair.modRevision > store.currentRevision) return false;
+  const record = store.get(pair.key, Math.max(pair.modRevision, store.compactRevision));
+  const own = record && decodeKeyValue(record);
+  return own?.modRevision === pair.modRevision && isSame(own, pair);
+}
+
+function isSame(a: Pair | undefined, b: Pair | undefined): boolean {
+  return a !== undefined && b !== undefined && a.lease === b.lease && a.value.equals(b.value);
+}
+
+function bytesOf({ old, now }: Difference): number {
+  return (old === undefined ? 0 : bytesOfItem(old)) + (now === undefined ? 0 : bytesOfItem(now));
+}

@@ -1,0 +1,141 @@
+/**
+ * The keys of a snapshot or a stopped member, as a member that started on it would have them. The
+ * WAL is applied to a temporary copy of the store: even opening the original would write to it.
+ */
+import { chmodSync, constants, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
+import { copyFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { type Backend, newestSequence, openLmdbBackend, storeFileOf } from "#backend";
+import { assert } from "#base";
+import { CliError } from "#cli";
+import {
+  type DataDirectory,
+  finishInstall,
+  importEtcd,
+  importStore,
+  inspectEtcd,
+  pathsOf,
+  Replay,
+  requireSpaceForStore,
+} from "#datadir";
+import { hostDisk as disk, systemClock, systemTimers as timers } from "#host";
+import { yieldToLoop } from "#io";
+import type { Store } from "#mvcc";
+import type { Span } from "#undo";
+import { readWal } from "#wal";
+import { decodeKeyValue, type KeyValue } from "#wire";
+import { refusePipe, withPlainSnapshot } from "../restore-input.ts";
+import { withScratch } from "../scratch.ts";
+import { hasValidChecksum } from "../stored-state.ts";
+import { type MemberFiles, type Source, withMemberFiles } from "./member-files.ts";
+
+const BATCH = { records: 1_000, bytes: 4 * 1024 * 1024 };
+
+export interface LocalState {
+  readonly store: Store;
+  /** Later revisions come from WAL entries that the member did not know to be committed. */
+  readonly committedRevision: number;
+}
+
+const openBackend = (directory: string): Promise<Backend> => openLmdbBackend({ directory });
+const pause = (): Promise<void> => yieldToLoop(timers);
+
+export function inScratch<T>(use: (scratch: string) => Promise<T>): Promise<T> {
+  const remedy = "set TMPDIR to a directory with space for a copy of the store";
+  return withScratch({ parent: tmpdir(), name: "inspect", remedy }, use);
+}
+
+/** The state is valid until the returned promise settles. */
+export function withLocalState<T>(
+  source: Source,
+  use: (state: LocalState) => Promise<T>,
+): Promise<T> {
+  return inScratch(async (scratch) => {
+    const copy = pathsOf(scratch);
+    let backend: Backend | undefined;
+    const open = async (): Promise<Replay> => {
+      await requireSpaceForStore(disk, scratch);
+      backend = await openBackend(copy.store);
+      return await Replay.open(backend, pause);
+    };
+    try {
+      if (statSync(source.path).isDirectory()) {
+        const state = await withMemberFiles(source, scratch, async (files) => {
+          const wal = await copyMember(files, copy);
+          return await applyWal(await open(), wal);
+        });
+        return await use(state);
+      }
+      await copySnapshot(source.path, copy);
+      const { store } = await open();
+      return await use({ store, committedRevision: store.currentRevision });
+    } finally {
+      await backend?.close();
+    }
+  });
+}
+
+/** A file without a checksum is accepted, because etcd's member/snap/db has none. */
+function copySnapshot(path: string, copy: DataDirectory): Promise<void> {
+  refusePipe(path);
+  return withPlainSnapshot(path, copy.root, async (snapshotPath) => {
+    await hasValidChecksum(snapshotPath);
+    await importStore({ disk, timers, openBackend, snapshotPath, directory: copy.store });
+  });
+}
+
+/** Returns the directory of the WAL that continues the copy. */
+async function copyMember({ paths, isEtcd }: MemberFiles, copy: DataDirectory): Promise<string> {
+  if (isEtcd) {
+    const state = await inspectEtcd({ disk, paths });
+    for (const path of [copy.snapshots, copy.wal]) mkdirSync(path, { recursive: true });
+    await importEtcd({ disk, paths: copy, clock: systemClock, timers, openBackend }, state);
+    return copy.wal;
+  }
+  for (const name of ["store", "incoming", "replaced"] as const) {
+    const sequence = existsSync(paths[name]) ? newestSequence(readdirSync(paths[name])) : undefined;
+    if (sequence === undefined) continue;
+    const file = storeFileOf(copy[name], sequence);
+    mkdirSync(copy[name], { recursive: true });
+    await copyFile(storeFileOf(paths[name], sequence), file, constants.COPYFILE_FICLONE);
+    chmodSync(file, 0o600);
+  }
+  // An interrupted snapshot install leaves two stores. The WAL determines which is valid.
+  await finishInstall({ disk, paths: { ...copy, wal: paths.wal }, openBackend });
+  if (existsSync(copy.store)) return paths.wal;
+  throw new CliError(`there is no store in ${paths.store}; dump --wal lists what the WAL holds`);
+}
+
+async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
+  const { applied } = replay.backend;
+  const reader = await readWal(disk, wal, applied);
+  let committedRevision = replay.revision;
+  for await (const batch of reader.batches()) {
+    await replay.apply(batch);
+    // A batch is committed as a whole, or not at all.
+    if (replay.backend.applied.index <= reader.hardState.commit)
+      committedRevision = replay.revision;
+  }
+  if (reader.lastIndex >= applied.index) return { store: replay.store, committedRevision };
+  throw new CliError(
+    `the WAL in ${wal} ends at index ${reader.lastIndex}, and the store holds index ` +
+      `${applied.index}; give the WAL that belongs to this store`,
+  );
+}
+
+/** In key order. */
+export async function* pairsOf(store: Store, { from, to }: Span): AsyncGenerator<KeyValue> {
+  const query = { revision: 0, limit: 0, countOnly: false, keysOnly: false };
+  const cursor = store.openRange({ ...query, key: from, rangeEnd: to || "\0" });
+  assert(typeof cursor === "object", "the newest revision can be read");
+  try {
+    while (!cursor.isAtEnd) {
+      await (cursor.prepare() ?? pause());
+      const records = cursor.next(BATCH.records, BATCH.bytes);
+      assert(records !== "compacted", "nothing compacts the copy");
+      for (const record of records) yield decodeKeyValue(record);
+    }
+  } finally {
+    cursor.close();
+  }
+}

@@ -1,0 +1,83 @@
+/** Finds the files of a stopped member, also if they were moved aside, and changes none of them. */
+import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { CliError } from "#cli";
+import { type DataDirectory, findDataDirectory, isEtcdDirectory, pathsOf } from "#datadir";
+import { type DirectoryLock, hostDisk, lockEtcdWal, shareDirectory } from "#host";
+import { walExists } from "#wal";
+
+export interface Source {
+  readonly path: string;
+  /** The --wal-dir that the member ran with. */
+  readonly walDirectory: string | undefined;
+}
+
+export interface MemberFiles {
+  readonly paths: DataDirectory;
+  readonly isEtcd: boolean;
+}
+
+/**
+ * No member can start on the files during `use`. Those that were renamed get their usual names as
+ * links in `scratch`. Throws DirectoryInUse if a member is running on them.
+ */
+export async function withMemberFiles<T>(
+  { path, walDirectory }: Source,
+  scratch: string,
+  use: (files: MemberFiles) => Promise<T>,
+): Promise<T> {
+  const member = existsSync(join(path, "member")) ? resolve(path, "member") : realpathSync(path);
+  const links = new Map<string, string>();
+  const link = (target: string, name: string): string => {
+    const place = join(scratch, "links", name);
+    mkdirSync(dirname(place), { recursive: true });
+    symlinkSync(target, place);
+    links.set(place, target);
+    return dirname(place);
+  };
+  const root = basename(member) === "member" ? dirname(member) : link(member, "member");
+  const locks: DirectoryLock[] = [shareDirectory(root)];
+  try {
+    const isEtcd = await isEtcdDirectory(hostDisk, root);
+    if (!isEtcd && !existsSync(join(member, "format"))) {
+      throw new CliError(
+        `${path} holds no member's data; give a data directory, a member.quarantine-* or ` +
+          "before-disaster-* in one, or a snapshot file",
+      );
+    }
+    const wal = walDirectory && findWal(member, resolve(walDirectory), link);
+    const paths = isEtcd ? pathsOf(root, wal) : await findDataDirectory(hostDisk, root, wal);
+    if (!(await walExists(hostDisk, paths.wal))) {
+      throw new CliError(`there is no WAL in ${paths.wal}; give the member's --wal-dir`);
+    }
+    if (isEtcd) locks.push(lockEtcdWal(paths.wal, { isShared: true }));
+    return await use({ paths, isEtcd });
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    for (const [place, target] of links) error.message = error.message.replaceAll(place, target);
+    throw error;
+  } finally {
+    for (const lock of locks) await lock.release();
+  }
+}
+
+/** A separate WAL was moved aside with the member's directory, and under the same label. */
+function findWal(
+  member: string,
+  given: string,
+  link: (target: string, name: string) => string,
+): string {
+  const kept = basename(dirname(member));
+  const suffix = /\.quarantine-.*/.exec(basename(member))?.[0];
+  if (suffix === undefined || given.startsWith(`${member}/`)) {
+    const places = kept.startsWith("before-disaster-")
+      ? [`${given}.${kept}`, join(given, kept)]
+      : [];
+    return places.find((place) => existsSync(place)) ?? given;
+  }
+  const [directory] = readdirSync(given)
+    .filter((name) => name.endsWith(`.wal${suffix}`))
+    .map((name) => link(join(given, name), `wal/${name.slice(0, -suffix.length)}`));
+  if (directory !== undefined) return directory;
+  throw new CliError(`${given} has no files named *.wal${suffix}; give the member's --wal-dir`);
+}
