@@ -619,3 +619,17 @@ tests:
         eval_time: 11m
         exp_samples:
           - { labels: '{alertname="HoldfastKeyIndexNear", instance="h1"}', value: 1 }
+
+  - name: a replica is cut off
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_replica_lag_seconds{job="a", instance="h1"}', values: 0.4x4 60+60x10 }
+      - { series: 'etcd_server_has_leader{job="a", instance="h1"}', values: 1x4 0x10 }
+      - { series: 'holdfast_replica_lag_seconds{job="a", instance="h2"}', values: 0.4x15 }
+      - { series: 'etcd_server_has_leader{job="a", instance="h2"}', values: 1x15 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="HoldfastReplicaLag", instance="h1"}', value: 1 }

@@ -24,6 +24,8 @@ export interface MemberView {
   /** The member leads because of move-leader, and priorities do not move it. */
   readonly isLeaderHeld: boolean;
   readonly lagEntries: number | undefined;
+  /** Of a replica: the time since it last had every committed write. */
+  readonly lagSeconds: number | undefined;
   /** The round-trip times to the other members, each like "m2 40 ms". */
   readonly roundTrips: readonly string[];
   readonly dbBytes: number | undefined;
@@ -91,6 +93,7 @@ export interface FleetView {
     readonly health: string;
     readonly memberId?: string;
     readonly lag?: number;
+    readonly lagSeconds?: number;
     readonly isDrained: boolean;
     readonly note?: string;
   }[];

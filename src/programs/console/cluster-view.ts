@@ -47,6 +47,7 @@ export function clusterStateOf(
       const known = expiries.filter((seconds) => seconds > 0);
       return {
         ...{ id, name, role, version, lagEntries, dbBytes, alarms, leaderPriority },
+        lagSeconds: row.lagSeconds,
         isLeaderHeld: row.isLeaderHeld === true,
         zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || zone,
         roundTrips: assessment.roundTrips

@@ -71,7 +71,10 @@ function* changesOf(
   was: Row | undefined,
 ): Generator<[TimelineEvent["kind"], string]> {
   if (was === undefined) return yield ["membership", `${name} was added to the cluster`];
-  if (was.role === "learner" && (role === "follower" || role === "leader")) {
+  if (
+    (was.role === "learner" || was.role === "replica") &&
+    (role === "follower" || role === "leader")
+  ) {
     yield ["membership", `${name} was promoted to a voting member`];
   }
   if ((role === "silent") !== (was.role === "silent")) {

@@ -149,13 +149,15 @@ class DevCluster {
   }
 
   #rows(): Row[] {
+    const hostOf = (name: string) => this.#fleet?.hosts.find((host) => host.name === name);
     return this.#members.map((member) => ({
       name: member.name,
       pid: member.pid,
       clientPort: member.plan.clientPort,
       site: this.#siteText(member.plan.site),
       state: member.state,
-      isStandby: this.#fleet?.hosts.find(({ name }) => name === member.name)?.role === "standby",
+      isStandby: hostOf(member.name)?.role === "standby",
+      lagSeconds: hostOf(member.name)?.lagSeconds,
       status: member.state === "running" ? this.#statuses.get(member.name) : undefined,
     }));
   }

@@ -12,7 +12,14 @@ export async function askFleet(ports: readonly number[]): Promise<FleetStatus | 
   };
   const answers = await Promise.allSettled(ports.map(ask));
   const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
-  return statuses.find(({ leader }) => leader !== undefined);
+  const led = statuses.find(({ leader }) => leader !== undefined);
+  // A replica that is cut off tells only its own site how far it lags.
+  const lagging = statuses.flatMap(({ hosts }) => hosts).filter((one) => "lagSeconds" in one);
+  const hosts = led?.hosts.map((host) => ({
+    ...lagging.find(({ id }) => id === host.id),
+    ...host,
+  }));
+  return led && hosts && { ...led, hosts };
 }
 
 /** Whether the fleet has as many voters as its hosts allow. */

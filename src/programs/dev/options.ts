@@ -91,6 +91,10 @@ export async function readDevOptions(
           says: "three members at three sites, 40 ms apart; the keys c1 cut the first site off",
         },
         {
+          line: "holdfast dev --sites 2 --hosts 6 -- --voter-zones site1",
+          says: "three voters at one site, and three replicas at the other",
+        },
+        {
           line: "holdfast dev --kill-leader-every 10s",
           says: "kill the leader with SIGKILL every ten seconds, and restart it",
         },

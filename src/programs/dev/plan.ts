@@ -62,6 +62,7 @@ export function makePlan(options: DevOptions): Plan {
   const given = options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory);
   const shape = shapeOf(options, given);
   const places = placesOf(shape, options.sites?.count);
+  const voting = votingPlaces(places, options.memberFlags);
   const directory = given ?? mkdtempSync(join(tmpdir(), "holdfast-dev-"));
   const isFleet = options.fleet !== undefined || shape.isFleet === true;
   try {
@@ -81,7 +82,7 @@ export function makePlan(options: DevOptions): Plan {
         String(options.fleet?.size ?? MEMBERS_DEFAULT),
       ],
       ...["--join", places.map(({ peerPort }) => urlOf(peerPort)).join(",")],
-      ...["--bootstrap-expect", String(shape.members)],
+      ...["--bootstrap-expect", String(voting.length)],
       ...["--dead-after", place.site === undefined ? DEAD_AFTER : DEAD_AFTER_AT_SITES],
     ];
     const bootstrap = ["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"];
@@ -100,6 +101,21 @@ export function makePlan(options: DevOptions): Plan {
   });
   const endpoints = members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
   return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
+}
+
+/** The hosts that may create the fleet. With --voter-zones, the others run replicas. */
+function votingPlaces<Place extends Pick<PlannedMember, "site">>(
+  places: readonly Place[],
+  memberFlags: readonly string[],
+): readonly Place[] {
+  const given = [...memberFlags.join(" ").matchAll(/(?:^| )--?voter-zones[= ](\S+)/g)];
+  const zones = given.flatMap(([, list = ""]) => list.split(","));
+  if (zones.length === 0) return places;
+  const voting = places.filter(({ site }) => site !== undefined && zones.includes(siteName(site)));
+  if (voting.length > 0) return voting;
+  throw new PlanError(
+    "no host is in --voter-zones; give --sites, whose zones are site1, site2 and so on",
+  );
 }
 
 export function siteName(site: number): string {

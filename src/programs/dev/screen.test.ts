@@ -22,6 +22,15 @@ test("roleOf: derives the role from the process state and the latest status", ()
   assert.equal(roleOf(row("m1", 1n, 1n, { state: "down" })), "down");
 });
 
+test("Screen: a replica is shown as one, with its lag in seconds", () => {
+  const status = { ...row("m2", 2n, 1n).status, isLearner: true };
+  assert.equal(roleOf(row("m2", 2n, 1n, { status })), "learner");
+  const output = recorder(true);
+  const rows = [row("m1", 1n, 1n), row("m2", 2n, 1n, { status, lagSeconds: 12 })];
+  new Screen(output, { NO_COLOR: "1" }).show(rows, "");
+  assert.match(output.written.join(""), /applied +lag\n.*leader.* -\n.*replica.* 12s\n/);
+});
+
 test("leaderOf: if two members claim to lead, the higher term wins", () => {
   const old = row("m1", 1n, 1n);
   const status = { ...row("m2", 2n, 2n).status, raftTerm: 3 };

@@ -12,6 +12,8 @@ export interface Row {
   readonly status: StatusResponse | undefined;
   /** A host of a fleet that has no member. */
   readonly isStandby?: boolean;
+  /** Of a replica: the time since it last had every committed write. */
+  readonly lagSeconds?: number | undefined;
   /** The member's site as it is shown; undefined in a cluster without sites. */
   readonly site?: string | undefined;
 }
@@ -26,11 +28,12 @@ export interface Output {
 const HEAD = ["member", "clients", "pid", "state", "term", "revision", "applied"];
 
 /** The member's current role or state, such as "leader", "follower" or "down". */
-export function roleOf({ state, status, isStandby }: Row): string {
+export function roleOf({ state, status, isStandby, lagSeconds }: Row): string {
   if (state !== "running") return state;
   if (status === undefined) return isStandby ? "standby" : "no response";
-  if (status.isLearner) return "learner";
+  if (status.isLearner && lagSeconds === undefined) return "learner";
   if (status.leader === 0n) return "no leader";
+  if (status.isLearner) return "replica";
   return status.leader === status.header.memberId ? "leader" : "follower";
 }
 
@@ -71,8 +74,9 @@ export class Screen {
   }
 
   #draw(rows: readonly Row[], footer: string): void {
+    const hasReplicas = rows.some(({ lagSeconds }) => lagSeconds !== undefined);
     const cells = rows.map((row) => {
-      const { name, clientPort, pid, status } = row;
+      const { name, clientPort, pid, status, lagSeconds } = row;
       const numbers = [status?.raftTerm, status?.header.revision, status?.raftAppliedIndex];
       return [
         name,
@@ -80,10 +84,12 @@ export class Screen {
         String(pid ?? "-"),
         roleOf(row),
         ...numbers.map((number) => String(number ?? "-")),
+        ...(hasReplicas ? [lagSeconds === undefined ? "-" : `${lagSeconds}s`] : []),
         ...(row.site === undefined ? [] : [row.site]),
       ];
     });
-    const titles = rows.some(({ site }) => site !== undefined) ? [...HEAD, "site"] : HEAD;
+    const hasSites = rows.some(({ site }) => site !== undefined);
+    const titles = [...HEAD, ...(hasReplicas ? ["lag"] : []), ...(hasSites ? ["site"] : [])];
     const [head, ...body] = columns([titles, ...cells])
       .trimEnd()
       .split("\n");
@@ -136,5 +142,5 @@ function wordsOf(role: string): string {
 function stylesOf(role: string): TextStyle[] {
   if (role === "leader") return ["bold", "green"];
   if (role === "down") return ["red"];
-  return ["follower", "learner", "standby"].includes(role) ? [] : ["yellow"];
+  return ["follower", "learner", "replica", "standby"].includes(role) ? [] : ["yellow"];
 }

@@ -35,13 +35,21 @@ groups:
           summary: "All targets of {{ $labels.job }} have disappeared"
           description: Check its pods and service discovery. If you removed the cluster, silence this for a day.
       - alert: HoldfastNoLeader
-        expr: etcd_server_has_leader == 0
+        expr: etcd_server_has_leader == 0 unless on (job, instance) holdfast_replica_lag_seconds
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no leader"
           description: It is cut off, or the cluster has no quorum. Run holdfast ctl fleet status.
+      - alert: HoldfastReplicaLag
+        expr: holdfast_replica_lag_seconds > 10
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replica {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          description: A recovery from it would lose the newer writes. Check its link to the leader, its disk and its CPU.
       - alert: HoldfastVoterDown
         expr: >-
           holdfast_fleet_healthy_voters < holdfast_fleet_voters

@@ -13,6 +13,7 @@ const ROLE_TONES: Readonly<Record<string, Tone>> = {
   leader: "accent",
   follower: "plain",
   learner: "plain",
+  replica: "plain",
   silent: "error",
 };
 
@@ -129,7 +130,7 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
         ))}
       </>,
       ...(hasPriorities ? [numberText(member.leaderPriority)] : []),
-      numberText(member.lagEntries),
+      member.lagSeconds === undefined ? numberText(member.lagEntries) : `${member.lagSeconds} s`,
       member.version,
       ...(hasZones ? [member.zone] : []),
       ...(hasPeers ? [member.roundTrips.toSorted().join(", ") || undefined] : []),

@@ -248,17 +248,19 @@ function Hosts({ size, healthyVoters, standbys, plan, restart, hosts }: FleetVie
         <Table
           label="Hosts"
           head={["Name", "Role", "Health", "Zone", "Version", "Lag", "Note"]}
-          rows={hosts.map(({ name, role, health, zone, version, lag, isDrained, note }) => [
-            <strong>{name}</strong>,
-            <Badge tone={role === "leader" ? "accent" : "plain"}>{role}</Badge>,
-            <Badge tone={health === "healthy" ? "good" : health === "down" ? "error" : "warning"}>
-              {health}
-            </Badge>,
-            zone || undefined,
-            version || undefined,
-            lag,
-            [isDrained && "drained", note].filter(Boolean).join("; ") || undefined,
-          ])}
+          rows={hosts.map(
+            ({ name, role, health, zone, version, lag, lagSeconds, isDrained, note }) => [
+              <strong>{name}</strong>,
+              <Badge tone={role === "leader" ? "accent" : "plain"}>{role}</Badge>,
+              <Badge tone={health === "healthy" ? "good" : health === "down" ? "error" : "warning"}>
+                {health}
+              </Badge>,
+              zone || undefined,
+              version || undefined,
+              lagSeconds === undefined ? lag : `${lagSeconds} s`,
+              [isDrained && "drained", note].filter(Boolean).join("; ") || undefined,
+            ],
+          )}
         />
       </Card>
     </>
