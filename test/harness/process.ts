@@ -462,6 +462,10 @@ export class Background {
     });
   }
 
+  get pid(): number {
+    return this.#child.pid ?? Number.NaN;
+  }
+
   /** The signal that killed it, if one has. */
   get signal(): NodeJS.Signals | null {
     return this.#child.signalCode;

@@ -1,5 +1,5 @@
 /** The client and metrics URLs of a host without a member. It is alive, and not ready. */
-import { API_PATH, HANG_UP, type HttpHandler, type HttpRequest, type HttpResponse } from "#io";
+import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
 import { exposition } from "#prometheus";
 import type { Agent } from "./agent.ts";
 import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
@@ -11,6 +11,11 @@ export interface ServerVersions {
   readonly etcdserver: string;
   readonly holdfast: string;
 }
+
+const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
+
+/** Drops the connection: all clients then try another endpoint, but only some do after a 503. */
+const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };
 
 export function standbyRoutes(
   agent: Agent,

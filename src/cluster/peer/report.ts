@@ -5,7 +5,7 @@ import { fetchCluster, fetchIsLeader, type FetchOptions } from "./fetch.ts";
 import { HEADER, parseId } from "./versions.ts";
 
 export function reportHeaders(report: PeerReport): HttpHeaders {
-  const { leader, data, replacing, holdsData, tokenIds, keptMinorVersion } = report;
+  const { leader, data, replacing, holdsData, tokenIds, keptMinorVersion, parent } = report;
   return {
     [HEADER.leader]: formatId(leader),
     ...(data && { [HEADER.keys]: String(data.keys), [HEADER.revision]: String(data.revision) }),
@@ -13,6 +13,7 @@ export function reportHeaders(report: PeerReport): HttpHeaders {
     ...(holdsData !== undefined && { [HEADER.holdsData]: String(holdsData) }),
     ...(tokenIds !== undefined && { [HEADER.tokenIds]: tokenIds.join(",") }),
     ...(keptMinorVersion !== undefined && { [HEADER.keptMinorVersion]: `3.${keptMinorVersion}` }),
+    ...(parent !== undefined && { [HEADER.parent]: parent }),
   };
 }
 
@@ -46,6 +47,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
     incarnation: incarnationOf(headers),
     data: Number.isSafeInteger(keys + revision) ? { keys, revision } : undefined,
     replacing: listOf(headers[HEADER.replacing]).map(parseId),
+    ...(headers[HEADER.parent] !== undefined && { parent: headers[HEADER.parent] }),
     ...originOf(headers),
     ...additionsOf(headers),
   };

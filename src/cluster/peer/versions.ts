@@ -44,6 +44,7 @@ export const HEADER = {
   holdsData: "x-holdfast-holds-data",
   tokenIds: "x-holdfast-tokens",
   keptMinorVersion: "x-holdfast-compat",
+  parent: "x-holdfast-parent",
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",

@@ -59,9 +59,3 @@ export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
 export function plainResponse(status: number, body: string): HttpResponse {
   return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
 }
-
-/** The paths of the JSON gateway and of the v2 API. */
-export const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
-
-/** Drops the connection: all clients then try another endpoint, but only some do after a 503. */
-export const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };

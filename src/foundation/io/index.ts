@@ -2,7 +2,7 @@ export type { Compressor } from "./compressor.ts";
 export type { Digest, Digests } from "./digest.ts";
 export type { Disk, DiskSpaceFound, OpenFile, ReadableFile } from "./disk.ts";
 export type { Entropy } from "./entropy.ts";
-export { API_PATH, HANG_UP, plainResponse } from "./http.ts";
+export { plainResponse } from "./http.ts";
 export type { HttpChannel, HttpHandler, HttpRequest, HttpResponse } from "./http.ts";
 export type {
   HttpBody,

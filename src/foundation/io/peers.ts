@@ -103,6 +103,8 @@ export interface PeerReport {
   readonly tokenIds?: readonly string[] | undefined;
   /** The etcd minor version of the data that the member imported from etcd, if any. */
   readonly keptMinorVersion?: number | undefined;
+  /** The incarnation that the cluster was recovered or restored from. Since 0.5.0. */
+  readonly parent?: string | undefined;
 }
 
 /** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */

@@ -67,6 +67,17 @@ test("diagnose: the members of a lost cluster return after a recovery → the ad
   assert.match(action, /to keep the data of m1, m2, restart m3 with --join-incarnation=bb/);
 });
 
+test("diagnose: the voters return after a recovery from a replica → they are to become replicas", () => {
+  const west = { incarnation: "aa", parent: "bb", members: ["w"], keys: 9, revision: 1e9 };
+  const east = { incarnation: "bb", members: ["e"], keys: 9, revision: 6, unlisted: ["e"] };
+  const ours = { ...west, wasLearner: true };
+  const here = findingText(diagnose("incarnation-conflict", { name: "", ours, theirs: east }));
+  const there = diagnose("incarnation-conflict", { name: "", ours: east, theirs: ours });
+  assert.equal(findingText(there), here);
+  assert.match(here, /the first was recovered or restored from the second/);
+  assert.match(here, /add NAME --learner .* against w and start it with --replica --join-/);
+});
+
 test("diagnose: a member is lost → the remedy is one that works where the cluster runs", () => {
   const adviceAt = (runner: Place["runner"], isFleet: boolean): string => {
     const facts = { name: "m2", id: "b", isSeenByMembers: true, place: { runner, isFleet } };

@@ -13,10 +13,23 @@ export interface IncarnationSide {
   readonly isEmpty?: boolean;
   /** Those of these members that the other side's member list lacks, as after a recovery. */
   readonly unlisted?: readonly string[];
+  /** One of these voters is a learner in the other side's list, as a recovered replica is. */
+  readonly wasLearner?: boolean;
+  /** The incarnation that this one was recovered or restored from. */
+  readonly parent?: string | undefined;
 }
 
 function side({ incarnation, members, keys, revision }: IncarnationSide): string {
   return `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} keys, revision ${revision})`;
+}
+
+function isChildOf({ parent }: IncarnationSide, { incarnation }: IncarnationSide): boolean {
+  return parent !== undefined && parent === incarnation;
+}
+
+function descent(a: IncarnationSide, b: IncarnationSide): string {
+  if (isChildOf(a, b)) return "; the first was recovered or restored from the second";
+  return isChildOf(b, a) ? "; the second was recovered or restored from the first" : "";
 }
 
 function choice(kept: IncarnationSide, other: IncarnationSide): string {
@@ -28,12 +41,14 @@ function choice(kept: IncarnationSide, other: IncarnationSide): string {
   }
   const { unlisted = [] } = other;
   const flag = `--join-incarnation=${kept.incarnation}`;
+  // The two sites swap their roles.
+  const isReplica = kept.wasLearner === true && isChildOf(kept, other);
   const steps =
     unlisted.length === 0
       ? `restart ${list(other.members)} with ${flag}`
       : `stop ${list(other.members)} and, one at a time, add ${list(unlisted)} with ` +
-        `\`holdfast ctl member add NAME --peer-urls=ITS_PEER_URLS\` against ${list(kept.members)} ` +
-        `and start it with ${flag}`;
+        `\`holdfast ctl member add NAME ${isReplica ? "--learner " : ""}--peer-urls=ITS_PEER_URLS\` against ${list(kept.members)} ` +
+        `and start it with ${isReplica ? "--replica " : ""}${flag}`;
   return `to keep the data of ${list(kept.members)}, ${steps}`;
 }
 
@@ -59,7 +74,7 @@ export const MEMBER_STATES = {
     const [a, b] =
       (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
     return error(
-      `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}`,
+      `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}${descent(a, b)}`,
       "they do not replicate to each other, and each side may hold the only copy of its data",
       `${choices([a, b])} (their data is moved aside, not deleted)${flagsAt(facts.place)}`,
     );

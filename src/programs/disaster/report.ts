@@ -142,6 +142,7 @@ export function recoveredText(survivor: IntactSurvivor): string {
     ["keys", `${before?.keys} (all preserved)`],
     ["revision", `${store.revision} (was ${before?.revision}); older revisions count as compacted`],
     ["kept", kept.join(", ")],
+    ["lost writes", `holdfast utl diff DATA-OF-A-LOST-HOST --since ${before?.revision}`],
   ] as const;
   const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
   return [`${directory} is now a single-member cluster.`, ...lines, ""].join("\n");

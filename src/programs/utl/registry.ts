@@ -57,6 +57,8 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "defrag",
+    // A unique prefix up to 0.4.0.
+    aliases: ["d"],
     summary: "Defragments the store of a stopped member",
     load: async () => (await import("./defrag-command.ts")).defrag,
   },

@@ -3,6 +3,7 @@
  * of those before it. What it has to tell later ones is an event, to which runner.ts listens.
  */
 import { GRPC_OVERHEAD_BYTES } from "#base";
+import { readAncestors } from "#datadir";
 import type { Consistency } from "#integrity";
 import type { ClusterOrigin, PeerNetwork } from "#io";
 import { Scheduler } from "#scheduler";
@@ -49,6 +50,8 @@ interface Base
   /** Both are known even while the store is lost or empty. */
   readonly incarnation: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
+  /** The incarnation that the cluster was recovered or restored from. */
+  readonly parent: () => string | undefined;
 }
 
 interface Replication extends Base {
@@ -146,6 +149,7 @@ function openBase(environment: MemberEnvironment, { recovered, owner }: MemberIn
     network: owner.openNetwork(),
     incarnation: () => state.current.machine.incarnation ?? recovered.incarnation,
     origin: () => state.current.machine.bootstrap.origin ?? recovered.origin,
+    parent: () => readAncestors(state.current.backend, environment.clusterId)?.[0],
   };
 }
 

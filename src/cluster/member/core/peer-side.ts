@@ -80,6 +80,7 @@ export class PeerSide implements PeerHandler {
       // Add this member's cluster token hash, which it cannot publish while there is no leader.
       tokenIds: [...new Set([...tokenIds, ...(tokenId ? [tokenId] : [])])],
       keptMinorVersion,
+      parent: this.#core.parent(),
     };
   }
 

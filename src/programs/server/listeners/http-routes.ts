@@ -4,7 +4,7 @@ import { GRPC_OVERHEAD_BYTES } from "#base";
 import { JsonGateway, withAccessControl } from "#gateway";
 import type { MethodStats } from "#grpc";
 import { systemClock, systemTimers } from "#host";
-import { API_PATH, HANG_UP, type HttpHandler } from "#io";
+import type { HttpHandler } from "#io";
 import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import type { V2Api } from "#v2http";
@@ -15,8 +15,6 @@ export interface HttpRoutes {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly scheduler: Scheduler;
   readonly isAuthEnabled: () => boolean;
-  /** The member is a learner whose data is incomplete. */
-  readonly isCatchingUp: () => boolean;
   readonly v2: Pick<V2Api, "handle"> | undefined;
   readonly audit?: Audit | undefined;
   /** Serves the health, version and metrics paths, and responds with 404 to all others. */
@@ -49,10 +47,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
   const others = routes.audit?.observeHttp(plain) ?? plain;
   return withAccessControl(
     { corsOrigins: flags.cors, hostWhitelist: flags["host-whitelist"] },
-    (request) =>
-      routes.isCatchingUp() && API_PATH.test(request.path)
-        ? Promise.resolve(HANG_UP)
-        : (gateway?.handle(request) ?? others(request)),
+    (request) => gateway?.handle(request) ?? others(request),
   );
 }
 

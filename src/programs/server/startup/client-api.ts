@@ -58,16 +58,7 @@ export function serveClientApi(
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
   const { scheduler } = member;
-  const isCatchingUp = (): boolean => member.replica.isCatchingUp;
-  const routes = {
-    v2,
-    audit,
-    isAuthEnabled,
-    isCatchingUp,
-    methods,
-    stats: grpc.stats.methods,
-    scheduler,
-  };
+  const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods, scheduler };
   clientListener.answer(
     clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
   );

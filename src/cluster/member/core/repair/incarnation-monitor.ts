@@ -41,6 +41,7 @@ export interface IncarnationMonitorOptions {
   readonly dataDirectory: string;
   readonly own: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
+  readonly parent: () => string | undefined;
   /** Hash of this member's --initial-cluster-token. */
   readonly tokenId: string | undefined;
   /** Whether rollback-recovery.ts is already replacing this member. */
@@ -289,20 +290,22 @@ export class IncarnationMonitor {
       keys: store.keyCount,
       revision: store.currentRevision,
       isEmpty: !machine.holdsData,
+      parent: this.#options.parent(),
     };
     // Peers with another cluster token are unrelated, unless they were restored from this cluster.
     const isRival = (one: PeerReport): boolean =>
       this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);
     return [...groups].map(([other, reports]) => ({
-      ours: { ...ours, unlisted: unlisted(here, bestReport(reports)?.members ?? here) },
+      ours: { ...ours, ...listing(here, bestReport(reports)?.members ?? here) },
       theirs: {
         incarnation: other,
         members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
         isEmpty: !reports.some(holdsData),
-        unlisted: unlisted(
+        parent: bestReport(reports)?.parent,
+        ...listing(
           reports.flatMap((one) => ownRow(one) ?? []),
           members,
         ),
@@ -318,11 +321,18 @@ export class IncarnationMonitor {
   }
 }
 
-/** The names of those `rows` whose peer URLs are not in `list`. */
-function unlisted(rows: readonly PeerMember[], list: readonly PeerMember[]): string[] {
-  const urls = list.flatMap(({ peerUrls }) => peerUrls);
-  const missing = rows.filter(({ peerUrls }) => !peerUrls.some((url) => urls.includes(url)));
-  return [...new Set(missing.map(({ id, name }) => name || formatId(id)))];
+/** How the other side's member `list` has one side's `rows`, by their peer URLs. */
+function listing(
+  rows: readonly PeerMember[],
+  list: readonly PeerMember[],
+): Pick<IncarnationSide, "unlisted" | "wasLearner"> {
+  const listed = ({ peerUrls }: PeerMember): PeerMember | undefined =>
+    list.find((row) => row.peerUrls.some((url) => peerUrls.includes(url)));
+  const missing = rows.filter((row) => listed(row) === undefined);
+  return {
+    unlisted: [...new Set(missing.map(({ id, name }) => name || formatId(id)))],
+    wasLearner: rows.some((row) => !row.isLearner && listed(row)?.isLearner === true),
+  };
 }
 
 function ownRow({ id, members }: PeerReport): PeerMember | undefined {

@@ -15,8 +15,6 @@ export interface MemberReplica {
   has(id: bigint): boolean;
   /** This member is a replica, and serves clients. */
   readonly isServing: boolean;
-  /** This member is a learner or is joining as one, and has not caught up. It serves nothing. */
-  readonly isCatchingUp: boolean;
   /** Resolves if this replica has served before, and finds no leader. It serves what it has. */
   readonly leaderless: Promise<void>;
   /** The time since this replica last had every committed write. Undefined if it never had. */
@@ -27,7 +25,6 @@ export function openReplica(core: Core): Feature<MemberReplica> {
   const { id, replicas, raft, lifecycle, settings, recovered, owner, clock } = core;
   const lag = new Lag(core, recovered.currentAtMs);
   const leaderless = Promise.withResolvers<void>();
-  const joinsAsLearner = recovered.knownPeers.some((row) => row.id === id && row.isLearner);
   let isLeaderless = false;
   let leaderSeenMs = clock.monotonicMs();
   const hasCaughtUp = (): boolean => lifecycle.isPublished || isLeaderless;
@@ -35,11 +32,6 @@ export function openReplica(core: Core): Feature<MemberReplica> {
     has: (member) => replicas.has(member),
     get isServing() {
       return hasCaughtUp() && replicas.includesSelf;
-    },
-    get isCatchingUp() {
-      if (hasCaughtUp()) return false;
-      // A joining member is missing from the configurations before its own addition.
-      return raft.progressOf(id)?.isLearner ?? (joinsAsLearner || raft.applied > 0);
     },
     leaderless: leaderless.promise,
     get lagMs() {
