@@ -312,6 +312,20 @@ test("disk rollback: --rollback-protection=strict, all members restart gracefull
   await cluster.close();
 });
 
+// Regression (seed 6147): it waited for a peer's handshake after every restart.
+test("disk rollback: --rollback-protection=strict, a single member restarts → it leads at once", async () => {
+  const settings = { rollbackProtection: "strict" } as const;
+  const cluster = await Cluster.start({ seed: 305, size: 1, settings });
+  await cluster.put("a", "1");
+  for (const node of [...cluster.live]) node.crash();
+  const atMs = cluster.nowMs;
+  await cluster.startAll();
+  await cluster.put("b", "2");
+  assert.ok(cluster.nowMs - atMs < 1_000, `${cluster.nowMs - atMs} ms`);
+  assert.equal(cluster.read(await cluster.untilLeader(), "a"), "1");
+  await cluster.close();
+});
+
 /**
  * Regression: two lagging members waited for a peer that they did not know had been removed, and
  * the others waited for their votes.

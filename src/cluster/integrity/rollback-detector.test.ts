@@ -7,7 +7,11 @@ import { RollbackDetector, type RollbackDetectorView } from "./rollback-detector
 const IDS = [1n, 2n];
 
 /** Two members, whose messages arrive at once. */
-function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false) {
+function pair(
+  isRemoved: (id: bigint) => boolean = () => false,
+  isStrict = false,
+  membership = IDS.map((id) => ({ id, isVoter: true })),
+) {
   const views = new Map<bigint, RollbackDetectorView>();
   const members = new Map<bigint, RollbackDetector>();
   const deliver = (message: Message): void => {
@@ -25,8 +29,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
       nowMs: 0,
       waitMs: () => 300,
       view: () => views.get(id) as RollbackDetectorView,
-      others: () =>
-        IDS.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),
+      others: () => membership.filter((other) => other.id !== id),
       isRemoved,
       send: deliver,
       save: () => Promise.resolve(true),
@@ -122,6 +125,17 @@ test("RollbackDetector: with strict protection, a restarted member may campaign 
   assert.deepEqual([one.isSuspect, two.isSuspect], [true, false]);
   views.set(1n, { ...(views.get(1n) as RollbackDetectorView), lastIndex: 5 });
   assert.equal(one.isSuspect, false);
+});
+
+test("RollbackDetector: with strict protection, the only voter may campaign until it learns of another or is quarantined", () => {
+  const others = [{ id: 2n, isVoter: false }];
+  const one = pair(undefined, true, others).members.get(1n) as RollbackDetector;
+  assert.equal(one.mayCampaign, true);
+  others.push({ id: 3n, isVoter: true });
+  assert.deepEqual([one.mayCampaign, one.mayVote], [false, false]);
+  others.pop();
+  one.silence();
+  assert.equal(one.mayCampaign, false);
 });
 
 test("RollbackDetector: an acknowledged index that commits later is stable from the next heartbeat", async () => {

@@ -218,6 +218,9 @@ export class RollbackDetector {
   /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
     if (this.mayVote) return true;
+    // No peer can check the only voter. Unlike `mayVote` this does not last, since a member that
+    // replays its log from the start has no other voter only for a moment.
+    if (!this.#options.others().some(({ isVoter }) => isVoter)) return !this.#isQuarantined;
     const view = this.#options.view();
     return this.#mayVoteAt({ ...view, term: view.term + 1 });
   }
