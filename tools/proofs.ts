@@ -10,7 +10,6 @@ import { IS_LONG } from "../test/harness/long-suite.ts";
 const LONG_ONLY: Readonly<Partial<Record<StateName, string>>> = {
   "check-failed": "a disk is frozen, until requests time out",
   "slow-disk": "it follows that freeze",
-  "thread-failed": "it lasts for a minute",
   "no-zone-tolerance": "it takes a cluster of five",
   "timeouts-too-short": "each member is restarted, and measures its round trips twice",
   "peer-port-plain": "an agent is started twice in a network namespace",

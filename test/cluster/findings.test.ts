@@ -61,6 +61,19 @@ const ROWS = {
     says: /start those members/,
     remedy: () => restart(leader),
   }),
+  "thread-failed": ({ cluster, node, restart }) => ({
+    async cause() {
+      await restart(node);
+      const { backend } = node.running.core.state.current;
+      backend.verify = () => Promise.reject(new Error("it exited with code 1"));
+      await cluster.run(60_000);
+    },
+    says: /its scrubber thread has failed 2 times: it exited with code 1/,
+    async remedy() {
+      Reflect.deleteProperty(node.running.core.state.current.backend, "verify");
+      await cluster.run(30_000);
+    },
+  }),
   "store-repair": ({ misapply }) => ({ cause: misapply, remedy: WAIT }),
   "faulty-hardware": ({ cluster, node, misapply }) => ({
     async cause() {

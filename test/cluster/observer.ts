@@ -12,7 +12,9 @@ export function observe(cluster: Cluster, only?: readonly ClusterNode[]): Observ
         member !== undefined && member.leader !== 0n && member.findings().length === 0,
     ),
     findings: nodes.flatMap(({ member }) =>
-      member === undefined ? [] : [...member.findings(), ...member.warnings(true)],
+      member === undefined
+        ? []
+        : [...member.findings(), ...member.warnings(true), ...member.files.warnings()],
     ),
   });
   return {

@@ -47,6 +47,8 @@ export class Scrubber {
   /** Totals since startup. */
   bytes = 0;
   passes = 0;
+  /** Set while passes fail for a reason other than corruption: how many did, and the last error. */
+  problem: { readonly failures: number; readonly cause: string } | undefined;
   readonly #options: ScrubberOptions;
   #timer: Timer | undefined;
   #cancelPause: (() => void) | undefined;
@@ -79,7 +81,10 @@ export class Scrubber {
     const bytesBefore = this.bytes;
     const task = pacer.begin();
     const isIntact = (await this.#verifyStore(task)) && (await this.#verifyWal(task));
-    if (isIntact && !this.#isClosed) this.passes += 1;
+    if (isIntact && !this.#isClosed) {
+      this.passes += 1;
+      this.problem = undefined;
+    }
     const tookMs = clock.monotonicMs() - beganMs;
     const periodMs = Math.max(PERIOD_MS, (this.bytes - bytesBefore) / AVERAGE_BYTES_PER_MS);
     this.#schedule(isIntact ? Math.max(RETRY_MS, periodMs - tookMs) : RETRY_MS);
@@ -122,7 +127,9 @@ export class Scrubber {
   }
 
   #warn(message: string, error: unknown): void {
-    this.#options.logger.warn(message, { error: errorText(error) });
+    const cause = errorText(error);
+    this.problem = { failures: (this.problem?.failures ?? 0) + 1, cause };
+    this.#options.logger.warn(message, { error: cause });
   }
 
   async #pause(task: PacedTask, bytes: number): Promise<void> {

@@ -141,8 +141,8 @@ export const RESOURCE_STATES = {
       `its ${facts.feature} thread has failed ` +
         `${facts.failures === 1 ? "once" : `${facts.failures} times`}: ${facts.cause}`,
       "that feature pauses until the thread has restarted; the store keeps serving",
-      "nothing if this ends within two minutes; otherwise check the member's limits on memory and " +
-        'threads, restart it, and report the log line "a thread failed" as a bug',
+      "nothing if this ends within two minutes; otherwise check the member's limits on memory, " +
+        "threads and open files, restart it, and report the error in its log as a bug",
     ),
   "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(

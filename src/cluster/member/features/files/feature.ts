@@ -57,9 +57,13 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
       warnings: () => {
         const nowMs = clock.monotonicMs();
         const unwritable = lost === undefined ? writes.problem(nowMs) : undefined;
+        const { problem: scrubbing } = core.repair.files.scrubber;
         return [
           ...failing("disk-unwritable", name, unwritable),
           ...failing("witness-failing", name, core.repair.witness?.problem(nowMs)),
+          ...(scrubbing
+            ? [diagnose("thread-failed", { name, feature: "scrubber", ...scrubbing })]
+            : []),
         ];
       },
     },
