@@ -4,10 +4,11 @@ import { test } from "node:test";
 import { CorruptRecord } from "#backend";
 import { errors } from "#errors";
 import { AlarmAction, AlarmType, emptyRangeRequest } from "#wire";
+import { APPLY_SLICE_ENTRIES } from "../../src/cluster/member/core/common/limits.ts";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 import type { Mistake } from "./mistakes.ts";
-import type { ClusterNode } from "./node.ts";
+import { type ClusterNode, STORAGE_FILE, STORE } from "./node.ts";
 
 const NAMES: Readonly<Record<string, Mistake>> = {
   "an entry is left out": "leftOut",
@@ -178,6 +179,34 @@ test("state repair: a member restarts after its store was replaced, with its ala
   await cluster.sameHash();
   workload.check();
   await cluster.close();
+});
+
+// Regression: it stopped at its own old alarm and fetched a store, which counted as another repair.
+test("state repair: a member that was repaired rebuilds its store from the WAL → it is not quarantined", async () => {
+  const cluster = await Cluster.start({ seed: 905, size: 3 });
+  const workload = new Workload(cluster);
+  await cluster.untilLeader();
+  const wrong = cluster.followers()[0] as ClusterNode;
+  wrong.misapply("wrongValue");
+  await writes(cluster, workload, { count: 3, prefix: "mark", but: wrong });
+  await cluster.until(() => wrong.running.alarms().length > 0, "the alarm");
+  // A replay looks at the alarms only between slices, so this one must last longer than a slice.
+  wrong.kill();
+  await writes(cluster, workload, { count: APPLY_SLICE_ENTRIES, prefix: "meanwhile" });
+  await cluster.settled(wrong.start());
+  await cluster.until(() => wrong.running.repairEvents.at(-1)?.kind === "healed", "the repair");
+  await writes(cluster, workload, { count: 10, prefix: "healed" });
+  const before = { ...wrong.counts };
+  wrong.crash();
+  wrong.disk.place(`${STORE}/${STORAGE_FILE}`, Buffer.alloc(0));
+  await cluster.settled(wrong.start());
+  assert.match(cluster.trace.last(1, /info: recovered/), /"store-index":0,/);
+  await cluster.run(10_000);
+  assert.deepEqual(
+    [wrong.counts.quarantines, wrong.counts.storesReplaced],
+    [before.quarantines, 1],
+  );
+  await goesOn(cluster, workload);
 });
 
 /**

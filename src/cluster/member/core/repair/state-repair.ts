@@ -76,6 +76,11 @@ export class StateRepair {
   readonly consistency: Consistency;
   readonly #options: StateRepairOptions;
   #damage: Error | undefined;
+  /**
+   * A store that is rebuilt from the WAL replays the log up to this index. Until then, an alarm for
+   * this member may be an old one whose end is still to come.
+   */
+  #rebuiltAtIndex: number;
   #wasQuarantined = false;
   #repeatAtMs: number | undefined;
 
@@ -83,6 +88,7 @@ export class StateRepair {
     this.#options = options;
     this.#damage = options.damage;
     const { id, state, raft, confStates, alarms, eventLog } = options;
+    this.#rebuiltAtIndex = state.current.machine.appliedIndex === 0 ? raft.committed : 0;
     this.consistency = new Consistency({
       id,
       chain: (): StateChain => state.current.chain,
@@ -171,8 +177,9 @@ export class StateRepair {
   }
 
   get #isDivergent(): boolean {
-    const { scoped } = this.#options.state.current.alarmSet;
-    return scoped.length > 0 && scoped.includes(this.#options.id);
+    const { alarmSet, machine } = this.#options.state.current;
+    if (alarmSet.scoped.length === 0 || machine.appliedIndex < this.#rebuiltAtIndex) return false;
+    return alarmSet.scoped.includes(this.#options.id);
   }
 
   tick(nowMs: number): void {
@@ -330,6 +337,7 @@ export class StateRepair {
       });
     }
     this.consistency.storeReplaced();
+    this.#rebuiltAtIndex = 0;
     // On faulty hardware the member stays quarantined; the new store only lets it apply entries.
     if (!staysQuarantined) {
       this.#damage = undefined;
