@@ -46,7 +46,7 @@ export class ClusterTraffic {
     const world = {
       endpoints: () =>
         cluster.live
-          .filter((node) => !node.mayLie)
+          .filter((node) => !node.mayLie && (!node.isReplica || node.running.replica.isServing))
           .map((node) => new MemberEndpoint(cluster, node, slowness)),
       sleep: (ms: number) =>
         new Promise<void>((resolve) => void cluster.time.after(ms, () => resolve())),

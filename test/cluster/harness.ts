@@ -383,8 +383,12 @@ export class Cluster {
   /* Membership */
 
   /** Adds a member on a new host and starts it. Retries, and advances simulated time. */
-  async join(name: string, options: { isLearner?: boolean } = {}): Promise<ClusterNode> {
+  async join(
+    name: string,
+    options: { isLearner?: boolean; settings?: Partial<MemberSettings> } = {},
+  ): Promise<ClusterNode> {
     const node = this.addHost(name);
+    node.settings = options.settings ?? {};
     await this.changed((at) =>
       this.ask(at, (member, waiter) =>
         member.cluster.add(node.peerUrls, options.isLearner ?? false, waiter),
@@ -399,6 +403,13 @@ export class Cluster {
     const id = members.find(isRow)?.id as bigint;
     node.startMode = () => Promise.resolve({ kind: "join", clusterId, id, members });
     await this.settled(node.start());
+    return node;
+  }
+
+  /** Adds a learner with --replica, and waits until it serves. */
+  async joinReplica(name: string, own: Partial<MemberSettings> = {}): Promise<ClusterNode> {
+    const node = await this.join(name, { isLearner: true, settings: { ...own, isReplica: true } });
+    await this.untilReady([node]);
     return node;
   }
 
@@ -444,8 +455,9 @@ export class Cluster {
     const members = this.leader()?.running.members() ?? [];
     for (const { id, isLearner } of members) {
       const node = this.live.find((other) => other.id === id);
+      if (!isLearner || node === undefined || node.isReplica) continue;
       // A quarantined learner does not catch up.
-      if (isLearner && node?.member?.isQuarantined === false) await this.promote(id);
+      if (!node.running.isQuarantined) await this.promote(id);
     }
   }
 

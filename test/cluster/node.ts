@@ -115,6 +115,8 @@ export class ClusterNode {
   witnessDirectory: string | undefined;
   /** This host's --leader-priority from its next start on; by default that of the cluster. */
   leaderPriority: number | undefined;
+  /** The settings in which this host differs from the cluster, from its next start on. */
+  settings: Partial<MemberSettings> = {};
   /** The skew of this host's wall clock. */
   wallOffsetMs = 0;
   /** Maximum latency of a disk operation; may be changed at any time. */
@@ -164,6 +166,11 @@ export class ClusterNode {
     return this.running.id;
   }
 
+  /** The host runs its member with --replica. */
+  get isReplica(): boolean {
+    return this.settings.isReplica === true;
+  }
+
   get running(): ClusterMember {
     if (this.member === undefined) throw new ProcessGone(this.host);
     return this.member;
@@ -173,7 +180,7 @@ export class ClusterNode {
   async start(options: StartOptions = {}): Promise<ClusterMember> {
     const { time, network, log } = this.#context;
     const leaderPriority = this.leaderPriority ?? this.#context.settings.leaderPriority;
-    const settings = { ...this.#context.settings, leaderPriority };
+    const settings = { ...this.#context.settings, ...this.settings, leaderPriority };
     this.process = new SimulatedProcess(time);
     this.process.wallOffsetMs = this.wallOffsetMs;
     if (this.clockRate !== 1) this.process.setRate(this.clockRate);
@@ -227,7 +234,8 @@ export class ClusterNode {
         const configured = await this.startMode();
         return this.wasWiped ? startAfterWipe(configured, discovery) : configured;
       },
-      openNetwork: () => network.open({ host: this.host, urls: this.peerUrls, process }),
+      openNetwork: () =>
+        network.open({ host: this.host, urls: this.peerUrls, process, isReplica: this.isReplica }),
     });
     try {
       const member = await this.whileRunning(opened);

@@ -25,6 +25,8 @@ export interface OpenEndpointOptions {
   /** The URLs on which the member listens for peers. */
   readonly urls: readonly string[];
   readonly process: SimulatedProcess;
+  /** The member announces --replica. */
+  readonly isReplica?: boolean;
 }
 
 /** One direction of a link. */

@@ -88,6 +88,8 @@ export class SimulatedNetwork implements NetworkFabric {
   readonly #links = new Map<string, SimulatedLink>();
   readonly #endpoints = new Set<Endpoint>();
   readonly #exchanges = new Set<OpenExchange>();
+  /** The members that have run with --replica. */
+  readonly replicas = new Set<bigint>();
   #sent = 0;
   /** Counts of the faults that affected messages and snapshots. */
   readonly counts = { lostByRate: 0, lostByCut: 0, doubled: 0, overtaken: 0, broken: 0 };
@@ -114,6 +116,7 @@ export class SimulatedNetwork implements NetworkFabric {
         isListening: true,
       };
       this.#endpoints.add(endpoint);
+      if (options.isReplica === true) this.replicas.add(handler.id);
       options.process.onEnd(() => this.#end(endpoint));
       return endpoint;
     });
@@ -403,6 +406,8 @@ class EndpointNetwork implements PeerNetwork {
   readonly #network: SimulatedNetwork;
   /** Set by `listen`. */
   #endpoint!: Endpoint;
+  /** The replicas that this process has been connected to. */
+  readonly #announced = new Set<bigint>();
   readonly listen: PeerNetwork["listen"];
   readonly versions: PeerNetwork["versions"];
   readonly keepAlive: PeerNetwork["keepAlive"];
@@ -453,8 +458,12 @@ class EndpointNetwork implements PeerNetwork {
   }
 
   releaseOf(id: bigint): PeerRelease | undefined {
-    const isKnown = id === this.#endpoint.handler.id || this.isHoldfast(id);
-    return isKnown ? { version: "simulated", features: PEER_FEATURES } : undefined;
+    const isSelf = id === this.#endpoint.handler.id;
+    if (!isSelf && !this.isHoldfast(id)) return undefined;
+    const release = { version: "simulated", features: PEER_FEATURES };
+    if (!this.#network.replicas.has(id)) return release;
+    if (isSelf || this.connectedSinceMs(id) !== undefined) this.#announced.add(id);
+    return this.#announced.has(id) ? { ...release, isReplica: true } : undefined;
   }
 
   isHoldfast(id: bigint): boolean {

@@ -23,6 +23,7 @@ const USAGE = `npm run sim -- [options]
   --patterns     the client library's patterns, with an administrator, instead of other clients
   --quotas       set, change and delete quotas in every run (default: the seed chooses)
   --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
+  --replicas     one to three replicas besides the members
   --priorities   leader priorities that change in every run (default: the seed chooses)
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
@@ -47,6 +48,7 @@ function parse() {
       patterns: { type: "boolean", default: false },
       quotas: { type: "boolean", default: false },
       sites: { type: "boolean", default: false },
+      replicas: { type: "boolean", default: false },
       priorities: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
@@ -142,6 +144,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
         ? {}
         : { members: positive("members", flags.members, USAGE) }),
       hasSites: flags.sites,
+      hasReplicas: flags.replicas,
       hasPatterns: flags.patterns,
       ...(flags.locks ? { hasLocks: true } : {}),
       ...(flags.priorities ? { hasPriorities: true } : {}),

@@ -25,6 +25,8 @@ const PRIORITIES_SHARE = 0.2;
 export interface Plan {
   readonly seed: number;
   readonly members: number;
+  /** How many replicas join the members before the faults begin. */
+  readonly replicas?: number;
   /** How long faults are injected. */
   readonly simulatedMs: number;
   readonly settings: Partial<MemberSettings>;
@@ -65,6 +67,8 @@ export interface PlanOptions {
   readonly hasPatterns?: boolean;
   /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
   readonly hasSites?: boolean;
+  /** Adds one to three replicas. */
+  readonly hasReplicas?: boolean;
 }
 
 export const SIMULATED_MS = 60_000;
@@ -115,10 +119,12 @@ function planOneSite(options: PlanOptions): Plan {
   const { hasPatterns = false } = options;
   const hasLocks = !hasPatterns && (options.hasLocks ?? (isFree && part().chance(LOCKS_SHARE)));
   const kindsOf = hasPatterns ? patternKinds : hasLocks ? lockKinds : planKinds;
-  const kinds = options.faults ?? kindsOf(schedule, members);
+  const replicas = options.hasReplicas === true ? 1 + sizes.below(3) : 0;
+  const kinds = options.faults ?? kindsOf(schedule, members + replicas);
   return {
     seed,
     members,
+    ...(replicas > 0 && { replicas }),
     simulatedMs,
     settings: {
       ...planSettings(shape),

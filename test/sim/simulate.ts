@@ -12,6 +12,7 @@ import { PatternTraffic } from "./patterns/traffic.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { PriorityOperator } from "./priorities.ts";
 import { QuotaOperator } from "./quotas.ts";
+import { checkReplicas } from "./replicas.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface SimulateOptions extends PlanOptions {
@@ -93,6 +94,7 @@ async function run(
       ? new PriorityOperator(cluster, new Prng(plan.traffic.seed + 2))
       : undefined;
   await cluster.startAll();
+  for (let at = 1; at <= (plan.replicas ?? 0); at += 1) await cluster.joinReplica(`r${at}`);
   if (traffic instanceof PatternTraffic) await traffic.prepare();
   priorities?.start();
   traffic.start();
@@ -108,6 +110,7 @@ async function run(
   traffic.check(schedule.compacted);
   if (plan.hasQuotas === true) quotas.check();
   await cluster.sameHash();
+  checkReplicas(cluster);
   // A diverged member that an operator removed has exited, and serves nothing.
   const astray = cluster.nodes.find(
     (node) => node.isAstray && (node.isRunning || !node.wasRemoved),

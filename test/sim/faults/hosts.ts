@@ -67,8 +67,8 @@ export class Hosts {
   readonly #looks = new Map<ClusterNode, Look[]>();
   /** Since when a cluster-wide CORRUPT alarm has been active with all members up. */
   #stoppedSinceMs: number | undefined;
-  /** Hosts to start as soon as they appear in the member list. */
-  readonly #expected = new Set<string>();
+  /** Hosts to start as soon as they appear in the member list, and whether as replicas. */
+  readonly #expected = new Map<string, boolean>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -111,8 +111,10 @@ export class Hosts {
     const members = this.#cluster.leader()?.running.members() ?? [];
     const voters = members.filter(({ isLearner }) => !isLearner);
     // Never damage one of two voters, since the quorum needs both. A sole host may be damaged.
-    if (voters.length < VOTERS_MIN && this.#cluster.nodes.length > 1) return false;
-    const isLearner = members.some((row) => row.id === node.member?.id && row.isLearner);
+    const isNeeded = voters.length < VOTERS_MIN && !node.isReplica;
+    if (isNeeded && this.#cluster.nodes.length > 1) return false;
+    const isLearner =
+      node.isReplica || members.some((row) => row.id === node.member?.id && row.isLearner);
     this.#damaged.set(node, { startsMin, isLearner, rightSinceMs: undefined });
     return true;
   }
@@ -195,8 +197,8 @@ export class Hosts {
   }
 
   /** Starts this host once it is in the member list. The MemberAdd response may never arrive. */
-  expect(host: string): void {
-    this.#expected.add(host);
+  expect(host: string, isReplica = false): void {
+    this.#expected.set(host, isReplica);
   }
 
   /** Called periodically. Tracks recovery, acts as the operator, and starts newly added hosts. */
@@ -204,7 +206,7 @@ export class Hosts {
     this.#forgetWhole();
     this.#remember();
     this.#allowWrites();
-    for (const host of this.#expected) {
+    for (const [host, isReplica] of this.#expected) {
       for (const { running } of this.#cluster.live) {
         const members = [...running.members()];
         const row = members.find(({ peerUrls }) => peerUrls.includes(urlOf(host)));
@@ -212,6 +214,7 @@ export class Hosts {
         const { clusterId } = running;
         this.#expected.delete(host);
         const node = this.#cluster.addHost(host);
+        node.settings = { isReplica };
         const startMode = { kind: "join", clusterId, id: row.id, members } as const;
         node.startMode = () => Promise.resolve(startMode);
         this.restart([node]);

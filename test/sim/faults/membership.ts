@@ -25,12 +25,14 @@ export function changeMembers(run: FaultRun): void {
 /** A member's machine is lost for good: the member is removed and a new one is added. */
 export function replaceMember(run: FaultRun): void {
   const { cluster, prng } = run;
-  if (cluster.nodes.length < 3 || !run.hosts.areWhole) return;
-  const node = prng.pick(cluster.nodes);
+  const hasFewVoters = cluster.nodes.filter(({ isReplica }) => !isReplica).length < 3;
+  const nodes = cluster.nodes.filter(({ isReplica }) => isReplica || !hasFewVoters);
+  if (nodes.length === 0 || !run.hosts.areWhole) return;
+  const node = prng.pick(nodes);
   run.hosts.beginRemoval();
   if (node.isRunning) node.crash();
   void remove(run, node).then((isGone) => {
-    if (isGone) void addGuest(run, prng.chance(0.5));
+    if (isGone) void (node.isReplica ? addReplica(run) : addGuest(run, prng.chance(0.5)));
     // The removal was not confirmed, so the host comes back.
     else run.later(run.lengthMs, () => run.hosts.restart([node]));
   });
@@ -60,6 +62,12 @@ async function addGuest(run: FaultRun, isLearner: boolean): Promise<void> {
   const name = `${GUEST}${Math.floor(run.cluster.nowMs)}`;
   run.hosts.expect(name);
   await ask(run, (member, waiter) => member.cluster.add([urlOf(name)], isLearner, waiter));
+}
+
+async function addReplica(run: FaultRun): Promise<void> {
+  const name = `r${Math.floor(run.cluster.nowMs)}`;
+  run.hosts.expect(name, true);
+  await ask(run, (member, waiter) => member.cluster.add([urlOf(name)], true, waiter));
 }
 
 async function promote(run: FaultRun, guest: ClusterNode): Promise<void> {

@@ -1,0 +1,24 @@
+/** What must hold for the replicas of a healed cluster. */
+import type { Cluster } from "../cluster/harness.ts";
+import type { ClusterNode } from "../cluster/node.ts";
+import { CheckFailed } from "./outcome.ts";
+
+/** A replica measures its lag twice a second. */
+const LAG_MS_MAX = 2_000;
+
+/** Throws unless each host with --replica runs a replica that serves, even if it was replaced. */
+export function checkReplicas(cluster: Cluster): void {
+  for (const node of cluster.live.filter(({ isReplica }) => isReplica)) {
+    const fault = faultOf(node, cluster);
+    if (fault !== undefined) throw new CheckFailed("replicas stay", `${node.host} ${fault}`);
+  }
+}
+
+function faultOf({ id, running }: ClusterNode, cluster: Cluster): string | undefined {
+  const { isServing, lagMs } = running.replica;
+  if (!running.isLearner) return "has a vote";
+  if (!isServing) return "does not serve";
+  if (lagMs === undefined || lagMs > LAG_MS_MAX) return `has a lag of ${lagMs} ms`;
+  const unaware = cluster.live.find((other) => !other.running.replica.has(id));
+  return unaware && `is a plain learner to ${unaware.host}`;
+}
