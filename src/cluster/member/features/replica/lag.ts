@@ -7,12 +7,14 @@ import { errorText } from "#base";
 import { type DataDirectory, writeCurrentAt } from "#datadir";
 import type { Clock, Disk, Logger } from "#io";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
 
 const PROBE_PERIOD_MS = 500;
 const SAVE_PERIOD_MS = 5_000;
 
 export interface LagOptions {
   readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly state: CurrentState<"backend" | "pacer">;
   readonly disk: Disk;
   readonly paths: DataDirectory;
   readonly clock: Clock;
@@ -60,11 +62,11 @@ export class Lag {
   }
 
   #save(nowMs: number): void {
-    const { disk, paths, clock, logger } = this.#options;
+    const { paths, clock, logger } = this.#options;
     if (this.#currentAtMs === this.#savedMs) return;
     this.#savedMs = this.#currentAtMs;
     this.#saveAtMs = nowMs + SAVE_PERIOD_MS;
-    this.#saving = writeCurrentAt(disk, paths, clock.wallMs() - (this.ms ?? 0))
+    this.#saving = this.#write(clock.wallMs() - (this.ms ?? 0))
       .catch((error: unknown) =>
         logger.warn("cannot record when this replica last heard the leader", {
           path: paths.replica,
@@ -72,6 +74,15 @@ export class Lag {
         }),
       )
       .finally(() => (this.#saving = undefined));
+  }
+
+  /** The time must not outlive the writes that it promises, so the store is committed first. */
+  async #write(wallMs: number): Promise<void> {
+    const { state, disk, paths } = this.#options;
+    const { backend, pacer } = state.current;
+    const { index } = backend.applied;
+    await pacer.flush();
+    if (backend.durable.index >= index) await writeCurrentAt(disk, paths, wallMs);
   }
 
   async close(): Promise<void> {
