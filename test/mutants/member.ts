@@ -232,4 +232,28 @@ export const MEMBER: readonly Mutant[] = [
     ],
     trial: { kind: "simulate", members: 3, traffic: { profile: "put-delete-lease" } },
   },
+  {
+    name: "replica-current-when-answered",
+    story: "A replica counts its lag from the answer to its read, and not from the request.",
+    patches: [
+      {
+        file: "src/cluster/member/features/replica/lag.ts",
+        search: "this.#currentAtMs = nowMs;",
+        replace: "this.#currentAtMs = this.#options.clock.monotonicMs();",
+      },
+    ],
+    trial: { kind: "test", file: "test/cluster/replicas.test.ts", name: "its lag grows" },
+  },
+  {
+    name: "replica-disk-stops-voters",
+    story: "A replica with a full disk raises NOSPACE for all unless it reaches a quorum.",
+    patches: [
+      {
+        file: "src/cluster/member/core/repair/file-monitor.ts",
+        search: "if (!cluster.voters.includes(self)) return true;",
+        replace: "",
+      },
+    ],
+    trial: { kind: "test", file: "test/cluster/replicas.test.ts", name: "reaches only the leader" },
+  },
 ];

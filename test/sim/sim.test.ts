@@ -22,6 +22,16 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   });
 }
 
+for (let seed = FIRST; seed < FIRST + SEEDS / 8; seed += 1) {
+  test(`sim: replicas and faults from seed ${seed} → nothing is lost, and the replicas stay`, async () => {
+    const options = { seed, simulatedMs: RUN_MS, hasReplicas: true };
+    const { failure, figures } = await simulateInWorker(options);
+    const again = `npm run sim -- --replicas --seed ${seed} --runs 1 --minutes ${RUN_MS / 60_000}`;
+    assert.equal(failure?.message, undefined, again);
+    assert.ok(figures.answered > 0, "clients got something done");
+  });
+}
+
 test("sim: with quotas → writes are refused, and the checkers stay clean", async () => {
   const options = { seed: 1, members: 3, simulatedMs: 8_000, hasQuotas: true, hasLocks: false };
   const { failure, figures } = await simulateInWorker(options);
