@@ -36,6 +36,8 @@ export interface ClusterOptions {
   readonly link?: Partial<LinkConditions>;
   /** Spreads the hosts over three sites that are this far apart. */
   readonly siteRoundTripsMs?: SiteRoundTrips | undefined;
+  /** The site of a host. By default its number decides. */
+  readonly siteOf?: typeof siteOf;
   readonly diskDelayMaxMs?: number;
   readonly hasColdStores?: boolean;
   /** A directory on each host that is not rolled back with the rest of its disk. */
@@ -90,14 +92,14 @@ export class Cluster {
     this.prng = new Prng(options.seed);
     this.settings = { ...MEMBER_SETTINGS, ...options.settings };
     this.#startMs = this.time.monotonicMs();
-    const { siteRoundTripsMs } = options;
+    const { siteRoundTripsMs, siteOf: site = siteOf } = options;
     this.network = new SimulatedNetwork({
       time: this.time,
       prng: new Prng(this.prng.uint32()),
       digests: systemDigests,
       ...(options.link === undefined ? {} : { link: options.link }),
       ...(siteRoundTripsMs && {
-        roundTripMs: (from, to) => roundTripBetween(siteRoundTripsMs, siteOf(from), siteOf(to)),
+        roundTripMs: (from, to) => roundTripBetween(siteRoundTripsMs, site(from), site(to)),
       }),
       observe: (event) => {
         this.invariants.network(event);

@@ -1,6 +1,6 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
 import type { Backend } from "#backend";
-import { StableStorage } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { assert, Prng } from "#base";
 import { systemDigests } from "#host";
 import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";
@@ -75,7 +75,7 @@ export interface NodeImage {
   readonly storages: readonly StableStorage[];
 }
 
-const DATA = "/data/member.etcd";
+export const DATA = "/data/member.etcd";
 /** Maximum number of records that `corruptStore` corrupts. */
 const CORRUPTED_RECORDS_MAX = 20;
 export const STORAGE_FILE = "simulated-storage";
@@ -446,6 +446,12 @@ export class ClusterNode {
     await file.close();
     await disk.syncDirectory(directory);
     return number;
+  }
+
+  /** Opens the store of the stopped member, as an offline tool does. */
+  openStore(): Backend {
+    assert(!this.isRunning && this.#serving !== undefined, "a stopped member with a store");
+    return new MemoryBackend({ storage: this.#serving });
   }
 
   /** Corrupts the newest records of the store, and returns how many. */

@@ -12,12 +12,13 @@ import type { Disk, LogFields, Logger } from "#io";
 import { JoinAddresses } from "../../src/programs/server/agent/join-addresses.ts";
 import { SimulatedProcess } from "#fakes";
 import type { Cluster } from "../cluster/harness.ts";
-import type { ClusterNode } from "../cluster/node.ts";
+import { type ClusterNode, DATA } from "../cluster/node.ts";
 
 export interface World {
   readonly cluster: Cluster;
   readonly hosts: readonly SimulatedHost[];
-  readonly settings: Pick<AgentSettings, "size" | "bootstrapExpect" | "deadAfterMs">;
+  readonly settings: Pick<AgentSettings, "size" | "bootstrapExpect" | "deadAfterMs"> &
+    Partial<Pick<AgentSettings, "voterZones">>;
   /** The peer URLs in the fleet's SRV records; undefined while DNS is down. */
   srvRecords(): readonly string[] | undefined;
   /** Called with each decision that a leader logs. */
@@ -26,7 +27,6 @@ export interface World {
   breach(text: string): void;
 }
 
-const DATA = "/data/member.etcd";
 const LATENCY_MS_MAX = 20;
 const DISK_MS_MAX = 30;
 const DNS_PERIOD_MS = 5_000;
@@ -83,12 +83,12 @@ export class SimulatedHost {
     const join = this.#joinAddresses(process, entropy);
     const agent = new Agent({
       settings: {
+        voterZones: [],
         ...world.settings,
         hostId: this.hostId,
         usesMachineId: false,
         name: this.name,
         zone: this.zone,
-        voterZones: [],
         version: "1",
         peerUrls: this.node.peerUrls,
         dataDirectory: DATA,
@@ -210,8 +210,9 @@ export class SimulatedHost {
   async #call<T>(url: string, handle: (agent: Agent) => T | Promise<T>): Promise<T> {
     const world = this.#world;
     const process = this.#process;
+    const roundTripMs = world.cluster.network.roundTripMs?.(this.name, new URL(url).hostname) ?? 0;
     const latency = (): Promise<void> =>
-      process.sleep(1 + world.cluster.prng.below(LATENCY_MS_MAX));
+      process.sleep(roundTripMs / 2 + 1 + world.cluster.prng.below(LATENCY_MS_MAX));
     const timeOut = async (): Promise<never> => {
       await process.sleep(world.cluster.settings.electionTimeoutMs);
       throw new Error("timed out");

@@ -1,20 +1,52 @@
 /**
- * `node test/fleet/sim-main.ts FIRST COUNT`: runs that many seeds of the fleet simulation, and
+ * `node test/fleet/sim-main.ts FIRST COUNT [KIND]`: runs that many seeds of the fleet simulation, and
  * prints each failure and then the faults that were injected. SIM_TRACE=N adds N lines of trace.
+ *
+ *   faults       random faults (the default)
+ *   replicas     the same with voter zones, replicas and switchovers
+ *   pause        a switchover without faults
+ *   switchover   one fault at one step of a switchover
+ *   disaster     the loss of a site, and the recovery of the other
  */
+import type { Cluster } from "../cluster/harness.ts";
+import { interruptSwitchover, loseSite, measureSwitchover } from "./sim-procedures.ts";
+import { TwoSites } from "./sim-sites.ts";
 import { SimulatedFleet } from "./sim-world.ts";
 
-const [first = 1, count = 1] = process.argv.slice(2).map(Number);
+const PROCEDURES: Record<string, (fleet: TwoSites, seed: number) => Promise<string>> = {
+  pause: measureSwitchover,
+  switchover: interruptSwitchover,
+  disaster: loseSite,
+};
+
+const [first = 1, count = 1] = process.argv.slice(2, 4).map(Number);
+const kind = process.argv[4] ?? "faults";
 const lines = Number(process.env["SIM_TRACE"] ?? 0);
 const faults = new Map<string, number>();
+
+function add(fault: string, times = 1): void {
+  faults.set(fault, (faults.get(fault) ?? 0) + times);
+}
+
+function begin(seed: number): [Cluster, Promise<void>] {
+  if (kind === "faults" || kind === "replicas") {
+    const fleet = new SimulatedFleet(seed, kind === "replicas");
+    const addAll = (): void => fleet.faults.forEach((times, fault) => add(fault, times));
+    return [fleet.cluster, fleet.run().finally(addAll)];
+  }
+  const procedure = PROCEDURES[kind];
+  if (procedure === undefined) throw new Error(`there is no kind "${kind}"`);
+  const fleet = new TwoSites(seed);
+  return [fleet.cluster, procedure(fleet, seed).then(add)];
+}
+
 for (let seed = first; seed < first + count; seed += 1) {
-  const fleet = new SimulatedFleet(seed);
-  await fleet.run().catch((error: unknown) => {
-    const trace = lines === 0 ? "" : fleet.cluster.trace.last(lines, /agent:|fault:|warn:|error:/);
+  const [cluster, run] = begin(seed);
+  await run.catch((error: unknown) => {
+    const trace = lines === 0 ? "" : cluster.trace.last(lines, /agent:|fault:|warn:|error:/);
     process.stderr.write(`seed ${seed}: ${String(error)}\n${trace}\n`);
     process.exitCode = 1;
   });
   if (seed % 25 === 0) process.stderr.write(`ran seeds ${first} to ${seed}\n`);
-  for (const [kind, times] of fleet.faults) faults.set(kind, (faults.get(kind) ?? 0) + times);
 }
 process.stdout.write(`${JSON.stringify(Object.fromEntries(faults))}\n`);

@@ -2,7 +2,8 @@
  * A seeded run of a fleet under faults. Hosts crash, return, change their address, are cloned, lose
  * their disk or die for good, the network splits, DNS is late, stale or down, and an operator adds
  * hosts, resizes, drains and restarts. Faults that destroy data are only injected where a cluster
- * can survive them; crashes and partitions come at any time.
+ * can survive them; crashes and partitions come at any time. A fleet with voter zones has two sites,
+ * whose link is cut, and between which the operator moves the votes.
  */
 import assert from "node:assert/strict";
 import type { FleetCommand, FleetStatus } from "#fleet";
@@ -18,6 +19,7 @@ const NOTICE_MS = 1_500;
 /** Limits on the number of hosts: after adding a single host, and after adding a group. */
 const HOSTS_MAX = 7;
 const SCALED_HOSTS_MAX = 9;
+const VOTER_ZONES = [["z0"], ["z1"], ["z1"], ["z0", "z1"]];
 
 interface Row {
   readonly id: string;
@@ -48,8 +50,10 @@ export class SimulatedFleet implements World {
   /** The smallest cluster size that was ever requested, or 0 once a host was drained. */
   #sizeMin: number;
   #writes = 0;
+  /** Every zone that the flag or the operator has ever allowed to vote. Empty without voter zones. */
+  readonly #allowed = new Set<string>();
 
-  constructor(seed: number) {
+  constructor(seed: number, hasVoterZones = false) {
     this.cluster = new Cluster({
       seed,
       size: 0,
@@ -57,6 +61,14 @@ export class SimulatedFleet implements World {
       settings: { heartbeatMs: 200, logSegmentBytes: 64 * 1024 },
     });
     const { prng } = this.cluster;
+    if (hasVoterZones) {
+      this.#size = 3;
+      this.#sizeMin = 3;
+      this.settings = { size: 3, bootstrapExpect: 2, deadAfterMs: 5_000, voterZones: ["z0"] };
+      this.#allowed.add("z0");
+      for (let at = 0; at < 6; at += 1) this.#addHost(`z${at % 2}`);
+      return;
+    }
     const count = 3 + prng.below(4);
     const zones = 1 + prng.below(3);
     this.#size = count >= 5 && prng.below(2) === 0 ? 5 : 3;
@@ -80,6 +92,13 @@ export class SimulatedFleet implements World {
   decided(text: string): void {
     const name = /^remove (\w+): it is drained/.exec(text)?.[1];
     if (name !== undefined && !this.#drainable.has(name)) this.breach(`${name} was never drained`);
+    const promoted = this.hosts.find((host) => text === `promote ${host.name} to a voter`);
+    if (promoted === undefined || !this.#hasVoterZones) return;
+    if (!this.#allowed.has(promoted.zone)) this.breach(`${promoted.name} was to stay a replica`);
+  }
+
+  get #hasVoterZones(): boolean {
+    return this.#allowed.size > 0;
   }
 
   canReach(from: string, to: string): boolean {
@@ -95,7 +114,7 @@ export class SimulatedFleet implements World {
     // Half of the runs have faults during the bootstrap.
     const isCalm = cluster.prng.below(2) === 0;
     for (const host of this.hosts) if (isCalm || cluster.prng.below(4) > 0) host.start();
-    await this.#pass(isCalm ? 8_000 : 0);
+    await this.#pass(isCalm ? (this.#hasVoterZones ? 12_000 : 8_000) : 0);
     const endMs = cluster.nowMs + FAULTS_MS;
     while (cluster.nowMs < endMs) {
       await this.#inject();
@@ -114,20 +133,33 @@ export class SimulatedFleet implements World {
     }
   }
 
-  async #settle(alive: readonly SimulatedHost[]): Promise<void> {
+  async #settle(alive: SimulatedHost[]): Promise<void> {
     const endMs = this.cluster.nowMs + SETTLE_MS_MAX;
     for (;;) {
       await this.#pass(1_000, false);
       const status = this.#leader()?.agent?.localStatus();
       const drained = status?.hosts.find(({ isDrained }) => isDrained);
       if (drained !== undefined) this.#command({ kind: "drain", host: drained.id, undo: true });
-      else if (status !== undefined && isSettled(status, alive.length)) return;
+      else if (status !== undefined && this.#isSettled(status, alive)) return;
       if (this.cluster.nowMs < endMs) continue;
       const views = alive.map(
         ({ name, agent }) => `${name}: ${JSON.stringify(agent?.localStatus().plan)}`,
       );
       assert.fail(`did not converge\n${views.join("\n")}\n${JSON.stringify(status?.hosts)}`);
     }
+  }
+
+  /** If the voter zones have too few hosts, the operator starts another there. */
+  #isSettled(status: FleetStatus, alive: SimulatedHost[]): boolean {
+    if (!this.#hasVoterZones) return isSettled(status, alive.length);
+    const { voterZones = [], size, plan } = status;
+    const inside = alive.filter(({ zone }) => voterZones.includes(zone)).length;
+    if (inside >= size) return isSettled(status, inside) && hasReplicas(status, alive);
+    if (plan.rule !== "no-standby") return false;
+    const host = this.#addHost(voterZones[0] as string);
+    alive.push(host);
+    host.start();
+    return false;
   }
 
   #leader(): SimulatedHost | undefined {
@@ -173,7 +205,8 @@ export class SimulatedFleet implements World {
 
   /** Checks a sampled member list. Samples are more frequent than the steps that add a host. */
   #adopt(applied: number, rows: readonly Row[]): void {
-    assert.ok(rows.filter(({ isLearner }) => isLearner).length <= 1, "two learners at once");
+    const learners = rows.filter(({ isLearner }) => isLearner);
+    assert.ok(this.#hasVoterZones || learners.length <= 1, "two learners at once");
     const known = new Set(this.#config.rows.map(({ id }) => id));
     const unannounced = rows.filter(({ id, isLearner }) => !isLearner && !known.has(id));
     assert.ok(known.size === 0 || unannounced.length === 0, "a voter was never a learner");
@@ -196,10 +229,13 @@ export class SimulatedFleet implements World {
   #mayLose(host: SimulatedHost): boolean {
     if (this.#unaware.size + 1 >= this.settings.bootstrapExpect) return false;
     const voters = this.#voters();
-    const all = this.#config.rows.map(({ id }) => id);
+    const hosts = this.#leader()?.agent?.localStatus().hosts ?? [];
+    const replicas = hosts.filter(({ role }) => role === "replica").map((row) => row.memberId);
+    const all = this.#config.rows.map(({ id }) => id).filter((id) => !replicas.includes(id));
+    const larger = all.map((id) => [...new Set([...voters, id])]);
     const mayShrink = all.length > Math.min(3, this.#sizeMin);
     const smaller = mayShrink ? voters.map((id) => voters.filter((other) => other !== id)) : [];
-    return [voters, all, ...smaller].every((ids) => this.#hasQuorum(ids, host));
+    return [voters, ...larger, ...smaller].every((ids) => this.#hasQuorum(ids, host));
   }
 
   #partition(side: readonly string[]): void {
@@ -224,7 +260,8 @@ export class SimulatedFleet implements World {
     const alive = this.hosts.filter((host) => !this.#gone.has(host));
     const host =
       (prng.below(3) === 0 && this.#leader()) || (alive[prng.below(alive.length)] as SimulatedHost);
-    const kind = FAULTS[prng.below(FAULTS.length)] as Fault;
+    const kinds = this.#hasVoterZones ? [...FAULTS, ...SITE_FAULTS] : FAULTS;
+    const kind = kinds[prng.below(kinds.length)] as Fault;
     if (!this.#mayInject(kind, host)) return;
     this.cluster.note(`fault: ${kind} ${host.name}`);
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
@@ -275,6 +312,13 @@ export class SimulatedFleet implements World {
         return this.#scaleDuringOutage(alive);
       case "restart":
         return this.#command({ kind: "restart", cancel: false });
+      case "cut-sites":
+        return this.#partition(alive.filter(({ zone }) => zone === "z0").map(({ name }) => name));
+      case "switchover": {
+        const zones = prng.pick(VOTER_ZONES);
+        for (const zone of zones) this.#allowed.add(zone);
+        return this.#command({ kind: "voter-zones", zones });
+      }
     }
   }
 
@@ -377,7 +421,20 @@ export const FAULTS = [
   ...(["resize", "drain", "restart", "scale", "scale"] as const),
   ...(["dns", "clone", "clone-disk", "clone-disk", "same-id"] as const),
 ] as const;
-type Fault = (typeof FAULTS)[number];
+export const SITE_FAULTS = [
+  ...(["cut-sites", "cut-sites", "heal", "heal", "return"] as const),
+  ...Array.from({ length: 10 }, () => "switchover" as const),
+] as const;
+type Fault = (typeof FAULTS | typeof SITE_FAULTS)[number];
+
+/** Every host outside the voter zones runs a healthy replica. */
+function hasReplicas(status: FleetStatus, alive: readonly SimulatedHost[]): boolean {
+  const { hosts, voterZones = [] } = status;
+  const replicas = hosts.filter(({ role, health }) => role === "replica" && health === "healthy");
+  return alive.every(
+    ({ name, zone }) => voterZones.includes(zone) || replicas.some((row) => row.name === name),
+  );
+}
 
 /** No zone has two voters more than a zone that has a standby. */
 function isSpread({ hosts, zones = [] }: FleetStatus): boolean {
