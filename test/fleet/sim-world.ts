@@ -436,12 +436,13 @@ function hasReplicas(status: FleetStatus, alive: readonly SimulatedHost[]): bool
   );
 }
 
-/** No zone has two voters more than a zone that has a standby. */
+/** No zone has two voters more than a zone that has a standby that responds. */
 function isSpread({ hosts, zones = [] }: FleetStatus): boolean {
   const most = Math.max(...zones.map(({ voters }) => voters.length));
   const countIn = (zone: string): number =>
     zones.find((one) => one.zone === zone)?.voters.length ?? 0;
-  return hosts.every(({ role, zone }) => role !== "standby" || countIn(zone) + 2 > most);
+  const standbys = hosts.filter(({ role, health }) => role === "standby" && health !== "down");
+  return standbys.every(({ zone }) => countIn(zone) + 2 > most);
 }
 
 function isSettled(status: FleetStatus, hosts: number): boolean {
