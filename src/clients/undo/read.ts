@@ -78,11 +78,11 @@ export async function* readPairs(
       continue;
     }
     let bytes = 1;
-    for (const { key: keyBytes, value, lease, modRevision } of page.kvs) {
+    for (const { key: keyBytes, value, lease, createRevision, modRevision } of page.kvs) {
       const key = keyBytes.toString("latin1");
       bytes += key.length + value.length;
       from = `${key}\0`;
-      yield { key, value, lease, modRevision };
+      yield { key, value, lease, createRevision, modRevision };
     }
     if (!page.more) return;
     limit = Math.min(Math.ceil((limit * PAGE.bytes) / bytes), limit * 4, PAGE.keysMax);

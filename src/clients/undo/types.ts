@@ -10,6 +10,7 @@ export interface Pair {
   readonly key: Key;
   readonly value: Buffer;
   readonly lease: bigint;
+  readonly createRevision: number;
   readonly modRevision: number;
 }
 

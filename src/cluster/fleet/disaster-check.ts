@@ -1,6 +1,6 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
 import { quorumSize } from "#base";
-import { hasVoterZones, isSameCluster } from "./record.ts";
+import { hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./report.ts";
 
 export const CUT_LINK_WARNING =
@@ -65,6 +65,7 @@ export function checkDisaster(
     `${self.name} has the newest data: revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
     ...survivors.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     loss,
+    ...voterZonesText(own, survivorZones(hosts)),
     "If the lost hosts can be started with their disks, do that instead.",
     ...(hasVoterZones(own.record) && lost.length >= quorum ? [CUT_LINK_WARNING] : []),
   ];
@@ -83,6 +84,11 @@ export function survivorZones(hosts: readonly [HostReport, ...HostReport[]]): st
 function isIncomplete(member: MemberReport | undefined): boolean {
   const row = member?.members.find(({ id }) => id === member.id);
   return row === undefined || (row.isLearner && row.name === "");
+}
+
+function voterZonesText({ id, record }: MemberReport, zones: readonly string[]): string[] {
+  const after = (record && voterZonesAfter(record, { memberId: id, zones })) ?? [];
+  return after.length === 0 ? [] : [`The voter zones will be: ${after.join(", ")}.`];
 }
 
 function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {

@@ -99,7 +99,7 @@ export class LocalMember {
   report(others: readonly HostReport[]): MemberReport {
     const { leader, raftTerm, currentRevision, incarnation, clusterVersion, fleet } = this.#member;
     const { applied, lastTerm, lastIndex } = fleet.logPosition();
-    const { lagMs } = this.#member.replica;
+    const { lagMs, unfitness } = this.#member.replica;
     const ids = others.flatMap(({ member }) => member?.id ?? []);
     return {
       id: this.id,
@@ -114,6 +114,7 @@ export class LocalMember {
       // A quarantined member may wait for its repair, and not for its disk.
       diskStalledMs: this.isQuarantined ? 0 : Math.floor(fleet.diskStalledMs()),
       lagMs: lagMs && Math.floor(lagMs),
+      unfit: unfitness,
       members: this.#rows(),
       removed: ids.filter((id) => this.#member.isRemovedMember(parseId(id))),
       record: incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation),

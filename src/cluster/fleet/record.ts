@@ -146,14 +146,14 @@ interface Recovery {
   readonly zones: readonly string[];
 }
 
-/** A recovery from a replica moves the votes to the zones of the surviving replicas. */
-function voterZonesAfter(
+/** A recovery from a replica lets the zones of all survivors vote. */
+export function voterZonesAfter(
   before: FleetRecord,
-  { memberId, zones }: Recovery,
+  { memberId, zones }: Pick<Recovery, "memberId" | "zones">,
 ): FleetRecord["voterZones"] {
   const own = zones[0] ?? before.placements.find((one) => one.memberId === memberId)?.zone;
   if (own === undefined || mayVoteIn(own, before)) return before.voterZones;
-  return [...new Set([own, ...zones])].filter((zone) => !mayVoteIn(zone, before)).sort();
+  return [...new Set([own, ...zones])].sort();
 }
 
 /**

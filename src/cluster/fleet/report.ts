@@ -30,6 +30,8 @@ const MEMBER_REPORT = object({
   diskStalledMs: count.optional(),
   /** Of a replica that has caught up once: the time since it last had every committed write. */
   lagMs: count.optional(),
+  /** Why this replica would stop all writes if it had a vote. */
+  unfit: string.optional(),
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),

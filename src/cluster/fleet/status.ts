@@ -3,14 +3,7 @@ import { quorumSize, type ZoneTolerance, zoneTolerance } from "#base";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { missingStandbys } from "./plan/standbys.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
-import {
-  type FleetView,
-  hostsWithId,
-  isHealthy,
-  isReplica,
-  type MemberView,
-  votersOf,
-} from "./plan/view.ts";
+import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
 import {
   type ClusterRef,
   type FleetEvent,
@@ -135,7 +128,7 @@ function finish(rows: readonly HostStatus[]): HostStatus[] {
 
 function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
   const { agent, isLeader, isLearner, isActive, hostId } = member;
-  const learner = isReplica(member) ? "replica" : "learner";
+  const learner = member.isReplica ? "replica" : "learner";
   const follower = isLearner ? learner : "voter";
   const lagMs = agent?.member?.lagMs;
   const running = member.isCaughtUp ? "healthy" : "catching-up";

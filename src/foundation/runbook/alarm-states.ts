@@ -47,12 +47,18 @@ export const ALARM_STATES = {
       "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit";
     return withCommands(error(problem, "writes are rejected", action), ...commands);
   },
-  "disk-full": ({ place }: Facts) =>
-    error(
-      "alarm NOSPACE: its disk is nearly full",
-      "writes are rejected unless a quorum of the others has space",
-      `${enlargeDisk(place)}, and the alarm clears`,
-    ),
+  "disk-full": ({ place, isReplica }: Facts<{ isReplica?: true }>) =>
+    isReplica
+      ? error(
+          "its disk is nearly full",
+          "this replica stops if the disk fills up",
+          enlargeDisk(place),
+        )
+      : error(
+          "alarm NOSPACE: its disk is nearly full",
+          "writes are rejected unless a quorum of the others has space",
+          `${enlargeDisk(place)}, and the alarm clears`,
+        ),
   /** For a member that does not say why it raised the alarm. */
   "alarm-unexplained": ({ alarm }: Facts<{ alarm: string }>) =>
     error(

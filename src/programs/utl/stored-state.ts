@@ -194,10 +194,10 @@ async function* writesIn(
   for await (const rows of db.rows("key")) {
     for (const row of rows) {
       if (row.key.readBigUInt64BE(0) > revision) return;
-      const { key, value, lease, modRevision } = decodeKeyValue(row.value);
+      const { key, value, lease, createRevision, modRevision } = decodeKeyValue(row.value);
       if (!isWanted(key)) continue;
       const isDelete = row.key.length > REVISION_BYTES;
-      yield { key, value: Buffer.from(value), lease, modRevision, isDelete };
+      yield { key, value: Buffer.from(value), lease, createRevision, modRevision, isDelete };
     }
   }
 }

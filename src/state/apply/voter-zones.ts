@@ -4,7 +4,10 @@
  */
 import { parseJsonObject, stringsOf } from "#base";
 import type { StoredFeature } from "#feature";
-import { recordFeature, type StoredRecord } from "./stored-record.ts";
+import { MemberTable } from "./member-table.ts";
+import { recordFeature, StoredRecord } from "./stored-record.ts";
+
+const CLEAR = "run `holdfast ctl fleet voter-zones --clear`";
 
 export class VoterZones {
   readonly #fleet: StoredRecord;
@@ -34,13 +37,28 @@ export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
   ...recordFeature("fleet"),
   entries: "none",
   holdsData: () => false,
+  beforeExport(backend) {
+    const learners = new MemberTable(backend).list().filter(({ isLearner }) => isLearner).length;
+    const { isSet } = new VoterZones(new StoredRecord(backend, "fleet")).fields;
+    const warnings = [
+      ...(isSet
+        ? [
+            `a Holdfast leader sends etcd nothing while there are voter zones, so ${CLEAR}, or export all members before you start any`,
+          ]
+        : []),
+      ...(learners > 1
+        ? [`replicas are learners to etcd, so start it with --max-learners=${learners}`]
+        : []),
+    ];
+    return warnings.length === 0 ? undefined : { warning: warnings.join("; ") };
+  },
   downgrade: {
     isInUse: (zones) => zones.fields.isSet,
     fence: {
       lastIndex: (zones) => zones.fields.lastIndex,
       message:
         "not replicating to a member that lacks voter zones, which this fleet uses; run Holdfast " +
-        "0.5.0 or later on it, or run `holdfast ctl fleet voter-zones --clear`",
+        `0.5.0 or later on it, or ${CLEAR}`,
     },
   },
 };

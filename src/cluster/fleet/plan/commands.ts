@@ -1,4 +1,5 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
+import { quorumSize } from "#base";
 import { array, boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
@@ -68,13 +69,17 @@ function setVoterZones(zones: readonly string[], view: FleetView): Step {
     );
   }
   const inside = members.filter((member) => isInside(member) && !member.isDrained);
-  const ready = inside.filter(isHealthy).length + standbys.filter(isInside).length;
-  if (ready < record.size && !votersOf(view).every(isInside)) {
-    const late = inside.filter((member) => !isHealthy(member));
-    const advice =
-      late.length > 0 ? `${namesOf(late)} is down or catching up` : "start more hosts there";
+  const causes = inside.flatMap((member) => {
+    if (member.unfitness !== undefined) return `${member.name} cannot vote: ${member.unfitness}`;
+    return isHealthy(member) ? [] : `${member.name} is down or catching up`;
+  });
+  const ready = inside.length - causes.length + standbys.filter(isInside).length;
+  // Nothing is risked by going to, or back to, the zones that have the quorum.
+  const voters = votersOf(view);
+  if (ready < record.size && voters.filter(isInside).length < quorumSize(voters.length)) {
     throw new FleetRefusal(
-      `${record.size} voters are needed, and zone ${zonesText(voterZones)} has ${ready} ready; ${advice}`,
+      `${record.size} voters are needed, and zone ${zonesText(voterZones)} has ${ready} ready; ` +
+        (causes.join("; ") || "start more hosts there"),
     );
   }
   return step(text, undefined, { voterZones });

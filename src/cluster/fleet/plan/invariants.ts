@@ -5,7 +5,7 @@
 import { assert, quorumSize } from "#base";
 import { sharesUrl } from "../report.ts";
 import type { Action, Step } from "./step.ts";
-import { type FleetView, isHealthy, isReplica, learnersOf, votersOf } from "./view.ts";
+import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";
 
 /** A rolling restart takes a host down only while the cluster can spare it. */
 export function assertSafeRestart({ changes }: Step, { members, record }: FleetView): void {
@@ -13,7 +13,7 @@ export function assertSafeRestart({ changes }: Step, { members, record }: FleetV
   // A step that sets `revision` only copies another member's newer record, so it is exempt.
   if (host === undefined || changes?.revision !== undefined) return;
   assert(record.restart?.current === undefined, "two hosts restart at once", host);
-  const isReady = members.every((member) => isHealthy(member) || isReplica(member));
+  const isReady = members.every((member) => isHealthy(member) || member.isReplica);
   assert(isReady, "restarting a host while a member is unhealthy", host);
 }
 

@@ -14,7 +14,6 @@ import {
   hostsWithId,
   isDead,
   isHealthy,
-  isReplica,
   learnersOf,
   type MemberView,
   replicasOf,
@@ -126,7 +125,7 @@ function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
 
 /** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
 function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined {
-  const isSuccessor = (one: MemberView): boolean => one.isNew || (one.isLearner && !one.isOutside);
+  const isSuccessor = (one: MemberView): boolean => one.isNew || (one.isLearner && !one.isReplica);
   if (members.some(isSuccessor)) return undefined;
   const id = repairing.find((old) => !members.some((member) => member.id === old));
   if (id === undefined) return undefined;
@@ -178,7 +177,7 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
     if (isLost) return step(`remove ${name}: its host has lost its data`, remove, failure);
     if (isDrained && (isLearner || !isActive)) return step(`remove ${name}: it is drained`, remove);
     const isRemovable = all.length > VOTERS_KEPT || staying.length >= view.record.size;
-    if (isReplica(member) && !member.isNew) continue;
+    if (member.isReplica && !member.isNew) continue;
     if (isLearner ? isDead(member, view) : dead.includes(member) && isRemovable) {
       return step(`remove ${name}: ${deathOf(member, view)}`, remove, failure);
     }
@@ -224,9 +223,11 @@ function switchOver(view: FleetView, voters: Voters): Plan | undefined {
   const surplus = staying.length + outside.length - view.record.size;
   const voter = surplusVoter(outside);
   if (voter === undefined || surplus < 0) return undefined;
+  if (surplus > 0 && staying.every(({ isActive }) => isActive)) {
+    return removeVoter(voter, "it is outside the voter zones", view);
+  }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
-  if (surplus > 0) return removeVoter(voter, "it is outside the voter zones", view);
-  return addReplica(view) ?? awaitReplicas(view);
+  return staying.length === 0 ? undefined : (addReplica(view) ?? awaitReplicas(view));
 }
 
 function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
@@ -235,6 +236,12 @@ function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
   const { id, name } = learner;
   if (!isWanted(learner.zone, view, voters)) {
     return step(`remove learner ${name}: it is not needed`, { kind: "remove", id });
+  }
+  if (learner.unfitness !== undefined) {
+    return blocked(
+      "voter-zones",
+      `${name} cannot vote: ${learner.unfitness}; correct that, or drain it`,
+    );
   }
   if (!isHealthy(learner)) return blocked("catching-up", `learner ${name} is catching up`);
   if (mustWait(view, voters)) return explainWait(view, voters);
@@ -307,7 +314,9 @@ function explainWait(view: FleetView, voters: Voters): Plan {
   const where = voterZones.length === 0 ? "" : ` in zone ${zonesText(voterZones)}`;
   if (dead.length + outside.length > 0) {
     const text = `no standby can replace ${namesOf([...dead, ...outside])}${hungText(dead)}; start another host${where}`;
-    return blocked("no-standby", text);
+    const zones = zonesText([...new Set(outside.map(({ zone }) => zone))]);
+    const back = `, or go back with "holdfast ctl fleet voter-zones ${zones}"`;
+    return blocked("no-standby", outside.length > staying.length ? text + back : text);
   }
   if (all.length < size && (view.isSizeLimit !== true || view.unfit.length > 0)) {
     return blocked(

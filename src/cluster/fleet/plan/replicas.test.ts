@@ -40,12 +40,15 @@ test("plan: each host outside the voter zones gets a replica, which is neither p
   );
 });
 
-test("plan: a replica that is down does not hold back a restart", () => {
+test("plan: a replica that is down or behind does not hold back a restart", () => {
   const restart = {
     state: "running",
     pending: [{ host: "b", name: "b", boot: "boot-b" }],
   } as const;
   assert.equal(next(`${VOTERS} x:w:learner,dead`, { ...EAST, restart }), "restart b");
+  const current = { host: "x", name: "x", boot: "earlier" };
+  const waiting = { ...EAST, restart: { ...restart, current } };
+  assert.equal(next(`${VOTERS} x:w:learner,behind`, waiting), "x is back with version 1");
 });
 
 test("plan: a switchover promotes one, removes one, waits for its replica, and repeats", () => {
@@ -66,6 +69,15 @@ test("plan: a switchover promotes one, removes one, waits for its replica, and r
       ["a:e b:e x:w y:w:learner,behind z:w:learner", "promote z to a voter"],
       ["a:e x:w y:w", "[no-standby]"],
       ["a:e b:e:down c:e x:w y:w:learner", "remove b"],
+      [`${VOTERS} x:w:behind y:w:learner`, "remove c"],
+      [`${VOTERS} x:w:learner,dead y:w:learner,dead`, "[no-standby]"],
+      [`${VOTERS} x:w:learner,dead y:w:standby`, "add y as a learner"],
+      ["x:w y:w z:w v:w:learner,dead", "remove v"],
+      [`${VOTERS} x:w:learner,small y:w:learner`, "promote y to a voter"],
+      [`${VOTERS} x:w:learner,small`, "[voter-zones]"],
+      // Another replica is joining, or the removed voter's host has failed to.
+      [`${VOTERS} x:w:learner q:n:learner,joining`, "promote x to a voter"],
+      ["a:e b:e c:e:learner,joining x:w y:w:learner", "promote y to a voter", { failedHost: "c" }],
     ],
     WEST,
   );
@@ -89,11 +101,13 @@ test("planCommand: voter zones change only if enough members there are ready", (
     planCommand({ kind: "voter-zones", zones }, view(hosts, record)).changes;
   assert.deepEqual(set(`${VOTERS} ${REPLICAS}`, ["w"]), WEST);
   assert.deepEqual(set("a:e b:e x:w c:e:standby", ["e"], {}), EAST);
+  assert.deepEqual(set("a:e b:e x:w:down", ["e"], WEST), EAST);
   assert.equal(set("a:e x:w y:w:down", ["w"], WEST), undefined);
   assert.deepEqual(set(VOTERS, []), { voterZones: [], voterZonesUntil: 9 });
   const refusals: [string, string[], RegExp][] = [
     [`${VOTERS} ${REPLICAS},behind`, ["w"], /has 2 ready; z is down or catching up/],
     [`${VOTERS} x:w:learner y:w:learner z:w:standby`, ["w"], /has 2 ready; start more hosts/],
+    [`${VOTERS} ${REPLICAS},small`, ["w"], /has 2 ready; z cannot vote: too small/],
     [`${VOTERS} ${REPLICAS}`, ["e", "west"], /no host is in zone "west"/],
     [`${VOTERS} ${REPLICAS},old`, ["w"], /0\.5\.0 or later/],
     [`${VOTERS} ${REPLICAS}`, [], /x, y, z would get votes; first drain/],
@@ -115,13 +129,13 @@ test("decideHost: a host outside its --voter-zones neither creates the cluster n
   assert.match(JSON.stringify(decideHost(at("b", "e"), [at("a", "w")], undefined)), /for 2 hosts/);
 });
 
-test("recordAfterDisaster: a recovery from a replica moves the votes to the surviving replicas", () => {
+test("recordAfterDisaster: a recovery from a replica lets the zones of the survivors vote", () => {
   const row = JSON.stringify(view(`${VOTERS} d:w:learner`, EAST).record);
   const after = (memberId: string, zones: string[]) => {
     const text = recordAfterDisaster(row, CLUSTER, { incarnation: "2", at: "", memberId, zones });
     return readRecord(text, "2").voterZones;
   };
-  assert.deepEqual(after("d", ["w", "v", "e", "w"]), ["v", "w"]);
+  assert.deepEqual(after("d", ["w", "v", "e", "w"]), ["e", "v", "w"]);
   assert.deepEqual(after("d", []), ["w"]);
   assert.deepEqual(after("a", ["e", "w"]), ["e"]);
 });

@@ -52,9 +52,15 @@ export function awaitReplicas(view: FleetView): Plan | undefined {
       !record.drained.includes(host.id) &&
       !members.some((member) => isPlaceOf(member, host)),
   );
-  const awaited = [...leaving, ...joiningOf(view).filter(({ isOutside }) => isOutside)];
+  const joining = joiningOf(view).filter(
+    (one) => one.isOutside && one.hostId !== record.failedHost,
+  );
+  const awaited = [...leaving, ...joining];
   if (awaited.length === 0) return undefined;
-  return blocked("catching-up", `${namesOf(awaited)} is catching up as a replica`);
+  return blocked(
+    "catching-up",
+    `${namesOf(awaited)} is catching up as a replica; if it cannot, drain it`,
+  );
 }
 
 /** Why a host or a flag is not used as its operator must have meant. */

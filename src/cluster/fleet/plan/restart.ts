@@ -7,7 +7,6 @@ import {
   type FleetView,
   isDead,
   isHealthy,
-  isReplica,
   type MemberView,
   successorAmong,
   votersOf,
@@ -22,7 +21,7 @@ export function awaitRestart(view: FleetView): Plan | undefined {
   const reports = view.hosts.filter((report) => isRunOn(current, report));
   const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
   const members = view.members.filter(({ hostId }) => hostId === host);
-  if (back !== undefined && members.every(isHealthy)) {
+  if (back !== undefined && members.every((member) => member.isReplica || isHealthy(member))) {
     const changes = { restart: { ...restart, current: undefined } };
     return step(`${name} is back with version ${back.version}`, undefined, changes);
   }
@@ -42,7 +41,7 @@ function stop({ pending }: Restart, reason: string): Plan {
 export function nextRestart(view: FleetView): Plan | undefined {
   const { restart } = view.record;
   if (restart?.state !== "running") return undefined;
-  const unhealthy = view.members.filter((member) => !isHealthy(member) && !isReplica(member));
+  const unhealthy = view.members.filter((member) => !isHealthy(member) && !member.isReplica);
   const dead = unhealthy.filter((member) => isDead(member, view));
   if (dead.length > 0)
     return stop(restart, `${namesOf(dead)} is down, and no standby can replace it`);

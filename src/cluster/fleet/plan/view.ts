@@ -34,6 +34,10 @@ export interface MemberView extends MemberRow, Progress {
   readonly isNew: boolean;
   /** Its host is outside the voter zones. */
   readonly isOutside: boolean;
+  /** A learner that is neither promoted nor removed. */
+  readonly isReplica: boolean;
+  /** Why this learner must not be promoted. */
+  readonly unfitness: string | undefined;
 }
 
 export interface Observation {
@@ -79,7 +83,13 @@ export function viewOf(observation: Observation): FleetView {
   const hosts = observation.hosts
     .filter((host) => isSameCluster(host.cluster, cluster))
     .sort((a, b) => compareText(a.id, b.id) || compareText(a.peerUrls.join(), b.peerUrls.join()));
-  const members = observation.members.map((row) => memberView(row, hosts, observation));
+  const rows = observation.members.map((row) => memberView(row, hosts, observation));
+  // If the link is cut during a switchover, the new site keeps the copies that it has.
+  const isSwitching = rows.some(({ isLearner, isOutside }) => !isLearner && isOutside);
+  const members = rows.map((row) => {
+    const isKept = isSwitching && !row.isNew && !row.isActive;
+    return { ...row, isReplica: row.isLearner && (row.isOutside || isKept) };
+  });
   const isFree = (host: HostReport): boolean =>
     !host.hasData &&
     !record.drained.includes(host.id) &&
@@ -109,7 +119,7 @@ function memberView(
   row: MemberRow,
   hosts: readonly HostReport[],
   { record, leader, progress, deadAfterMs }: Observation,
-): MemberView {
+): Omit<MemberView, "isReplica"> {
   const agent = hostRunning(row, hosts);
   const placement = record.placements.find(({ memberId }) => memberId === row.id);
   const isNew = row.isLearner && row.name === "";
@@ -134,6 +144,7 @@ function memberView(
     hostId,
     zone,
     isNew,
+    unfitness: agent?.member?.unfit,
     isOutside: hostId !== undefined && !mayVoteIn(zone, record),
     agent,
     isLost: agent === undefined && !isActive && hosts.some(isEmptied),
@@ -157,18 +168,13 @@ export function votersOf({ members }: FleetView): MemberView[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
-/** A learner that is not to be promoted. */
-export function isReplica({ isLearner, isOutside }: MemberView): boolean {
-  return isLearner && isOutside;
-}
-
 export function replicasOf({ members }: FleetView): MemberView[] {
-  return members.filter(isReplica);
+  return members.filter(({ isReplica }) => isReplica);
 }
 
 /** The learners that are to be promoted, or else removed. */
 export function learnersOf({ members }: FleetView): MemberView[] {
-  return members.filter(({ isLearner, isOutside }) => isLearner && !isOutside);
+  return members.filter(({ isLearner, isReplica }) => isLearner && !isReplica);
 }
 
 /** Which of `candidates` should lead when the leader restarts or leaves. */

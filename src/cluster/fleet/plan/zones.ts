@@ -38,6 +38,7 @@ export function bestLearner(
 ): MemberView | undefined {
   return learners.toSorted(
     (a, b) =>
+      Number(a.unfitness !== undefined) - Number(b.unfitness !== undefined) ||
       Number(isHealthy(b)) - Number(isHealthy(a)) ||
       countIn(a.zone, staying) - countIn(b.zone, staying) ||
       compareText(a.name, b.name),

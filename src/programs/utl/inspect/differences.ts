@@ -49,9 +49,9 @@ export async function compare(
 /** `since` is the last revision that both sides have. */
 export function verdictOf({ old, now }: Difference, since: number): Verdict {
   // A missing key counts as changed if the other side shows that it existed at `since`.
-  if (old === undefined) return (now?.modRevision ?? 0) > since ? "later" : "lost";
-  const isOldChanged = old.modRevision > since;
-  const isNewChanged = now === undefined ? old.createRevision <= since : now.modRevision > since;
+  const isChanged = (own: Pair | undefined, other: Pair | undefined): boolean =>
+    own === undefined ? (other?.createRevision ?? 0) <= since : own.modRevision > since;
+  const [isOldChanged, isNewChanged] = [isChanged(old, now), isChanged(now, old)];
   if (isOldChanged === isNewChanged) return "both";
   return isOldChanged ? "lost" : "later";
 }

@@ -28,6 +28,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
     disk: { space: () => Promise.resolve({ ...space }) },
     paths: ["/data"],
     timers: time,
+    replicas: { includesSelf: false },
     raft,
     alarms: {
       get hasNoSpace() {

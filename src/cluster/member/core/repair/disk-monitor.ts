@@ -26,6 +26,8 @@ export interface DiskMonitorOptions {
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
+  /** A replica raises no alarm, since etcd's tools take any alarm for a fault of every member. */
+  readonly replicas: { readonly includesSelf: boolean };
   readonly tryTransferLeadership: () => Promise<void>;
   /** Whether there is no other voter to transfer leadership to. */
   readonly isAlone: () => boolean;
@@ -141,8 +143,11 @@ export class DiskMonitor {
   }
 
   #onLowSpace(path: string, freeBytes: number, reserveBytes: number): void {
-    const { alarms, eventLog, raft, isDispensable, hasQuota } = this.#options;
+    const { alarms, eventLog, raft, isDispensable, hasQuota, replicas } = this.#options;
     const isMemberScoped = isDispensable() && hasQuota();
+    const raised = isMemberScoped
+      ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
+      : "the NOSPACE alarm is raised: writes that need space are rejected";
     this.#hasSpace = false;
     this.#isClearing = false;
     if (!this.#isLow) {
@@ -151,12 +156,10 @@ export class DiskMonitor {
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
         why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
-        done: isMemberScoped
-          ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
-          : "the NOSPACE alarm is raised: writes that need space are rejected",
+        done: replicas.includesSelf ? "nothing; this replica stops if its disk fills up" : raised,
       });
     }
-    alarms.diskLow(isMemberScoped);
+    if (!replicas.includesSelf) alarms.diskLow(isMemberScoped);
     // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
     if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();
   }

@@ -32,6 +32,7 @@ export interface FileMonitorOptions {
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "isHoldfast">;
   readonly proposer: Pick<Proposer, "memoryLimit" | "propose">;
   readonly alarms: AlarmRaiser;
+  readonly replicas: DiskMonitorOptions["replicas"];
   readonly releaser: Pick<LogReleaser, "discardUnreadable">;
   readonly pacer: MaintenancePacer;
   readonly stateRepair: StateRepair;

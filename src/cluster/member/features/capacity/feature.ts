@@ -38,6 +38,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       place: owner.place,
       history: service.history,
       hasNoSpace: alarms.hasNoSpace,
+      isReplica: core.replicas.includesSelf,
       store: { ...size, quotaBytes: state.current.quota.limitBytes },
       isDiskLow: disks.isDiskLow,
       disk: space && { ...space, reserveBytes: diskReserveOf(space.totalBytes) },

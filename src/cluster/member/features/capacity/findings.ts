@@ -12,6 +12,7 @@ export interface CapacityFacts {
   readonly history: History;
   /** The member's own NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
+  readonly isReplica?: boolean;
   /** In bytes. A quota of 0 is none. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
   /** The disk of the WAL or of the store is below its reserve. */
@@ -57,14 +58,17 @@ function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   return [diagnose("quota-exceeded", { ...about, percent: percentOf(share) })];
 }
 
-function nearLimits({ name, place, history, store, disk, memory }: CapacityFacts): Finding[] {
+function nearLimits(facts: CapacityFacts): Finding[] {
+  const { name, place, history, store, disk, memory, isReplica, isDiskLow } = facts;
   const found: Finding[] = [];
   if (memory !== undefined && memory.stateShare > NEARLY_USED_SHARE) {
     const percent = percentOf(memory.stateShare);
     found.push(diagnose("key-index-nearly-full", { name, percent, ...history }));
   }
   const neededBytes = store.total + DISK_RESERVES * (disk?.reserveBytes ?? 0);
-  if (disk !== undefined && disk.freeBytes < neededBytes) {
+  if (isReplica === true && isDiskLow) {
+    found.push(diagnose("disk-full", { name, place, isReplica }));
+  } else if (disk !== undefined && disk.freeBytes < neededBytes) {
     const sizes = { free: humanBytes(disk.freeBytes), needed: humanBytes(neededBytes) };
     found.push(diagnose("disk-nearly-full", { name, place, ...sizes }));
   }

@@ -19,6 +19,8 @@ export interface MemberReplica {
   readonly leaderless: Promise<void>;
   /** The time since this replica last had every committed write. Undefined if it never had. */
   readonly lagMs: number | undefined;
+  /** Why this replica would stop all writes if it had a vote. */
+  readonly unfitness: string | undefined;
 }
 
 export function openReplica(core: Core): Feature<MemberReplica> {
@@ -37,11 +39,14 @@ export function openReplica(core: Core): Feature<MemberReplica> {
     get lagMs() {
       return replicas.includesSelf ? lag.ms : undefined;
     },
+    get unfitness() {
+      return replicas.includesSelf ? unfitnessOf(core) : undefined;
+    },
   };
   const serveIfLeaderless = (nowMs: number): void => {
     if (raft.leader !== NONE) leaderSeenMs = nowMs;
     const hasWaited = nowMs - leaderSeenMs >= LEADER_WAIT_TIMEOUTS * settings.electionTimeoutMs;
-    // Its own log comes first, or clients would read older data than before the restart.
+    // It first applies what it knows to be committed. A crash may have lost the last commit index.
     if (!hasWaited || lag.ms === undefined || raft.applied < raft.committed) return;
     isLeaderless = true;
     core.logger.warn("this replica finds no leader; serving serializable reads and watches only");
@@ -75,8 +80,19 @@ export function openReplica(core: Core): Feature<MemberReplica> {
   };
 }
 
+function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefined {
+  if (repair.files.isDiskLow) return "its disk is nearly full";
+  // The voters are no better off.
+  if (state.current.alarmSet.isCapped) return undefined;
+  if (proposer.memoryLimit?.isStateFull === true) return "its memory limit is too low";
+  const isWithinQuota = state.current.quota.admits(1, clock.monotonicMs());
+  return isWithinQuota ? undefined : "its --quota-backend-bytes is too low";
+}
+
 /** A replica ignores its own quota, so the leader's limits the writes that arrive through it. */
 function enforceQuota({ state, alarms }: Core, nowMs: number): void {
-  const { quota, backend } = state.current;
-  if (!quota.admits(1, nowMs)) alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
+  const { quota, backend, store } = state.current;
+  // A compaction that is under way may free enough.
+  if (!store.isCompacting && !quota.admits(1, nowMs))
+    alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
 }
