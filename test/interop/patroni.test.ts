@@ -8,6 +8,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { startTwoSites } from "../fleet/two-sites.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
@@ -69,6 +70,7 @@ async function startNode(name: string, directory: string, store: object) {
   const patroni = new Background(program, args);
   const psql = ["-h", "127.0.0.1", "-p", String(port), "-U", "postgres", "-Atc"];
   return {
+    log: () => patroni.stderr,
     sql: async (text: string) => (await run(join(BIN, "psql"), [...psql, text])).stdout.trim(),
     becomes: (role: "leader" | "replica") =>
       poll(
@@ -124,3 +126,37 @@ for (const section of ["etcd3", "etcd"]) {
     assert.equal(await second.sql("select sum(answer) from t"), "85");
   });
 }
+
+test("Patroni: keeps its leader through a switchover of the store", {
+  skip: whySkipped(),
+}, async (t) => {
+  const sites = await startTwoSites(t, 3);
+  const directory = temporaryDirectory("patroni");
+  chmodSync(directory, 0o777);
+  const storeAt = (hosts: typeof sites.east) => ({
+    etcd3: { hosts: hosts.map(({ ports }) => `127.0.0.1:${ports.client}`), use_proxies: true },
+  });
+  const first = await startNode("first", directory, storeAt(sites.east));
+  t.after(first.crash);
+  await first.becomes("leader");
+  const second = await startNode("second", directory, storeAt(sites.west));
+  t.after(second.crash);
+  await second.becomes("replica");
+  const client = sites.fleet.client();
+  t.after(() => client.close());
+  const leaderKey = async () => (await client.kv.get("/service/pg/leader")).kvs[0];
+  const before = await leaderKey();
+
+  await sites.switchOver();
+  // More than the 20 s after which the key would expire.
+  const cycles = () => first.log().split("the leader with the lock").length;
+  const wanted = cycles() + 12;
+  await poll("further renewals", () => cycles() >= wanted, PATIENCE_MS);
+  const after = await leaderKey();
+  assert.deepEqual(
+    [String(after?.value), after?.createRevision],
+    ["first", before?.createRevision],
+  );
+  assert.doesNotMatch(first.log(), /demot/i);
+  await second.becomes("replica");
+});
