@@ -14,7 +14,7 @@ jobs:
       image: node:20-slim
       options: --init --user 1001
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: npm test
   ci:
     runs-on: ubuntu-24.04
@@ -25,10 +25,10 @@ jobs:
       options: --privileged --init
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests run earlier releases from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run

@@ -1,4 +1,4 @@
-# See docs/releasing.md. Only the first job runs the project's dependencies outside a container
+# See docs/releasing.md. Only the job "build" runs the project's dependencies outside a container
 # build, and it can write nothing.
 name: Publish
 on:
@@ -10,7 +10,25 @@ defaults:
   run:
     shell: bash
 jobs:
+  tested:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      actions: read
+    steps:
+      - name: Require a passed CI run of this commit
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          passed=$(gh run list --repo "$GITHUB_REPOSITORY" --workflow ci.yaml --event push \
+            --commit "$GITHUB_SHA" --status success --json databaseId --jq length)
+          if [ "$passed" = 0 ]; then
+            echo "::error::CI has not passed on $GITHUB_SHA; push it to main, wait for CI, and run this job again"
+            exit 1
+          fi
+
   build:
+    needs: tested
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -20,10 +38,10 @@ jobs:
       registry: ${{ steps.names.outputs.registry }}
       kubeadm-tag: ${{ steps.names.outputs.kubeadm-tag }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
       - name: Check the tag, and take the notes from the changelog
@@ -65,7 +83,7 @@ jobs:
           sed -i "s|^  repository: holdfast$|  repository: $REGISTRY/holdfast|" "$RUNNER_TEMP/chart/values.yaml"
           helm package "$RUNNER_TEMP/chart" --destination "$RUNNER_TEMP/out/chart"
           helm template check "$RUNNER_TEMP"/out/chart/*.tgz | grep -F "image: $REGISTRY/holdfast:${GITHUB_REF_NAME#v}"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: out
           path: ${{ runner.temp }}/out
@@ -88,7 +106,7 @@ jobs:
       IMAGE: ${{ needs.build.outputs.registry }}/holdfast:${{ needs.build.outputs.version }}-${{ matrix.arch }}
       KUBEADM_IMAGE: ${{ needs.build.outputs.registry }}/holdfast/etcd:${{ needs.build.outputs.kubeadm-tag }}-${{ matrix.arch }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build and start the images
@@ -119,7 +137,7 @@ jobs:
       VERSION: ${{ needs.build.outputs.version }}
       KUBEADM_TAG: ${{ needs.build.outputs.kubeadm-tag }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: out
       - name: Join the architectures under one tag, and push the chart
@@ -140,7 +158,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: out
       - name: Create the release
@@ -164,10 +182,10 @@ jobs:
       # For npm's trusted publishing, which needs no stored token.
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: out
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
       - name: Publish the npm package

@@ -18,17 +18,17 @@ jobs:
         - tmp:/tmp
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests run earlier releases from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/qualify --hours 2
       - if: always()
         run: cat .cache/qualify/report.md >>"$GITHUB_STEP_SUMMARY"
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: qualification
           path: |
