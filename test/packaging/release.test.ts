@@ -82,7 +82,14 @@ describe("release", { skip: skipWithout({ debootstrap: "debootstrap", ip: "iprou
     );
     const listed = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     assert.deepEqual(listed.sort(), sums.sort());
-    assert.equal(names.length, 7);
+    const expected = [
+      `holdfast-${version}.tgz`,
+      `holdfast-client-${version}.tgz`,
+      ...["x64", "arm64"].map((arch) => `holdfast-${version}-linux-${arch}.tar.gz`),
+      ...["x64", "arm64"].map((arch) => `holdfast-${version}-linux-${arch}.cdx.json`),
+      ...["amd64", "arm64"].map((arch) => `holdfast_${version}_${arch}.deb`),
+    ];
+    assert.deepEqual(names.sort(), expected.sort());
   });
 
   test("release: each SBOM → exactly the archive's packages, Node.js and the console's libraries", () => {
