@@ -42,10 +42,10 @@ async function errorOfPut(cluster: Cluster, node: ClusterNode): Promise<string |
 }
 
 /** Leaves less than the reserve free. After some more writes the replica exits. */
-async function fillDisk({ cluster, leader, replica }: Scene): Promise<void> {
+async function fillDisk({ cluster, replica }: Scene): Promise<void> {
   replica.mayFail = true;
   replica.disk.capacityBytes = Math.round(replica.disk.usedBytes() * 1.25);
-  await cluster.until(() => leader.running.alarms().length > 0, "the replica's alarm");
+  await cluster.until(() => replica.running.replica.unfitness !== undefined, "the disk check");
 }
 
 const MISHAPS: Record<string, (scene: Scene) => unknown> = {
@@ -70,6 +70,7 @@ for (const [name, mishap] of Object.entries(MISHAPS)) {
       await cluster.run(200);
     }
     assert.equal(leader.running.currentRevision, 21);
+    assert.deepEqual(leader.running.alarms(), []);
   });
 }
 

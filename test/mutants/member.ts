@@ -245,13 +245,13 @@ export const MEMBER: readonly Mutant[] = [
     trial: { kind: "test", file: "test/cluster/replicas.test.ts", name: "its lag grows" },
   },
   {
-    name: "replica-disk-stops-voters",
-    story: "A replica with a full disk raises NOSPACE for all unless it reaches a quorum.",
+    name: "replica-disk-raises-alarm",
+    story: "A replica with a full disk raises NOSPACE, which etcd's tools blame on every member.",
     patches: [
       {
-        file: "src/cluster/member/core/repair/file-monitor.ts",
-        search: "if (!cluster.voters.includes(self)) return true;",
-        replace: "",
+        file: "src/cluster/member/core/repair/disk-monitor.ts",
+        search: "if (!replicas.includesSelf) alarms.diskLow(",
+        replace: "alarms.diskLow(",
       },
     ],
     trial: { kind: "test", file: "test/cluster/replicas.test.ts", name: "reaches only the leader" },
