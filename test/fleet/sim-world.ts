@@ -95,6 +95,11 @@ export class SimulatedFleet implements World {
     const promoted = this.hosts.find((host) => text === `promote ${host.name} to a voter`);
     if (promoted === undefined || !this.#hasVoterZones) return;
     if (!this.#allowed.has(promoted.zone)) this.breach(`${promoted.name} was to stay a replica`);
+    if (promoted.zone !== "z0") this.#count("vote at the second site");
+  }
+
+  #count(kind: string): void {
+    this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
   }
 
   get #hasVoterZones(): boolean {
@@ -264,7 +269,7 @@ export class SimulatedFleet implements World {
     const kind = kinds[prng.below(kinds.length)] as Fault;
     if (!this.#mayInject(kind, host)) return;
     this.cluster.note(`fault: ${kind} ${host.name}`);
-    this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
+    this.#count(kind);
     switch (kind) {
       case "crash":
         return host.crash();

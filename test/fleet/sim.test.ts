@@ -21,7 +21,10 @@ test("fleet simulation: keeps one cluster and a quorum with data, changes one me
 
 test("fleet simulation: with replicas and switchovers among the faults → the same, and no replica votes unasked", async () => {
   const faults = await simulate("replicas", 1, randomRuns(3, 300));
-  assert.ok(faults.includes("switchover") && faults.includes("cut-sites"), faults.join());
+  assert.ok(
+    faults.includes("vote at the second site") && faults.includes("cut-sites"),
+    faults.join(),
+  );
 });
 
 test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {
