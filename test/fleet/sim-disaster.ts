@@ -1,6 +1,6 @@
 /**
- * `holdfast disaster` on a simulated host. The agent's check, the replay and the new fleet record are
- * the shipped ones. The rest follows src/programs/disaster/recover.ts, which needs LMDB and real files.
+ * `holdfast disaster` on a simulated host. The check, the replay and the new fleet record are the
+ * shipped ones. The rest follows src/programs/disaster/recover.ts, which needs LMDB.
  */
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
 import { META_DIGEST } from "#backend";
@@ -23,7 +23,7 @@ import { encodeStateDigest, RECORDS } from "#wire";
 import { REVISION_BUMP } from "../../src/programs/disaster/recover.ts";
 import { type ClusterNode, DATA } from "../cluster/node.ts";
 
-/** The harness knows entries by index and term alone, so the new cluster's must be far from the old. */
+/** The invariants know entries by index and term alone, so two clusters must share neither. */
 const LOG_GAP = 1_000_000;
 
 export function mayRecover(agent: Agent, node: ClusterNode): boolean {

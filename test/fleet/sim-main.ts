@@ -1,5 +1,5 @@
 /**
- * `node test/fleet/sim-main.ts FIRST COUNT [KIND]`: runs that many seeds of the fleet simulation, and
+ * `node test/fleet/sim-main.ts FIRST COUNT [KIND]`: runs that many seeds of a fleet simulation, and
  * prints each failure and then the faults that were injected. SIM_TRACE=N adds N lines of trace.
  *
  *   faults       random faults (the default)

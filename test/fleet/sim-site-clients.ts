@@ -1,4 +1,4 @@
-/** The clients of a simulated site. They write and renew a lease, through that site's hosts only. */
+/** The clients of a simulated site. They write and renew a lease, only through its hosts. */
 import { type Cluster, isAnswer } from "../cluster/harness.ts";
 import type { ClusterNode } from "../cluster/node.ts";
 import type { SimulatedHost } from "./sim-host.ts";

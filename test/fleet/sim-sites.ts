@@ -1,4 +1,4 @@
-/** A simulated fleet at two sites, 40 ms apart: three voters in the east, three replicas in the west. */
+/** A simulated fleet: three voters in the east, and three replicas in the west, 40 ms away. */
 import assert from "node:assert/strict";
 import { EtcdError } from "#errors";
 import type { FleetStatus } from "#fleet";

@@ -2,7 +2,7 @@
  * A seeded run of a fleet under faults. Hosts crash, return, change their address, are cloned, lose
  * their disk or die for good, the network splits, DNS is late, stale or down, and an operator adds
  * hosts, resizes, drains and restarts. Faults that destroy data are only injected where a cluster
- * can survive them; crashes and partitions come at any time. A fleet with voter zones has two sites,
+ * can survive them; crashes and partitions come at any time. With voter zones there are two sites,
  * whose link is cut, and between which the operator moves the votes.
  */
 import assert from "node:assert/strict";
@@ -50,7 +50,7 @@ export class SimulatedFleet implements World {
   /** The smallest cluster size that was ever requested, or 0 once a host was drained. */
   #sizeMin: number;
   #writes = 0;
-  /** Every zone that the flag or the operator has ever allowed to vote. Empty without voter zones. */
+  /** Every zone that has ever been allowed to vote. Empty without voter zones. */
   readonly #allowed = new Set<string>();
 
   constructor(seed: number, hasVoterZones = false) {
