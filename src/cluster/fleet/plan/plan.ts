@@ -8,6 +8,7 @@ import type { Placement } from "../record.ts";
 import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
 import { addReplica, awaitReplicas, explainZones, seedVoterZones, zonesText } from "./replicas.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
+import { withHostOf } from "./standbys.ts";
 import { blocked, invite, type Plan, seconds, step } from "./step.ts";
 import {
   type FleetView,
@@ -74,12 +75,15 @@ export function plan(view: FleetView, initialSize: number): Plan {
   );
 }
 
-/** Blocks all steps while any running member has no agent, as when converting a plain cluster. */
-function requireAgents({ members }: FleetView): Plan | undefined {
-  const unmanaged = members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
+/**
+ * Blocks all steps while any running member has no agent, as when converting a plain cluster. Only
+ * the voter zones are stored, since a replica that has got its agent serves nothing without them.
+ */
+function requireAgents(view: FleetView): Plan | undefined {
+  const unmanaged = view.members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
   if (unmanaged.length === 0) return undefined;
   const text = `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast agent" with its flags`;
-  return blocked("no-agent", text);
+  return seedVoterZones(view) ?? blocked("no-agent", text);
 }
 
 function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
@@ -179,7 +183,10 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
     const isRemovable = all.length > VOTERS_KEPT || staying.length >= view.record.size;
     if (member.isReplica && !member.isNew) continue;
     if (isLearner ? isDead(member, view) : dead.includes(member) && isRemovable) {
-      return step(`remove ${name}: ${deathOf(member, view)}`, remove, failure);
+      const changes = member.isReplica
+        ? { ...failure, standbys: withHostOf(member, view) }
+        : failure;
+      return step(`remove ${name}: ${deathOf(member, view)}`, remove, changes);
     }
   }
   return undefined;
@@ -224,7 +231,9 @@ function switchOver(view: FleetView, voters: Voters): Plan | undefined {
   const voter = surplusVoter(outside);
   if (voter === undefined || surplus < 0) return undefined;
   if (surplus > 0 && staying.every(({ isActive }) => isActive)) {
-    return removeVoter(voter, "it is outside the voter zones", view);
+    const next = removeVoter(voter, "it is outside the voter zones", view);
+    const isRemoval = next.state === "acting" && next.action?.kind === "remove";
+    return isRemoval ? { ...next, changes: { standbys: withHostOf(voter, view) } } : next;
   }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
   return staying.length === 0 ? undefined : (addReplica(view) ?? awaitReplicas(view));

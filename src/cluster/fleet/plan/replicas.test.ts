@@ -7,6 +7,7 @@ import { decideHost } from "../host/decide.ts";
 import { type FleetRecord, mayGetLeadership, readRecord, recordAfterDisaster } from "../record.ts";
 import { planCommand } from "./commands.ts";
 import { plan } from "./plan.ts";
+import { missingStandbys } from "./standbys.ts";
 
 const EAST = { voterZones: ["e"] };
 const WEST = { voterZones: ["w"] };
@@ -83,6 +84,19 @@ test("plan: a switchover promotes one, removes one, waits for its replica, and r
   );
 });
 
+test("plan: a host that vanishes on its way to being a replica is missed", () => {
+  for (const hosts of [`${VOTERS} x:w`, "x:w y:w z:w c:e:learner,joining,dead"]) {
+    const removal = plan(view(hosts, WEST), 0);
+    assert.ok(removal.state === "acting");
+    const record = { ...WEST, ...removal.changes };
+    const missed = (now: string) => missingStandbys(view(now, record)).map(({ name }) => name);
+    assert.deepEqual(missed("a:e b:e x:w"), ["c"]);
+    assert.deepEqual(missed("a:e b:e c:e:learner,down x:w"), []);
+    // The leader acts only if it plans the same step again.
+    assert.deepEqual(plan(view(hosts, record), 0), removal);
+  }
+});
+
 test("plan: --voter-zones is stored once, and only if it moves no vote", () => {
   const textWith = (hosts: string, zones: string[], record = {}): string => {
     const before = view(hosts, record);
@@ -94,6 +108,20 @@ test("plan: --voter-zones is stored once, and only if it moves no vote", () => {
   assert.match(textWith("a:e b:e c:e:old", ["e"]), /not in effect.*which c is not known to run/);
   assert.match(textWith(VOTERS, ["w"], EAST), /are healthy/);
   assert.match(textWith(VOTERS, ["e"], { voterZones: [] }), /are healthy/);
+});
+
+test("plan: --voter-zones is stored while replicas still run without an agent", () => {
+  const textWithout = (name: string, record = {}): string => {
+    const before = view(`${VOTERS} ${REPLICAS}`, record);
+    const hosts = before.hosts.map((one) => ({ ...one, ...EAST }));
+    const members = before.members.map((one) =>
+      one.name === name ? { ...one, hostId: undefined, zone: "" } : one,
+    );
+    return plan({ ...before, hosts, members }, 0).text;
+  };
+  assert.equal(textWithout("z"), "set the voter zones to e");
+  assert.match(textWithout("z", EAST), /no agent runs z/);
+  assert.match(textWithout("c"), /no agent runs c/);
 });
 
 test("planCommand: voter zones change only if enough members there are ready", () => {

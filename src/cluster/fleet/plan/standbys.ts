@@ -2,10 +2,16 @@
 import type { RecordedStandby } from "../record.ts";
 import { type HostReport, sharesUrl } from "../report.ts";
 import { type Plan, type Step, step } from "./step.ts";
-import type { FleetView } from "./view.ts";
+import type { FleetView, MemberView } from "./view.ts";
 
 function recordOf({ id: host, name, peerUrls }: HostReport): RecordedStandby {
   return { host, name, peerUrls };
+}
+
+/** The recorded standbys, and the host of a removed member that is to return as a replica. */
+export function withHostOf(member: MemberView, { record }: FleetView): RecordedStandby[] {
+  const { hostId: host = "", name, peerUrls } = member;
+  return [...(record.standbys ?? []).filter((one) => one.host !== host), { host, name, peerUrls }];
 }
 
 /** The recorded standbys that do not respond, and have neither a member nor been drained. */
