@@ -128,7 +128,7 @@ class Promises {
 
 /** Returns false if a member did not respond. */
 async function checkWrites(site: Site): Promise<boolean> {
-  for (const host of site.hosts) {
+  for (const host of site.servers) {
     using connection = site.connect(host);
     const difference = await site.application.difference(connection).catch(() => null);
     if (difference === null) return false;

@@ -42,7 +42,7 @@ async function removeCopies(site: Site, copies: readonly number[]): Promise<void
   const rows = (await site.until(`holdfast ctl ${list}`)).split("\n");
   const joined = rows.filter(
     (row) =>
-      /\b(started|leader|voter|learner|standby)\b/.test(row) &&
+      /\b(started|leader|voter|learner|replica|standby)\b/.test(row) &&
       copies.some((copy) => row.includes(`//${site.address(copy)}:2380`)),
   );
   if (joined.length > 0) throw new Violation("a copy stays out of its original", joined.join("\n"));
@@ -58,7 +58,7 @@ function besideTheCluster(site: Site, copies: readonly number[]): Mishap {
     excuse,
     codes: ["duplicate-member"],
     seconds: 20,
-    serving: site.hosts,
+    serving: site.servers,
     byHand: () => removeCopies(site, copies),
   };
 }
@@ -69,8 +69,8 @@ export const COPIES: Steps = {
     isForAll: true,
     applies: (setup) =>
       /etcd|current/.test(setup.program) && (toleratesLoss(setup) || has(setup, "fleet")),
-    async take(site, { host }) {
-      const copies = await startCopies(site, [host], "");
+    async take(site, { random }) {
+      const copies = await startCopies(site, [random.pick(site.servers)], "");
       // The copy of a fleet's only host finds nobody in --join but itself.
       if (!has(site, "fleet") || !hasPeers(site)) return besideTheCluster(site, copies);
       return {
@@ -92,7 +92,7 @@ export const COPIES: Steps = {
     async take(site, { host, variant }) {
       const addresses = site.hosts.map((each) => site.address(each));
       const join = `--host-id=%h --initial-cluster= --join=${addresses.join()}`;
-      const copies = await startCopies(site, [...site.hosts], has(site, "fleet") ? join : "");
+      const copies = await startCopies(site, site.servers, has(site, "fleet") ? join : "");
       if (variant === "all-up") return besideTheCluster(site, copies);
       await site.sleep(10);
       await site.sh(`host kill h${host}`);
@@ -105,8 +105,8 @@ export const COPIES: Steps = {
   clone: {
     applies: ({ members }) => members <= 3,
     async take(site) {
-      const each = (command: string) => site.hosts.map((host) => `host ${command}h${host}`);
-      const pids = `$(cat ${site.hosts.map((host) => `h${host}/pid`).join(" ")})`;
+      const each = (command: string) => site.servers.map((host) => `host ${command}h${host}`);
+      const pids = `$(cat ${site.servers.map((host) => `h${host}/pid`).join(" ")})`;
       await site.sh(`kill -STOP ${pids}`, ...each("clone "), `kill -CONT ${pids}`);
       // The cluster moves on and falls idle, so that the copy writes the newest backups.
       await site.application.pause();

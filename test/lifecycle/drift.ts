@@ -156,7 +156,7 @@ const ROWS: Readonly<Record<string, Drift>> = {
   "advertise-client-urls": {
     applies: (setup) => !has(setup, "standby"),
     flags: (site, host) =>
-      `--advertise-client-urls=${site.url(site.hosts.find((each) => each !== host)!, 2379)}`,
+      `--advertise-client-urls=${site.url(site.servers.find((each) => each !== host)!, 2379)}`,
     codes: ["client-url-shared"],
   },
 };

@@ -49,6 +49,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "non-root": { since: "etcd", isBasic: true },
   names: { since: "etcd", isBasic: true, chance: 0.25 },
   zones: { since: "0.3.0", chance: 0.3, flags: (host) => `--zone=rack-${host}` },
+  // site.ts has its flags, which depend on the host's role. A fleet's two sites replace the racks.
+  replicas: { since: "current", chance: 0.3, flags: () => "" },
   "wal-disk": { since: "etcd", isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
   witness: { since: "0.2.0", chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
   "log-file": { since: "etcd", chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { checkOutRelease } from "../harness/release.ts";
 import { type Plan, reduce, reportOf, runPlan, whatIsMissing } from "./runs.ts";
 
@@ -43,9 +44,30 @@ const PLANS: readonly Plan[] = [
   },
 ];
 
+const LONG_PLANS: readonly Plan[] = [
+  {
+    seed: 6,
+    setup: { program: "0.4.0", members: 1, features: ["fleet", "replicas"] },
+    steps: [
+      "upgrade",
+      "cut-switchover=fleet/promote/1/of-1",
+      "lose-site=cut-off",
+      "restore-snapshot",
+      "downgrade=0.4.0",
+      "grow",
+    ],
+  },
+  {
+    seed: 7,
+    setup: { program: "current", members: 2, features: ["replicas"] },
+    steps: ["switchover", "lose-site=dead", "fail-replica=wiped", "clone", "go-back"],
+  },
+];
+
 describe("lifecycle", { skip, concurrency: 2 }, () => {
-  for (const plan of PLANS) {
-    test(`lifecycle: ${plan.steps.join(", ")} → all checks pass`, async () => {
+  for (const plan of [...PLANS, ...LONG_PLANS]) {
+    const options = { skip: LONG_PLANS.includes(plan) && SKIP_UNLESS_LONG };
+    test(`lifecycle: ${plan.steps.join(", ")} → all checks pass`, options, async () => {
       const outcome = await runPlan(plan);
       assert.ok(outcome.failure === undefined, reportOf(outcome));
       assert.deepEqual(outcome.plan.steps, plan.steps);

@@ -28,6 +28,7 @@ In place of the seed's choice:
   --start P        ${PROGRAMS.join(" ")}
   --members N      1 to 5
   --features a,b   ${Object.keys(FEATURES).join(" ")}
+  --with a,b       these features, beside those that the seed picks
   --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
                    After = comes a step's choice, as in downgrade=0.3.0, turn-on=quotas,
                    drift=FLAG/voter|standby, or fail-store=FLAG/FAULT/ROLE/running|start
@@ -50,12 +51,13 @@ const flags = flagsOf(
     start: text,
     members: text,
     features: text,
+    with: text,
     steps: text,
   },
   USAGE,
 );
 
-function listOf(flag: "start" | "features" | "steps", known: readonly string[]) {
+function listOf(flag: "start" | "features" | "with" | "steps", known: readonly string[]) {
   const words = flags[flag]?.split(",").filter(Boolean);
   const unknown = words?.find((word) => !known.includes(word.split("=")[0]!));
   return unknown === undefined ? words : misused(`--${flag} does not take "${unknown}"`, USAGE);
@@ -63,6 +65,7 @@ function listOf(flag: "start" | "features" | "steps", known: readonly string[]) 
 
 const [program] = (listOf("start", PROGRAMS) ?? []) as Program[];
 const features = listOf("features", Object.keys(FEATURES));
+const forced = listOf("with", Object.keys(FEATURES)) ?? [];
 const steps = listOf("steps", ["random", ...Object.keys(STEPS)]);
 const members = flags.members && positive("members", flags.members, USAGE);
 const runsMax = flags.reduce === "0" ? 0 : positive("reduce", flags.reduce, USAGE);
@@ -84,7 +87,9 @@ function planOf(seed: number): Plan {
     ...(members && { members }),
     ...(features && { features }),
   };
-  const setups = Array.from({ length: 200 }, () => ({ ...randomSetup(random), ...chosen }));
+  const setups = Array.from({ length: 200 }, () => ({ ...randomSetup(random), ...chosen })).map(
+    (setup) => ({ ...setup, features: [...new Set([...setup.features, ...forced])] }),
+  );
   const candidates = setups.filter(isPossible).slice(0, 8);
   if (candidates.length === 0) misused("no cluster can have this start and these features", USAGE);
   // Only features are compared, or a program that has few would never be chosen.

@@ -73,7 +73,7 @@ function proxyFault(mode: "resets" | "hangs"): Step {
   };
 }
 
-const REPAIRS_ITSELF = {
+export const REPAIRS_ITSELF = {
   excuse: "The member repairs itself, often between two checks.",
   codes: ["empty", "rejoining", "rolled-back"],
 };

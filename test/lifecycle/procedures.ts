@@ -24,7 +24,7 @@ export const bootstrapFlags = (site: Site): string =>
 
 /** The flag must not stay on a single host, and no later step is a bootstrap. */
 export async function forgetBootstrap(site: Site): Promise<void> {
-  if (has(site, "fleet")) for (const host of site.hosts) await site.configure(host);
+  if (has(site, "fleet")) for (const host of site.servers) await site.configure(host);
 }
 
 export async function bootstrap(site: Site, members: number): Promise<void> {
@@ -49,12 +49,53 @@ export async function bootstrap(site: Site, members: number): Promise<void> {
     "openssl genpkey -algorithm ed25519 -out token.key",
   );
   while (site.members < members) await site.addHost();
-  await site.start(site.hosts, bootstrapFlags(site));
+  // A fleet starts at both sites at once.
+  if (has(site, "fleet") && has(site, "replicas")) {
+    while (site.replicas.length < replicasFor(site)) await site.addHost(site.replicas);
+  }
+  await site.start(site.servers, bootstrapFlags(site));
   site.clientTls = site.tls;
   await site.setUpClients();
   if (has(site, "standby")) await addStandby(site);
   await forgetBootstrap(site);
-  await switchFeatures(site, active(site), "on");
+  await turnOn(site, active(site));
+}
+
+async function turnOn(site: Site, features: string[]): Promise<void> {
+  await switchFeatures(site, features, "on");
+  if (!features.includes("replicas") || site.replicas.length > 0) return;
+  if (has(site, "fleet")) await site.sh(voterZones(site.zones.voters));
+  await setReplicas(site, replicasFor(site));
+}
+
+const replicasFor = ({ members }: Setup): number => Math.min(members, 3);
+
+export const voterZones = (zone: string): string =>
+  command("two-sites.md: Switch over", "voter-zones", { west: zone });
+
+/** Adds replicas on new hosts, or removes the last ones. */
+export async function setReplicas(site: Site, count: number): Promise<void> {
+  while (site.replicas.length < count) await joinAsReplica(site, await site.addHost(site.replicas));
+  for (const host of site.replicas.slice(count)) await removeReplica(site, host);
+}
+
+/** The host is empty, and already in `site.replicas`. */
+export async function joinAsReplica(site: Site, host: number): Promise<void> {
+  if (has(site, "fleet")) return await site.start([host]);
+  const own = { r1: `h${host}`, "http://10.0.0.4:2380": site.url(host, 2380) };
+  await site.retry(command("replicas.md: Add a replica", "member add", own), NOT_YET);
+  await site.start([host], EXISTING);
+}
+
+async function removeReplica(site: Site, host: number): Promise<void> {
+  if (!has(site, "fleet")) return await removeMember(site, host);
+  await site.sh(drain(host));
+  await retire(site, host);
+}
+
+async function goBackToOneSite(site: Site): Promise<void> {
+  await setReplicas(site, 0);
+  if (has(site, "fleet")) await site.sh(command("two-sites.md: Go back to one site", "--clear"));
 }
 
 export async function addStandby(site: Site): Promise<number> {
@@ -70,10 +111,11 @@ export async function changeFeatures(site: Site, features: readonly string[]): P
   const [before, after] = [active(site), active({ ...setupOf(site), features })];
   const added = after.filter((name) => !before.includes(name));
   const removed = before.filter((name) => !after.includes(name));
+  if (removed.includes("replicas")) await goBackToOneSite(site);
   site.features = features;
   if ([...added, ...removed].some((name) => FEATURES[name]!.flags)) await site.restartAll();
   await switchFeatures(site, removed, "off");
-  await switchFeatures(site, added, "on");
+  await turnOn(site, added);
 }
 
 export function setupOf({ program, members, features }: Setup): Setup {
@@ -88,7 +130,10 @@ export async function changeProgram(site: Site, program: Program): Promise<void>
     await changeProgram(site, "0.4.0");
   }
   const { features, program: old } = site;
-  const kept = active(site).filter((name) => has({ ...setupOf(site), program }, name));
+  // etcd keeps a replica as a plain learner.
+  const isKept = (name: string): boolean =>
+    has({ ...setupOf(site), program }, name) || (name === "replicas" && program === "etcd");
+  const kept = active(site).filter(isKept);
   await changeFeatures(site, kept);
   // After a rotation, 0.3.0 does not serve a client that still has the old ca.pem.
   if (program === "0.3.0" && has(site, "secret")) {
@@ -96,21 +141,24 @@ export async function changeProgram(site: Site, program: Program): Promise<void>
   }
   [site.program, site.features] = [program, features];
   if (old === "etcd" || program === "etcd") {
+    const learners = site.replicas.splice(0);
     for (const host of site.hosts) {
       await site.sh(`host stop h${host}`);
-      if (program === "etcd") await exportToEtcd(site, host);
-      else await rehearse(site, host);
+      const flags = program === "etcd" ? await exportToEtcd(site, host) : "";
+      if (old === "etcd") await rehearse(site, host);
       if (site.interruption !== undefined) {
-        await site.configure(host);
+        await site.configure(host, flags);
         await site.sh(`host start h${host}`);
         await site.sleep(site.interruption.below(20) / 10);
         await site.sh(`host kill h${host}`);
       }
-      await site.start([host]);
+      await site.start([host], flags);
       // An operator watches the first member for a while, in which it makes its first backup.
       const isFirst = host === site.hosts[0] && site.members > 1;
       if (isFirst && has(site, ...BACKUPS)) await site.sleep(35);
     }
+    for (const host of learners) await exportReplica(site, host);
+    for (const host of learners) await removeMember(site, host);
   } else if (active(site).length > kept.length || !canRestartByCommand(site)) {
     await site.restartAll();
   } else {
@@ -118,12 +166,23 @@ export async function changeProgram(site: Site, program: Program): Promise<void>
     await restartByCommand(site);
   }
   const added = active(site).filter((name) => !kept.includes(name));
-  await switchFeatures(site, added, "on");
+  await turnOn(site, added);
 }
 
-async function exportToEtcd(site: Site, host: number): Promise<void> {
+/** Returns the flag that the command asks for, if any. */
+async function exportToEtcd(site: Site, host: number): Promise<string> {
   const directories = { "DATA-DIR": site.directories(host) };
-  await site.resumable(command("migration.md: Go back to etcd", "export-to-etcd", directories), 1);
+  const conversion = command("migration.md: Go back to etcd", "export-to-etcd", directories);
+  return /--max-learners=\d+/.exec(await site.resumable(conversion, 1))?.[0] ?? "";
+}
+
+/** Checks that etcd takes the replica for a learner, which gets new writes. */
+async function exportReplica(site: Site, host: number): Promise<void> {
+  await site.sh(`host stop h${host}`);
+  await site.configure(host, await exportToEtcd(site, host));
+  await site.sh(`host start h${host}`);
+  await site.until(`curl -s 10.0.0.${host}:2381/metrics | grep -q '^etcd_mvcc_put_total [1-9]'`);
+  await site.sh(`holdfast ctl member list | grep -q 'started, h${host},.*true$'`);
 }
 
 async function rehearse(site: Site, host: number): Promise<void> {
@@ -156,7 +215,12 @@ export async function join(site: Site, host: number): Promise<void> {
   await site.retry(command(section, "member add", own), NOT_YET);
   await site.configure(host, EXISTING);
   await site.sh(`host start h${host}`);
-  await site.retry(command(section, "promote", { [EXAMPLE_ID]: await site.idOf(host) }), NOT_YET);
+  await promote(site, host);
+}
+
+export async function promote(site: Site, host: number): Promise<void> {
+  const own = { [EXAMPLE_ID]: await site.idOf(host) };
+  await site.retry(command("cluster.md: Add a member", "promote", own), NOT_YET);
   await site.ready(host);
   await site.setEndpoints();
 }
@@ -175,6 +239,7 @@ export async function grow(site: Site): Promise<void> {
 export async function retire(site: Site, host: number): Promise<void> {
   site.hosts = site.hosts.filter((each) => each !== host);
   site.standbys = site.standbys.filter((each) => each !== host);
+  site.replicas = site.replicas.filter((each) => each !== host);
   await site.sh(`host wipe h${host}`);
   await site.setEndpoints();
 }
@@ -182,15 +247,21 @@ export async function retire(site: Site, host: number): Promise<void> {
 const drain = (host: number): string => command("fleet.md: Commands", "drain", { db3: `h${host}` });
 
 export async function shrink(site: Site, host: number): Promise<void> {
-  if (has(site, "fleet")) {
-    await site.sh(`${site.endpoints(site.machines)} ${resize(site.members - 1)}`);
-    const { members = [] } = await site.health();
-    const idle = site.hosts.find((each) => !members.some(({ name }) => name === `h${each}`))!;
-    await retire(site, idle);
-    return void (await site.sh(drain(idle)));
-  }
+  if (!has(site, "fleet")) return await removeMember(site, host);
+  await site.sh(`${site.endpoints(site.machines)} ${resize(site.members - 1)}`);
+  const { members = [] } = await site.health();
+  const idle = site.hosts.find((each) => !members.some(({ name }) => name === `h${each}`))!;
+  await retire(site, idle);
+  await site.sh(drain(idle));
+}
+
+/** If it leads, `other` takes over. */
+export async function removeMember(
+  site: Site,
+  host: number,
+  other = site.hosts.find((each) => each !== host)!,
+): Promise<void> {
   const section = "cluster.md: Remove a member";
-  const other = site.hosts.find((each) => each !== host)!;
   if ((await site.health()).leader === `h${host}`) {
     await site.sh(
       command(section, "move-leader", { ID_OF_ANOTHER_MEMBER: await site.idOf(other) }),

@@ -36,7 +36,7 @@ async function succeeds(site: Site, command: string): Promise<string> {
 }
 
 export async function isRefusedEverywhere(site: Site, name: string | undefined): Promise<void> {
-  for (const host of site.hosts) {
+  for (const host of site.servers) {
     using connection = new Connection(host, { ...(name && { name }), ca: site.caOf("root") });
     const outcome = await connection.put("/intruder").then(() => "it can write", String);
     assert.ok(REFUSAL.test(outcome), `at h${host}: ${outcome}`);
@@ -63,16 +63,22 @@ export async function restoredRevision(site: Site): Promise<bigint> {
 
 export const PROMISES: readonly Promised[] = [
   {
-    name: "the hosts are the voters",
+    name: "the hosts are the voters and the replicas",
     check(site, { health }) {
-      const roles = health.members?.map(({ name, role }) => (role === "learner" ? role : name));
-      assert.deepEqual(roles?.sort(), site.hosts.map((host) => `h${host}`).sort());
+      const roles = health.members?.map(({ name, role }) =>
+        role === "learner" || role === "replica" ? `${role} ${name}` : name,
+      );
+      const replicas = site.replicas.map((host) => `replica h${host}`);
+      assert.deepEqual(
+        roles?.sort(),
+        [...site.hosts.map((host) => `h${host}`), ...replicas].sort(),
+      );
     },
   },
   {
     name: "each endpoint serves",
     async check(site) {
-      for (const host of site.hosts) {
+      for (const host of site.servers) {
         using connection = site.connect(host);
         await connection.put("/probe");
       }
@@ -95,7 +101,7 @@ export const PROMISES: readonly Promised[] = [
     name: "a client that read its CA file at start can reconnect",
     graceSeconds: 30,
     async check(site) {
-      for (const host of site.hosts) {
+      for (const host of site.servers) {
         using connection = new Connection(host, site.application.identity);
         await connection.put("/probe");
       }
@@ -111,7 +117,7 @@ export const PROMISES: readonly Promised[] = [
     name: "a prefix quota is enforced",
     applies: (site) => has(site, "quotas"),
     async check(site) {
-      using connection = site.connect(site.hosts.at(-1)!);
+      using connection = site.connect(site.servers.at(-1)!);
       await assert.rejects(connection.put("/limited/large", "x".repeat(2_000)), /quota exceeded/);
     },
   },
@@ -120,7 +126,7 @@ export const PROMISES: readonly Promised[] = [
     applies: (site) => has(site, "audit-file", "audit-pipe"),
     async check(site, { marker }) {
       const files = has(site, "audit-file") ? "audit/*" : "shipped";
-      for (const host of site.hosts) {
+      for (const host of site.servers) {
         await succeeds(site, `${AS_SERVICE} grep -qF '"${marker.key}"' h${host}/${files}`);
       }
     },

@@ -4,7 +4,14 @@ import type { Mishap } from "./checks.ts";
 import { flagsOf, has } from "./features.ts";
 import { command } from "./manual.ts";
 import { deleteBackups } from "./mishaps.ts";
-import { bootstrapFlags, forgetBootstrap, join, NOT_YET, remove } from "./procedures.ts";
+import {
+  bootstrapFlags,
+  forgetBootstrap,
+  join,
+  joinAsReplica,
+  NOT_YET,
+  remove,
+} from "./procedures.ts";
 import { Violation } from "./shell.ts";
 import type { Site } from "./site.ts";
 
@@ -14,6 +21,18 @@ async function loseAll(site: Site, safeWrites: number, hosts = site.machines): P
   await site.application.pause();
   site.application.mayHaveLost(safeWrites);
   site.token += 1;
+}
+
+/** Without agents, a new cluster knows no replicas. The function adds them again, without data. */
+function setReplicasAside(site: Site): () => Promise<void> {
+  const replicas = has(site, "fleet") ? [] : site.replicas.splice(0);
+  return async () => {
+    for (const host of replicas) {
+      await site.sh(`host wipe h${host}`);
+      site.replicas.push(host);
+      await joinAsReplica(site, host);
+    }
+  };
 }
 
 /** Runs a restore, which needs an empty directory again if it was killed. */
@@ -31,6 +50,7 @@ export async function restoreSnapshot(site: Site): Promise<void> {
     `${endpoint} ${command("backup.md: Take a snapshot", "snapshot save")}`,
   );
   await loseAll(site, Math.max(0, safeWrites));
+  const addReplicas = setReplicasAside(site);
   const token = { "restored-1": `token-${site.token}` };
   if (has(site, "fleet")) {
     const restoration = command("restore.md: Restore a fleet to an earlier state", "restore", {
@@ -58,10 +78,12 @@ export async function restoreSnapshot(site: Site): Promise<void> {
   }
   await site.start(site.machines);
   await site.reconnectApplication();
+  await addReplicas();
 }
 
 /** Starts a cluster of one on the data that is ready on `first`, and adds the rest. */
-async function rebuild(site: Site, first: number, add = join): Promise<void> {
+export async function rebuild(site: Site, first: number, add = join): Promise<void> {
+  const addReplicas = setReplicasAside(site);
   const rest = site.hosts.filter((host) => host !== first);
   site.hosts = [first];
   await site.start([first]);
@@ -71,6 +93,7 @@ async function rebuild(site: Site, first: number, add = join): Promise<void> {
     site.hosts = [...site.hosts, host].sort((a, b) => a - b);
     await add(site, host);
   }
+  await addReplicas();
 }
 
 /** One host stops, and the others back up newer writes. Returns how many writes they have saved. */
@@ -88,7 +111,7 @@ async function leaveBehind(site: Site, stale: number): Promise<number> {
 export async function restoreBackups(site: Site, variant: string): Promise<void> {
   const first = site.hosts[0]!;
   const safeWrites = variant === "stale-host" ? await leaveBehind(site, first) : site.safeWrites;
-  const lost = variant === "standby-runs" ? [...site.hosts] : site.machines;
+  const lost = variant === "standby-runs" ? site.servers : site.machines;
   await loseAll(site, safeWrites, lost);
   if (!has(site, "fleet")) {
     const restoration = command("restore.md: Restore from scheduled backups", "restore", {
@@ -115,31 +138,39 @@ export async function restoreBackups(site: Site, variant: string): Promise<void>
   await site.reconnectApplication();
 }
 
+export async function recoverByAgent(site: Site, survivor: number, section: string) {
+  const recovery = command(section, "disaster");
+  const onSurvivor = `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`;
+  const isInterrupted = site.interruption !== undefined;
+  await site.resumable(onSurvivor, 3).catch((error: Error) => {
+    // The agent finishes a recovery without the command that began it.
+    if (!isInterrupted || !/already running|has a leader/.test(error.message)) throw error;
+  });
+}
+
+export async function recoverStopped(site: Site, survivor: number): Promise<void> {
+  const own = { "/var/lib/holdfast": site.directories(survivor) };
+  await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
+}
+
 /** All hosts but one are lost. If they return, they have their old disks. */
 export async function recover(
   site: Site,
   survivor: number,
   isReturn: boolean,
 ): Promise<Mishap | void> {
-  const lost = site.hosts.filter((host) => host !== survivor);
+  const lost = site.servers.filter((host) => host !== survivor);
   await site.sh(...lost.map((host) => `host ${isReturn ? "kill" : "wipe"} h${host}`));
   await site.application.pause();
   site.application.mayHaveLost(site.safeWrites);
   if (has(site, "fleet")) {
     await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
-    const recovery = command("quorum-loss.md: In a fleet", "disaster");
-    const onSurvivor = `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`;
-    const isInterrupted = site.interruption !== undefined;
-    await site.resumable(onSurvivor, 3).catch((error: Error) => {
-      // The agent finishes a recovery without the command that began it.
-      if (!isInterrupted || !/already running|has a leader/.test(error.message)) throw error;
-    });
+    await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
     await site.start(lost);
     return await site.reconnectApplication();
   }
   await site.sh(`host stop h${survivor}`);
-  const own = { "/var/lib/holdfast": site.directories(survivor) };
-  await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
+  await recoverStopped(site, survivor);
   if (!isReturn) return await rebuild(site, survivor);
 
   await site.start([survivor]);
@@ -150,24 +181,32 @@ export async function recover(
   };
 }
 
-/** Does what the finding says to keep the survivor's data. */
+/** What `incarnation-conflict` says to type for each other host, to keep the survivor's data. */
+export function adviceToKeep(site: Site, survivor: number, { action, problem }: Finding) {
+  const keeps = new RegExp(`^to keep the data of (h\\d+, )*h${survivor},`);
+  const choice = action.split("; ").find((each) => keeps.test(each)) ?? "";
+  const [flags] = /(--replica )?--join-incarnation=\w+/.exec(choice) ?? [];
+  if (flags === undefined) throw new Violation("the advice can be followed", action);
+  const [add] = /holdfast ctl member add[^`]*/.exec(choice) ?? [];
+  return {
+    async join(host: number): Promise<void> {
+      const own = add?.replace("NAME", `h${host}`).replace("ITS_PEER_URLS", site.url(host, 2380));
+      if (own !== undefined) await site.retry(own, NOT_YET);
+      await site.start([host], `--replica= ${flags}`);
+      await site.configure(host);
+      await site.setEndpoints();
+    },
+    /** quorum-loss.md asks for this. */
+    async deleteOldBackups(): Promise<void> {
+      const old = problem.match(/\b[0-9a-f]{16}\b/g)!.find((id) => !flags.endsWith(id));
+      if (has(site, "directory", "bucket")) await deleteBackups(site, old!);
+    },
+  };
+}
+
 async function rejoin(site: Site, survivor: number, finding: Finding): Promise<void> {
-  const advice = finding.action;
-  const choice = advice
-    .split("; ")
-    .find((each) => each.startsWith(`to keep the data of h${survivor},`));
-  const [flag] = /--join-incarnation=\w+/.exec(choice ?? "") ?? [];
-  if (flag === undefined) throw new Violation("the advice can be followed", advice);
-  const [add] = /holdfast ctl member add[^`]*/.exec(choice!) ?? [];
-  await site.sh(...site.hosts.flatMap((host) => (host === survivor ? [] : `host stop h${host}`)));
-  await rebuild(site, survivor, async (_, host) => {
-    const own = add?.replace("NAME", `h${host}`).replace("ITS_PEER_URLS", site.url(host, 2380));
-    if (own !== undefined) await site.retry(own, NOT_YET);
-    await site.start([host], flag);
-    await site.configure(host);
-    await site.setEndpoints();
-  });
-  // quorum-loss.md asks for this.
-  const old = finding.problem.match(/\b[0-9a-f]{16}\b/g)!.find((id) => !flag.endsWith(id));
-  if (has(site, "directory", "bucket")) await deleteBackups(site, old!);
+  const advice = adviceToKeep(site, survivor, finding);
+  await site.sh(...site.servers.flatMap((host) => (host === survivor ? [] : `host stop h${host}`)));
+  await rebuild(site, survivor, (_, host) => advice.join(host));
+  await advice.deleteOldBackups();
 }

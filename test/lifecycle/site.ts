@@ -49,6 +49,10 @@ export class Site extends Shell implements Setup {
   hosts: number[] = [];
   /** The hosts without a member. The fleet may swap one with a voter at any time. */
   standbys: number[] = [];
+  /** The hosts of the second site, in ascending order. */
+  replicas: number[] = [];
+  /** A fleet with replicas has these two. */
+  zones = { voters: "east", replicas: "west" };
   /** The fleet took over members, which still have their flags. */
   isAdopted = false;
   /** `health` can reach only this host's client port. */
@@ -80,8 +84,13 @@ export class Site extends Shell implements Setup {
     return this.features.find((name) => FEATURES[name]!.group === "tls");
   }
 
+  /** The hosts that serve clients. */
+  get servers(): number[] {
+    return [...this.hosts, ...this.replicas];
+  }
+
   get machines(): number[] {
-    return [...this.standbys, ...this.hosts];
+    return [...this.standbys, ...this.servers];
   }
 
   /** The flags with which a tool finds and reads the backups. */
@@ -125,8 +134,10 @@ export class Site extends Shell implements Setup {
   }
 
   /** Notes which hosts vote, once the fleet has as many voters as it should. */
-  async followRoles({ members = [] }: Health): Promise<void> {
-    const all = this.machines.sort((a, b) => a - b);
+  async followRoles(health: Health): Promise<void> {
+    const isReplica = (name: string) => this.replicas.some((host) => name === `h${host}`);
+    const members = health.members?.filter(({ name }) => !isReplica(name)) ?? [];
+    const all = [...this.standbys, ...this.hosts].sort((a, b) => a - b);
     const voters = all.filter((host) => members.some(({ name }) => name === `h${host}`));
     if (voters.length !== this.members || members.length !== this.members) return;
     [this.hosts, this.standbys] = [voters, all.filter((host) => !voters.includes(host))];
@@ -171,8 +182,15 @@ export class Site extends Shell implements Setup {
     return `ETCDCTL_ENDPOINTS=${urls.join()}`;
   }
 
+  /** The command that cuts these hosts off from the others. */
+  splitting(hosts: readonly number[]): string {
+    const sides = [hosts, this.machines.filter((host) => !hosts.includes(host))];
+    return `host split ${sides.map((side) => side.map((host) => `h${host}`).join()).join(" ")}`;
+  }
+
   get initialCluster(): string {
-    return this.hosts.map((each) => `h${each}=${this.url(each, 2380)}`).join();
+    const listed = has(this, "fleet") ? this.hosts : this.servers;
+    return listed.map((each) => `h${each}=${this.url(each, 2380)}`).join();
   }
 
   /** The flags that name a host and its cluster. */
@@ -183,6 +201,14 @@ export class Site extends Shell implements Setup {
     if (!has(this, "fleet")) return `${own} ${listed}`;
     const joined = `--join=${this.machines.map((each) => this.address(each)).join()}`;
     return `${own} --size=${this.members} ${this.isAdopted ? listed : joined}`;
+  }
+
+  #roleOf(host: number): string {
+    if (!has(this, "replicas")) return "";
+    const isReplica = this.replicas.includes(host);
+    if (!has(this, "fleet")) return isReplica ? "--replica" : "";
+    const { voters, replicas } = this.zones;
+    return `--zone=${isReplica ? replicas : voters} --voter-zones=${voters}`;
   }
 
   /** Puts a program on the PATH, and returns its name. */
@@ -204,7 +230,7 @@ export class Site extends Shell implements Setup {
     return name;
   }
 
-  /** Adds a machine that is neither in `hosts` nor in `standbys`, and starts nothing on it. */
+  /** Adds a machine that has no role, and starts nothing on it. */
   async addMachine(): Promise<number> {
     this.#hostMax += 1;
     await this.sh(`host add h${this.#hostMax}`);
@@ -227,6 +253,7 @@ export class Site extends Shell implements Setup {
     const all = [
       ...parseFlags(this.#identityOf(host)),
       ...flagsOf(this, host),
+      ...parseFlags(this.#roleOf(host)),
       ...parseFlags(changes),
     ];
     const flags = [...new Map(all)].flatMap(([name, value]) => (value ? `--${name}=${value}` : []));
@@ -319,7 +346,7 @@ export class Site extends Shell implements Setup {
     this.record(`# The application ${isRestart ? "starts, and reads app/ca.pem" : "reconnects"}.`);
     await this.application.pause();
     if (isRestart) this.application.identity = { name: "app", ca: this.caOf("app") };
-    this.application.resume(() => this.hosts);
+    this.application.resume(() => [...this.replicas, ...this.hosts]);
   }
 }
 

@@ -31,7 +31,8 @@ export const uses =
 
 export const toleratesLoss = ({ members }: Setup): boolean => members >= 3;
 
-export const hasPeers = (setup: Setup): boolean => setup.members > 1 || has(setup, "standby");
+export const hasPeers = (setup: Setup): boolean =>
+  setup.members > 1 || has(setup, "standby", "replicas");
 
 export function rolesOf(setup: Setup): Role[] {
   const followers = setup.members > 1 ? (["follower"] as const) : [];

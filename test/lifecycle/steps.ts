@@ -7,11 +7,13 @@ import { DRIFT } from "./drift.ts";
 import { BACKUPS, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
 import { logLongLines, MISHAPS } from "./mishaps.ts";
 import * as procedures from "./procedures.ts";
+import { REPLICA_MISHAPS } from "./replica-mishaps.ts";
 import { FAILED_MIGRATION, RESOURCES } from "./resources.ts";
 import { recover, restoreBackups, restoreSnapshot } from "./restores.ts";
 import type { Site } from "./site.ts";
 import { type Step, type Steps, toleratesLoss, uses } from "./step.ts";
 import { changeTls, revoke, rotateCa, rotateSecret } from "./tls-procedures.ts";
+import { TWO_SITES } from "./two-sites.ts";
 
 async function openTunnel(site: Site, host: number): Promise<void> {
   await site.sh(`host tunnel h${host} # health now runs on the laptop`);
@@ -155,7 +157,8 @@ const PROCEDURES: Steps = {
 };
 
 /** The procedures with a command that `Site.resumable` can kill. */
-const RESUMABLE = "migrate go-back restart replace undo restore-snapshot recover".split(" ");
+const RESUMABLE =
+  "migrate go-back restart replace undo restore-snapshot recover switchover lose-site".split(" ");
 /** Mishaps beside which a cluster can still do everything that another needs. */
 const MILD = ["drift-mildly", "fill-prefix", "bucket-fails", "proxy-resets"];
 const GRAVE = ["kill", "wipe", "cut-link", ...Object.keys(RESOURCES)];
@@ -197,7 +200,9 @@ const COMBINED: Steps = {
 
 export const STEPS: Steps = {
   ...PROCEDURES,
+  ...TWO_SITES,
   ...MISHAPS,
+  ...REPLICA_MISHAPS,
   ...DRIFT,
   ...RESOURCES,
   ...COPIES,

@@ -48,7 +48,7 @@ test("coverage report: lists the possible pairs and cells that have not run, and
   const cells = cellsOf("fail-clock=clock/ahead/leader/start");
   const report = coverageReport(new Set([...pairs, "revoke with auth", ...cells]));
   assert.match(report, /^Pairs of features: 1 of \d+ covered$/m);
-  assert.match(report, /^ {2}not covered: quotas \+ server-certificate, standby, storage-quota,/m);
+  assert.match(report, /^ {2}not covered: quotas \+ replicas, server-certificate, standby,/m);
   assert.match(report, /^ {2}not covered: revoke with audit-file, audit-pipe, bucket,/m);
   assert.match(report, /^ {2}not covered: fail-clock=clock\/behind, clock\/hung, clock\/slow$/m);
   assert.match(report, /^Cells of the tables: 1 of \d+ covered$/m);

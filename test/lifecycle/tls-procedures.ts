@@ -38,7 +38,7 @@ export async function finishRotation(site: Site): Promise<void> {
   for (const name of ["root", "app"]) said += await site.issue(name);
   await site.sh("chown -R nobody app");
   await site.reconnectApplication({ isRestart: /restart/i.test(said) });
-  for (const host of site.hosts) {
+  for (const host of site.servers) {
     for (const name of ["root", "app"]) {
       const files = `ETCDCTL_CERT=${name}/cert.pem ETCDCTL_KEY=${name}/key.pem`;
       await site.until(`${files} ${site.endpoints([host])} holdfast ctl get /probe`);
