@@ -236,7 +236,10 @@ function switchOver(view: FleetView, voters: Voters): Plan | undefined {
     return isRemoval ? { ...next, changes: { standbys: withHostOf(voter, view) } } : next;
   }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
-  return staying.length === 0 ? undefined : (addReplica(view) ?? awaitReplicas(view));
+  if (staying.length === 0) return undefined;
+  // A host that has failed is not awaited, so inviting the next learner would void its invitation.
+  const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
+  return addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
 }
 
 function finishLearner(view: FleetView, voters: Voters): Plan | undefined {

@@ -79,6 +79,8 @@ test("plan: a switchover promotes one, removes one, waits for its replica, and r
       // Another replica is joining, or the removed voter's host has failed to.
       [`${VOTERS} x:w:learner q:n:learner,joining`, "promote x to a voter"],
       ["a:e b:e c:e:learner,joining x:w y:w:learner", "promote y to a voter", { failedHost: "c" }],
+      // Regression: c and y were invited in turn for ever, and each invitation voided the other.
+      ["a:e b:e c:e:standby x:w y:w:standby", "add y as a learner", { failedHost: "c" }],
     ],
     WEST,
   );
