@@ -125,7 +125,7 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
     throw new FleetRefusal(`cannot drain ${wanted}: ${duplicateText(affected)}`);
   }
   const remains =
-    votersOf(view).some(({ hostId, isDrained }) => hostId !== host.id && !isDrained) ||
+    view.members.some((one) => !one.isReplica && one.hostId !== host.id && !one.isDrained) ||
     standbys.some(({ id }) => id !== host.id);
   if (!remains) throw new FleetRefusal(`${host.name} is the last host; start another one first`);
   return step(`drain ${host.name}`, undefined, { drained: [...others, host.id] });

@@ -145,6 +145,13 @@ test("planCommand: voter zones change only if enough members there are ready", (
   for (const [hosts, zones, says] of refusals) assert.throws(() => set(hosts, zones), says);
 });
 
+test("planCommand: the only voter is drained again beside its successor, but not beside a replica", () => {
+  const drain = (hosts: string) =>
+    planCommand({ kind: "drain", host: "a", undo: false }, view(hosts, EAST)).changes;
+  assert.deepEqual(drain("a:e b:e:learner,joining"), { drained: ["a"] });
+  assert.throws(() => drain("a:e x:w:learner"), /a is the last host/);
+});
+
 test("mayGetLeadership: priorities do not lead back into the zone that is being left", () => {
   const { record } = view("a:e x:w y:w", WEST);
   assert.deepEqual([mayGetLeadership(record, "a"), mayGetLeadership(record, "x")], [false, true]);
