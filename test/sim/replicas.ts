@@ -7,8 +7,11 @@ import { CheckFailed } from "./outcome.ts";
 const LAG_MS_MAX = 2_000;
 
 /** Throws unless each host with --replica runs a replica that serves, even if it was replaced. */
-export function checkReplicas(cluster: Cluster): void {
-  for (const node of cluster.live.filter(({ isReplica }) => isReplica)) {
+export async function checkReplicas(cluster: Cluster): Promise<void> {
+  const replicas = cluster.live.filter(({ isReplica }) => isReplica);
+  // The last measurement may have begun before the faults ended.
+  if (replicas.length > 0) await cluster.run(LAG_MS_MAX);
+  for (const node of replicas) {
     const fault = faultOf(node, cluster);
     if (fault !== undefined) throw new CheckFailed("replicas stay", `${node.host} ${fault}`);
   }

@@ -110,7 +110,7 @@ async function run(
   traffic.check(schedule.compacted);
   if (plan.hasQuotas === true) quotas.check();
   await cluster.sameHash();
-  checkReplicas(cluster);
+  await checkReplicas(cluster);
   // A diverged member that an operator removed has exited, and serves nothing.
   const astray = cluster.nodes.find(
     (node) => node.isAstray && (node.isRunning || !node.wasRemoved),
