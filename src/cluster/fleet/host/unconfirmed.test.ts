@@ -53,6 +53,8 @@ test("originalAmong: only the same member elsewhere proves a copy, and a leader 
   assert.deepEqual(among(running("b", "b"), running("a")), { url: "a", isProof: true });
   assert.deepEqual(among(running("b", "b")), { url: "b", isProof: false });
   assert.equal(among(running("c")), undefined, "the rest of a cluster that is moving");
+  const electing = new Map([["c", running("c")]]);
+  assert.equal(originalAmong({ ...COPY, originalAt: "b" }, electing)?.url, "c");
   assert.equal(among({ ...running("a", "a"), cluster: { id: "d" } }), undefined);
   assert.deepEqual([mayBeCopy(COPY, []), mayBeCopy(COPY, [running("b")])], [true, false]);
 });

@@ -69,7 +69,11 @@ export function originalAmong(
   const own = [...found].filter(([, { cluster }]) => isSameCluster(cluster, self.cluster));
   const id = self.stored?.memberId;
   const twin = own.find(([, { member, stored }]) => id && (member?.id ?? stored?.memberId) === id);
-  const [url] = twin ?? own.find(([, { member }]) => member?.leader !== undefined) ?? [];
+  // Members without a leader may be the rest of a cluster that is moving. But an election in an
+  // original that has been found does not release its copy.
+  const isRunning = ({ member }: HostReport): boolean =>
+    member !== undefined && (member.leader !== undefined || self.originalAt !== undefined);
+  const [url] = twin ?? own.find(([, host]) => isRunning(host)) ?? [];
   return url === undefined ? undefined : { url, isProof: twin !== undefined };
 }
 
