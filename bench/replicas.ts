@@ -165,7 +165,7 @@ async function etcdProxy(): Promise<number[]> {
   }
 }
 
-/** The longest time without an acknowledged put, for one client that knows the hosts of one site. */
+/** The longest time without an acknowledged put, for one client of these hosts. */
 async function longestPauseMs(endpoints: string[], isOver: () => boolean): Promise<number> {
   const client = connect({ endpoints, timeoutMs: PATIENCE_MS });
   let [lastMs, longestMs] = [performance.now(), 0];

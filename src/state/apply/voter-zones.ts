@@ -4,7 +4,7 @@
  */
 import { parseJsonObject, stringsOf } from "#base";
 import type { StoredFeature } from "#feature";
-import { MemberTable } from "./member-table.ts";
+import { decodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import { recordFeature, StoredRecord } from "./stored-record.ts";
 
 const CLEAR = "run `holdfast ctl fleet voter-zones --clear`";
@@ -38,7 +38,8 @@ export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
   entries: "none",
   holdsData: () => false,
   beforeExport(backend) {
-    const learners = new MemberTable(backend).list().filter(({ isLearner }) => isLearner).length;
+    const row = backend.get("meta", META_CONF_STATE);
+    const learners = (row && decodeConfStateRow(row))?.learners.length ?? 0;
     const { isSet } = new VoterZones(new StoredRecord(backend, "fleet")).fields;
     const warnings = [
       ...(isSet
