@@ -164,7 +164,9 @@ groups:
           summary: "{{ $labels.instance }} has an active alarm"
           description: Run holdfast health.
       - alert: HoldfastQuotaNear
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        expr: >-
+          etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+          unless on (job, instance) holdfast_replica_lag_seconds
         for: 10m
         labels:
           severity: warning

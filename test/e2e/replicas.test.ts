@@ -47,6 +47,7 @@ test("replicas: without agents", async (t) => {
   await t.test("its smaller quota refuses nothing, and raises no alarm", async () => {
     assert.equal(await at(small, "put key big"), "OK\n");
     assert.equal(await operator.ctl("alarm list"), "");
+    assert.doesNotMatch(await operator.ctl("health"), /quota is in use/);
     await small.stop();
     await startReplica(small);
   });
@@ -77,6 +78,11 @@ test("replicas: without agents", async (t) => {
       await cluster.remove(learner, await learner.id());
     },
   );
+
+  await t.test("member replace says that the new member is a replica too", async () => {
+    const plan = await operator.ctl(`member replace ${(await small.id()).toString(16)} --dry-run`);
+    assert.match(plan, /as a replica/);
+  });
 
   await t.test("a lost replica is a finding", () =>
     prove(operator, `${small.name} replica-unreachable`, {

@@ -5,7 +5,8 @@ import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./repo
 
 export const CUT_LINK_WARNING =
   "Stop the lost voters and their clients first: a cut link looks the same from here, and they would\n" +
-  "go on accepting writes that the new cluster never gets.";
+  "go on accepting writes that the new cluster never gets.\n" +
+  "If `holdfast utl backup list` shows a later time, restore that backup instead.";
 
 export interface DisasterCheck {
   readonly text: string;
@@ -65,6 +66,9 @@ export function checkDisaster(
     `${self.name} has the newest data: revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
     ...survivors.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     loss,
+    ...(own.unfit === undefined
+      ? []
+      : [`WARNING: ${self.name} will refuse writes, because ${own.unfit}.`]),
     ...voterZonesText(own, survivorZones(hosts)),
     "If the lost hosts can be started with their disks, do that instead.",
     ...(hasVoterZones(own.record) && lost.length >= quorum ? [CUT_LINK_WARNING] : []),

@@ -190,11 +190,14 @@ function progressFindings({ report }: PictureMember, row: MemberRow): Finding[] 
   const { revision = 0, isCompacted = false } = report?.member?.status ?? {};
   const percent = Math.round(quotaShare * 100);
   const use = { name, place: report?.place, percent, revision, isCompacted };
+  // A replica's own quota limits nothing.
+  if (role === "replica") {
+    return seconds > REPLICA_LAG_SECONDS_MAX
+      ? [diagnose("replica-lagging", { name, seconds })]
+      : [];
+  }
   return [
-    ...(entries > LAG_ENTRIES_MAX && role !== "replica"
-      ? [diagnose("lagging", { name, entries })]
-      : []),
-    ...(seconds > REPLICA_LAG_SECONDS_MAX ? [diagnose("replica-lagging", { name, seconds })] : []),
+    ...(entries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries })] : []),
     ...(quotaShare > NEARLY_USED_SHARE ? [diagnose("quota-nearly-used", use)] : []),
   ];
 }

@@ -23,6 +23,13 @@ test("feature record: a feature is listed from the entry that begins its use unt
   sendUnused();
   assert.deepEqual(record(), { members, inUse: ["quota"], isAmended: true });
   fixture.done("quota", quotaOf("delete"));
+  assert.deepEqual(record(), { members, inUse: [], isAmended: true });
   sendUnused();
   assert.deepEqual(record(), { members, inUse: [] });
+  for (const voterZones of [["east"], []]) {
+    const fleet = JSON.stringify({ voterZones });
+    fixture.apply({ kind: "memberAttributesSet", memberId: 1n, attributes, fleet });
+    const inUse = voterZones.map(() => "voterZones");
+    assert.deepEqual(record(), { members, inUse, isAmended: true });
+  }
 });

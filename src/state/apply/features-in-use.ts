@@ -1,6 +1,7 @@
 /**
- * Adds a feature to the feature record with the very entry that begins its use. The leader's next
- * record comes later, and a member that was downgraded in between would serve without the feature.
+ * Changes the feature record with the very entry that begins or ends a feature's use. The leader's
+ * next record comes later, and a member that was downgraded in between would serve without the
+ * feature, or stop for no reason.
  *
  * The record is not part of the state digest, so members of earlier releases need not do the same.
  * An amended record says so, which makes a leader send them a whole one.
@@ -21,10 +22,12 @@ export class FeaturesInUse {
   /** Call it after an entry of a feature, and after one that may have replaced the record. */
   record(): void {
     const stored = this.#stored;
-    for (const { name, isInUse } of NEGOTIATED_FEATURES) {
-      if (!isInUse(stored[name]) || this.#listedNow().includes(name)) continue;
+    for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {
+      const isUsed = isInUse(stored[name]);
+      if (!isUsed && fence === "permanent") continue;
+      if (isUsed === this.#listedNow().includes(name)) continue;
       const record = parseJsonObject(stored.features.text ?? "");
-      const inUse = [...this.#listed, name];
+      const inUse = isUsed ? [...this.#listed, name] : this.#listed.filter((one) => one !== name);
       stored.features.apply(JSON.stringify({ members: {}, ...record, inUse, isAmended: true }));
     }
   }

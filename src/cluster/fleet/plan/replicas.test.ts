@@ -191,6 +191,8 @@ test("checkDisaster: shows when each replica last heard the leader, and refuses 
   const { text } = checkDisaster([near, far, joining], 100_000);
   assert.match(text, /x last heard the leader at 1970-01-01T00:01:35Z \(5s ago\)/);
   assert.match(text, /y last heard .*\(60s ago\)[^]*Stop the lost voters/);
+  const small = { ...near, member: { ...near.member, unfit: "it is small" } };
+  assert.match(checkDisaster([small], 0).text, /x will refuse writes, because it is small/);
   const { refusal } = checkDisaster([joining, near, far], 0);
   assert.equal(refusal, "z is a learner that has never caught up; run this on one of x, y");
 });

@@ -93,6 +93,15 @@ export const voterZones: Command = {
       const isStored = new Set(zones).size === now.length && now.every(isInside);
       const voters = hosts.filter(({ role }) => role === "leader" || role === "voter");
       const isMoved = voters.every(({ zone }) => isInside(zone));
+      // A former voter's host is about to get its replica.
+      const isReturning = hosts.some(
+        ({ zone, role, health, isDrained }) =>
+          !isInside(zone) &&
+          !isDrained &&
+          health !== "down" &&
+          (role === "standby" || health === "catching-up"),
+      );
+      if (isReturning && rule !== "voter-zones") return false;
       return isStored && isMoved && state !== "acting" && rule !== "catching-up";
     });
   },

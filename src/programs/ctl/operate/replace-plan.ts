@@ -12,6 +12,7 @@ export const REPLACE_NOTES = object({
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /** The old member was a learner, so its replacement is not promoted. */
   isLearner: boolean,
+  isReplica: boolean.optional(),
 });
 
 export type ReplaceStep =

@@ -83,7 +83,7 @@ export class Replacement {
     const start = exec === "" ? "start it there by hand" : `on its host: ${exec}`;
     const all: readonly (readonly [ReplaceStep["is"], string])[] = [
       ["remove", `remove member ${oldId.toString(16)} (${wanted.name})`],
-      ["add", `add ${urls} as a ${isVoter ? "voter" : "learner"}`],
+      ["add", `add ${urls} as a ${roleOf(wanted, isVoter)}`],
       ["start", `move its old data directory aside and ${start}`],
       ["catch up", "wait until it has caught up with the leader"],
       ["promote", "promote it to a voting member"],
@@ -122,7 +122,8 @@ export class Replacement {
   #resolveWanted({ members }: ClusterView): ReplaceNotes {
     if (this.#wanted !== undefined) return this.#wanted;
     const { oldId, name, peerUrls, isVoter, notes } = this.#options;
-    const old = members.find(({ member }) => member.id === oldId)?.member;
+    const { member: old, isReplica: wasReplica } =
+      members.find(({ member }) => member.id === oldId) ?? {};
     const noted = notes.read();
     const urls = peerUrls.length > 0 ? peerUrls : (noted?.peerUrls ?? old?.peerUrls ?? []);
     if (urls.length === 0) {
@@ -135,7 +136,8 @@ export class Replacement {
     const called = name || noted?.name || old?.name || known?.member.name || "";
     if (called === "") throw badArgs("the new member needs a name: --name");
     const isLearner = !isVoter && (noted?.isLearner ?? old?.isLearner ?? false);
-    this.#wanted = { name: called, peerUrls: urls, isLearner };
+    const isReplica = isLearner && (noted?.isReplica ?? wasReplica) === true;
+    this.#wanted = { name: called, peerUrls: urls, isLearner, ...(isReplica && { isReplica }) };
     return this.#wanted;
   }
 
@@ -154,10 +156,7 @@ export class Replacement {
       }
       case "add":
         await this.#change("add", () => changes.add(wanted.peerUrls, !isVoter));
-        return tell(
-          io,
-          `2. added ${wanted.peerUrls.join(",")} as a ${isVoter ? "voter" : "learner"}`,
-        );
+        return tell(io, `2. added ${wanted.peerUrls.join(",")} as a ${roleOf(wanted, isVoter)}`);
       case "start":
         return await this.#start(step.fresh, view, wanted);
       case "catch up":
@@ -204,11 +203,15 @@ export class Replacement {
     });
   }
 
-  async #start(fresh: MemberView, view: ClusterView, { name }: ReplaceNotes): Promise<void> {
+  async #start(fresh: MemberView, view: ClusterView, wanted: ReplaceNotes): Promise<void> {
     const { io, exec } = this.#options;
+    const { name, isReplica } = wanted;
     const { member } = fresh;
     const all = view.members.map((one) => one.member);
-    const variables = startVariables(all, member, name);
+    const variables: Record<string, string> = {
+      ...startVariables(all, member, name),
+      ...(isReplica === true && { ETCD_REPLICA: "true" }),
+    };
     if (exec === "") tell(io, startText(hostOf(member.peerUrls[0] ?? ""), variables));
     else {
       const more = { c: variables["ETCD_INITIAL_CLUSTER"] ?? "" };
@@ -273,4 +276,9 @@ function startText(host: string, variables: Readonly<Record<string, string>>): s
     "   Under systemd, append these to /etc/holdfast/holdfast.env and run: systemctl start holdfast",
     "   Set up a new host first (docs/operating/cluster.md#under-systemd).",
   ].join("\n");
+}
+
+function roleOf({ isReplica }: ReplaceNotes, isVoter: boolean): string {
+  if (isVoter) return "voter";
+  return isReplica === true ? "replica, which needs --replica" : "learner";
 }

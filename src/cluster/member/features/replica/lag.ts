@@ -15,6 +15,7 @@ const SAVE_PERIOD_MS = 5_000;
 export interface LagOptions {
   readonly barrier: Pick<ReadBarrier, "readIndex">;
   readonly state: CurrentState<"backend" | "pacer">;
+  readonly lifecycle: { readonly isPublished: boolean };
   readonly disk: Disk;
   readonly paths: DataDirectory;
   readonly clock: Clock;
@@ -23,6 +24,7 @@ export interface LagOptions {
 
 export class Lag {
   readonly #options: LagOptions;
+  readonly #openedMs: number;
   /** On the monotonic clock. Undefined until the replica has caught up for the first time. */
   #currentAtMs: number | undefined;
   #savedMs: number | undefined;
@@ -34,6 +36,7 @@ export class Lag {
   /** `savedWallMs` is what an earlier run has saved. */
   constructor(options: LagOptions, savedWallMs: number | undefined) {
     this.#options = options;
+    this.#openedMs = options.clock.monotonicMs();
     if (savedWallMs === undefined) return;
     const { clock } = options;
     this.#currentAtMs = clock.monotonicMs() - Math.max(0, clock.wallMs() - savedWallMs);
@@ -41,8 +44,10 @@ export class Lag {
   }
 
   get ms(): number | undefined {
-    if (this.#currentAtMs === undefined) return undefined;
-    return this.#options.clock.monotonicMs() - this.#currentAtMs;
+    const { lifecycle, clock } = this.#options;
+    // It serves before the first probe ends. Its attributes entry followed all earlier writes.
+    const atMs = this.#currentAtMs ?? (lifecycle.isPublished ? this.#openedMs : undefined);
+    return atMs === undefined ? undefined : clock.monotonicMs() - atMs;
   }
 
   tick(nowMs: number): void {
