@@ -5,6 +5,7 @@ import {
   GRPC_OVERHEAD_BYTES,
   LEASE_TTL_SECONDS_MAX,
   QUOTA_BYTES_DEFAULT,
+  REPLICAS_MAX,
   REQUEST_BYTES_MAX,
   TXN_OPS_MAX,
 } from "#base";
@@ -81,6 +82,7 @@ test("limits page: requests → the values in the code", () => {
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
     "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
     "[Quotas](operating/quotas.md)": [QUOTAS_MAX, NAME_BYTES_MAX],
+    "[Replicas](operating/replicas.md)": [REPLICAS_MAX],
     "Store size": [QUOTA_BYTES_DEFAULT],
   });
 });
