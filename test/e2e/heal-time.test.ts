@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { openSync, readSync, closeSync, statSync, writeSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { median } from "../../bench/ratio.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { IS_IDLE } from "../harness/long-suite.ts";
@@ -145,6 +146,5 @@ test(`repair time: a value is corrupted in a ${MEGABYTES} MB store → the membe
     assert.ok(tookMs <= HEALED_MS_WANTED, `${tookMs} ms`);
     slowdowns.push(slowdown);
   }
-  const median = slowdowns.sort((a, b) => a - b)[TIMED_REPAIRS >> 1] ?? Number.NaN;
-  assert.ok(median <= SLOWER_MAX, `writes were slower by these factors: ${slowdowns.join(", ")}`);
+  assert.ok(median(slowdowns) <= SLOWER_MAX, `writes were slower by ${slowdowns.join(", ")} times`);
 });

@@ -9,10 +9,10 @@ const MIB = 1024 * 1024;
  * A task that can process 500 MiB a second, beside clients that cause a WAL sync every 10 ms.
  * `syncMs` gets the MiB of the last 100 ms, and returns undefined if there are no writes.
  */
-function setUp() {
+function setUp({ earlier = { syncs: 0, syncMs: 0 }, quietMs = 2 } = {}) {
   const time = new ManualTime();
   const world = {
-    syncMs: (_recent: number): number | undefined => 2,
+    syncMs: (_recent: number): number | undefined => quietMs,
     hasReads: false,
     lateMs: 0,
     blockedMs: 0,
@@ -22,13 +22,14 @@ function setUp() {
     every: () => assert.fail("the pacer needs no periodic timer"),
     soon: (run) => void time.after(world.lateMs, run),
   });
-  const totals = { syncs: 0, syncMs: 0, reads: 0 };
+  const totals = { ...earlier, reads: 0, recentSyncMs: quietMs };
   const steps: number[] = [];
   const stepsIn = (ms: number) => steps.filter((atMs) => atMs > time.monotonicMs() - ms).length;
   time.every(10, () => {
     const syncMs = world.syncMs(stepsIn(100));
     totals.syncs += syncMs === undefined ? 0 : 1;
     totals.syncMs += syncMs ?? 0;
+    if (syncMs !== undefined) totals.recentSyncMs += (syncMs - totals.recentSyncMs) / 128;
     totals.reads += Number(world.hasReads);
   });
   pacer.observe(() => ({ ...totals }));
@@ -61,6 +62,20 @@ test("MaintenancePacer: syncs suffer above some rate → it stays just below tha
   const found = rate(2, 10);
   assert.ok(found > 50 && found < 100, `${found} MiB/s`);
   assert.ok(pacer.metrics.slowdowns < 20, `${pacer.metrics.slowdowns} of 120 windows were slow`);
+});
+
+test("MaintenancePacer: an earlier burst had slow syncs → it does not count as quiet", () => {
+  const { world, rate } = setUp({ earlier: { syncs: 10_000, syncMs: 200_000 } });
+  world.syncMs = (recent) => (recent > 10 ? 8 : 2);
+  const found = rate(1, 2);
+  assert.ok(found > 50 && found < 100, `${found} MiB/s`);
+});
+
+test("MaintenancePacer: syncs of a fast disk take three times as long → it slows down", () => {
+  const { world, rate } = setUp({ quietMs: 0.4 });
+  world.syncMs = (recent) => (recent > 10 ? 1.2 : 0.4);
+  const found = rate(2, 10);
+  assert.ok(found > 50 && found < 125, `${found} MiB/s`);
 });
 
 test("MaintenancePacer: the event loop stays late → the lowest rate, until the clients leave", () => {

@@ -21,7 +21,7 @@ const WINDOW_MS = 100;
 const IDLE_MS = 2_000;
 /** Clients are affected if the mean WAL sync exceeds its quiet value by this factor and margin. */
 const SYNC_FACTOR = 1.5;
-const SYNC_MARGIN_MS = 1;
+const SYNC_MARGIN_MS = 0.25;
 /** They are also affected if the event loop runs this late on average. */
 const LOOP_DELAY_MS_MAX = 5;
 /** The weight of one window in the quiet value. */
@@ -29,8 +29,10 @@ const QUIET_WEIGHT = 1 / 16;
 /** A task that fell behind the rate may catch up by at most this long. */
 const LATE_MS_MAX = 20;
 
-/** Totals since the member started. */
 export interface ClientActivity {
+  /** The mean of the last WAL syncs. Undefined before the first. */
+  readonly recentSyncMs: number | undefined;
+  /** This and the following are totals since the member started. */
   readonly syncs: number;
   readonly syncMs: number;
   readonly reads: number;
@@ -58,7 +60,7 @@ export interface PacedTask {
   rest(step: Step): Promise<void>;
 }
 
-const NO_ACTIVITY: ClientActivity = { syncs: 0, syncMs: 0, reads: 0 };
+const NO_ACTIVITY: ClientActivity = { recentSyncMs: undefined, syncs: 0, syncMs: 0, reads: 0 };
 
 export class MaintenancePacer {
   readonly #clock: Clock;
@@ -129,10 +131,12 @@ export class MaintenancePacer {
     const syncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : undefined;
     const hadClients = syncs > 0 || now.reads > before.reads;
     if (hadClients) this.#lastClientMs = nowMs;
-    if (wasIdle) this.#quietSyncMs = syncMs ?? this.#quietSyncMs;
+    // A quiet value from an earlier burst of writes would hide the effect of this task.
+    if (wasIdle || (now.recentSyncMs ?? Infinity) < (this.#quietSyncMs ?? Infinity))
+      this.#quietSyncMs = now.recentSyncMs;
     if (wasIdle || nowMs - this.#lastClientMs > IDLE_MS) this.#rate = Infinity;
     else this.#adjust(hadClients && this.#areClientsAffected(syncMs), nowMs);
-    if (syncMs !== undefined) this.#learn(syncMs);
+    if (!wasIdle && syncMs !== undefined) this.#learn(syncMs);
     this.#window = { startMs: nowMs, before: now, bytes: 0, wakeUps: 0, lateMs: 0 };
   }
 

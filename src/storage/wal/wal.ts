@@ -38,12 +38,22 @@ export interface WalOptions {
   readonly preallocateBytes?: number;
 }
 
+const RECENT_FSYNCS = 128;
+
 /**
  * Histogram `etcd_disk_wal_fsync_duration_seconds` and counter `etcd_disk_wal_write_bytes_total`.
  */
 export class WalMetrics {
   readonly fsyncSeconds = new Histogram(exponentialBounds(0.001, 2, 14));
   readonly writeBytes = new Counter();
+  /** A moving average over about RECENT_FSYNCS syncs. Undefined before the first. */
+  recentFsyncMs: number | undefined;
+
+  observeFsync(ms: number): void {
+    this.fsyncSeconds.observe(ms / 1000);
+    const recentMs = this.recentFsyncMs ?? ms;
+    this.recentFsyncMs = recentMs + (ms - recentMs) / RECENT_FSYNCS;
+  }
 }
 
 /** The initial state of a WAL that was just created or reopened. */
@@ -343,7 +353,7 @@ export class Wal {
         if (overlap !== undefined) await overlap;
         const startMs = this.#clock.monotonicMs();
         await this.#pages.write(this.#file, bytes, offset);
-        this.metrics.fsyncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
+        this.metrics.observeFsync(this.#clock.monotonicMs() - startMs);
         this.metrics.writeBytes.add(bytes.length);
         if (segment !== undefined) {
           await this.#name(segment);

@@ -100,7 +100,8 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
   const reads = new LocalReads({ state, watch, repair, stateRepair });
   pacer.observe(() => {
     const { count, sum } = wal.metrics.fsyncSeconds;
-    return { syncs: count, syncMs: sum * 1_000, reads: reads.ranges };
+    const recentSyncMs = wal.metrics.recentFsyncMs;
+    return { syncs: count, syncMs: sum * 1_000, recentSyncMs, reads: reads.ranges };
   });
   // The WAL may be needed to rebuild a store that is not trusted.
   const isTrusted = (): boolean =>
