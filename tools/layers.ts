@@ -54,6 +54,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   backend: { uses: ["snapshot"], never: ["protocol"], ...PROCESS },
   snapshot: { never: ["protocol"] },
 
+  lineage: { never: DATA_MODEL },
   mvcc: { never: DATA_MODEL },
   watch: { uses: ["mvcc"], never: DATA_MODEL },
   feature: { uses: ["mvcc"], never: DATA_MODEL },
@@ -63,11 +64,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
   alarm: { uses: ["feature"], never: DATA_MODEL },
   quotas: { uses: ["feature", "mvcc"], never: DATA_MODEL },
   apply: {
-    uses: ["alarm", "auth", "feature", "lease", "mvcc", "quotas", "v2store"],
+    uses: ["alarm", "auth", "feature", "lease", "lineage", "mvcc", "quotas", "v2store"],
     never: [...DATA_MODEL, "snapshot"],
   },
   datadir: {
-    uses: ["alarm", "apply", "auth", "lease", "mvcc", "quotas", "v2store"],
+    uses: ["alarm", "apply", "auth", "lease", "lineage", "mvcc", "quotas", "v2store"],
     never: ["protocol"],
   },
 

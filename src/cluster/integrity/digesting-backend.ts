@@ -12,6 +12,8 @@ import {
   type AppliedPoint,
   type Backend,
   CLUSTER_ANCESTRY,
+  CLUSTER_LINEAGE,
+  CLUSTER_LINEAGE_HEAD,
   CLUSTER_ORIGIN,
   type Compression,
   META_DIGEST,
@@ -32,6 +34,8 @@ const SCRUB_PROGRESS = "finishedCompactRev";
 const OPTIONAL_ROWS = [
   CLUSTER_ORIGIN,
   CLUSTER_ANCESTRY,
+  CLUSTER_LINEAGE,
+  CLUSTER_LINEAGE_HEAD,
   ...Object.values(RECORDS).map(({ key }) => key),
 ];
 
@@ -49,6 +53,8 @@ function isOptional(table: Table, key: Buffer): boolean {
 export class DigestingBackend implements Backend {
   readonly chain: StateChain;
   readonly effects = new EffectLog();
+  /** Writes other rows that describe the applied index, in the same batch as the digest. */
+  beforeCommit: (() => void) | undefined;
   readonly #inner: Backend;
   readonly openBboltSnapshot?: NonNullable<Backend["openBboltSnapshot"]>;
   readonly openFile?: () => Promise<StoreFile>;
@@ -144,6 +150,7 @@ export class DigestingBackend implements Backend {
     const { chain } = this;
     // A digest of another index is ignored at the next start, which would hide a divergence.
     assert(chain.index === this.#inner.applied.index, "the digest must follow the applied index");
+    this.beforeCommit?.();
     if (!chain.isKnown || chain.index === this.#written) return;
     this.#written = chain.index;
     this.#inner.put("meta", META_DIGEST, encodeStateDigest(chain.current));

@@ -37,7 +37,12 @@ export interface MemberAttributesSet extends Partial<Record<RecordName, string>>
   kind: "memberAttributesSet";
   memberId: bigint;
   attributes: MemberAttributes;
+  /** As JSON, the spans of another history that an operator has given up (#lineage). */
+  waived?: string;
 }
+
+/** A field that etcd and Holdfast up to 0.5 skip. */
+const WAIVED_TAG = 111 * 8 + 2;
 
 export const MEMBER_ATTRIBUTES_CODEC = entryCodec<MemberAttributesSet>(
   1301,
@@ -48,6 +53,7 @@ export const MEMBER_ATTRIBUTES_CODEC = entryCodec<MemberAttributesSet>(
       const record = RECORD_NAMES.find((name) => RECORDS[name].field * 8 + 2 === tag);
       if (tag === 8) set.memberId = reader.bigUint();
       else if (tag === 18) readAttributes(reader, set.attributes);
+      else if (tag === WAIVED_TAG) set.waived = reader.utf8();
       else if (record !== undefined) set[record] = reader.utf8();
       else reader.skip(tag);
     }
@@ -67,6 +73,9 @@ export const MEMBER_ATTRIBUTES_CODEC = entryCodec<MemberAttributesSet>(
       writer.uint(RECORDS[name].field * 8 + 2);
       writer.utf8(set[name]);
     }
+    if (set.waived === undefined) return;
+    writer.uint(WAIVED_TAG);
+    writer.utf8(set.waived);
   },
 );
 

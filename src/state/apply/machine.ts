@@ -15,6 +15,7 @@ import { assert, type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from 
 import { Code, EtcdError, errors } from "#errors";
 import type { Applied } from "#feature";
 import type { Lessor } from "#lease";
+import { LineageRecorder } from "#lineage";
 import type { KeyAt, RevisionChanges, Store, WriteTransaction } from "#mvcc";
 import { type Excess, quotaRefusalOf, type QuotaTable, type Tally } from "#quotas";
 import type { V2Store } from "#v2store";
@@ -96,6 +97,7 @@ class StateMachine implements Machine {
   readonly v2: V2Store;
   readonly quotas: QuotaTable;
   readonly bootstrap: BootstrapRecord;
+  readonly lineage: LineageRecorder;
   readonly #backend: Backend;
   readonly #store: Store;
   readonly #lessor: Lessor;
@@ -126,6 +128,7 @@ class StateMachine implements Machine {
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
     this.bootstrap = new BootstrapRecord(parts.backend, () => this.holdsData);
+    this.lineage = LineageRecorder.open(parts.backend, parts.store.currentRevision);
     this.clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#featuresInUse = new FeaturesInUse(this.stored);
     this.incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
@@ -149,19 +152,26 @@ class StateMachine implements Machine {
     if (index <= this.#backend.applied.index) return ALREADY_APPLIED;
     const revision = this.#store.currentRevision;
     const outcome = this.#dispatch(index, request, isWaited);
-    if (Symbol.iterator in outcome) return SlicedTask.start(this.#complete(index, term, outcome));
+    if (Symbol.iterator in outcome)
+      return SlicedTask.start(this.#complete(index, term, request, outcome));
     this.#assertRevision(revision, outcome);
-    this.#backend.setApplied({ index, term });
+    this.#setApplied(index, term, request);
     return outcome;
   }
 
-  *#complete(index: number, term: number, work: Sliced<ApplyOutcome>): Sliced<ApplyOutcome> {
+  *#complete(
+    index: number,
+    term: number,
+    request: RaftRequest,
+    work: Sliced<ApplyOutcome>,
+  ): Sliced<ApplyOutcome> {
     const revision = this.#store.currentRevision;
     const outcome = yield* work;
     assert(index > this.appliedIndex, "apply: an entry must not overtake a partly applied one");
     this.#assertRevision(revision, outcome);
     this.#featuresInUse.record();
-    this.advance(index, term);
+    this.bootstrap.enterTerm(term);
+    this.#setApplied(index, term, request);
     return outcome;
   }
 
@@ -176,6 +186,11 @@ class StateMachine implements Machine {
     if (index <= this.#backend.applied.index) return;
     // Each term begins with an empty entry, which is applied through this method.
     this.bootstrap.enterTerm(term);
+    this.#setApplied(index, term, undefined);
+  }
+
+  #setApplied(index: number, term: number, request: RaftRequest | undefined): void {
+    this.lineage.record(index, term, request, this.#store.currentRevision);
     this.#backend.setApplied({ index, term });
   }
 

@@ -5,6 +5,7 @@
 import type { SlicedTask } from "#base";
 import type { Authorizer, AuthReader } from "#auth";
 import type { EtcdError } from "#errors";
+import type { LineageRecorder } from "#lineage";
 import type { RevisionChanges } from "#mvcc";
 import type { QuotaReader } from "#quotas";
 import type { V2Reader } from "#v2store";
@@ -94,6 +95,8 @@ export interface Machine {
   /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin">;
+  /** Which writes the store holds. Whoever commits the backend calls `save` first. */
+  readonly lineage: Pick<LineageRecorder, "copy" | "current" | "save">;
   /** The state of each stored feature. Only entries may change it. */
   readonly stored: States;
   /** The members as of the applied index, sorted by id. */

@@ -17,6 +17,7 @@ import { migrateAuthMode } from "#auth";
 import { type Backend, shouldCommit } from "#backend";
 import { assert, unlessMalformed } from "#base";
 import { openLessor } from "#lease";
+import type { Lineage } from "#lineage";
 import { openStore, type Store } from "#mvcc";
 import {
   type ConfChange,
@@ -70,6 +71,10 @@ export class Replay {
     return this.store.currentRevision;
   }
 
+  get lineage(): Lineage {
+    return this.#machine.lineage.current;
+  }
+
   members(): readonly MemberRecord[] {
     return this.#machine.members();
   }
@@ -84,10 +89,15 @@ export class Replay {
       if (this.revision >= lastRevision) break;
       this.#apply(entry);
       if ((position + 1) % SLICE_ENTRIES !== 0) continue;
-      await (shouldCommit(backend, 0) ? backend.commit() : this.#yieldToLoop());
+      await (shouldCommit(backend, 0) ? this.#commit() : this.#yieldToLoop());
     }
-    await backend.commit();
+    await this.#commit();
     await this.#compactIfDue();
+  }
+
+  #commit(): Promise<void> {
+    this.#machine.lineage.save(this.backend);
+    return this.backend.commit();
   }
 
   /**

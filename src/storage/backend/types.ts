@@ -43,6 +43,9 @@ export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 /** Key in table `cluster` of the incarnations that a restored cluster came from. */
 export const CLUSTER_ANCESTRY = Buffer.from("ancestry");
+/** Keys in table `cluster` of the record of which writes the store holds (#lineage). */
+export const CLUSTER_LINEAGE = Buffer.from("lineage");
+export const CLUSTER_LINEAGE_HEAD = Buffer.from("lineage-head");
 
 /** The file name of a new store. */
 export const STORE_FILE_NAME = "data-000001.mdb";

@@ -7,11 +7,16 @@ import type { BucketSource } from "./types.ts";
 
 /** `meta` keys that can differ between consistent members. Only the Hash RPC skips them. */
 const LOCAL_META = new Set(["consistent_index", "term", "storageVersion"]);
+/** Members that were upgraded at different times have recorded different parts of the lineage. */
+const LOCAL_ROWS = new Map([
+  ["meta", LOCAL_META],
+  ["cluster", new Set(["lineage", "lineage-head"])],
+]);
 
 export class DbHash {
   readonly #leavesLocalOut: boolean;
   #crc = 0;
-  #isMeta = false;
+  #leftOut: ReadonlySet<string> | undefined;
   rowCount = 0;
 
   constructor(options: { leavesLocalOut: boolean }) {
@@ -20,12 +25,12 @@ export class DbHash {
 
   bucket(name: string): void {
     this.#crc = crc32c(this.#crc, Buffer.from(name, "utf8"));
-    this.#isMeta = name === "meta";
+    this.#leftOut = this.#leavesLocalOut ? LOCAL_ROWS.get(name) : undefined;
   }
 
   row(key: Buffer, value: Buffer): void {
     this.rowCount += 1;
-    if (this.#isMeta && this.#leavesLocalOut && LOCAL_META.has(key.latin1Slice())) return;
+    if (this.#leftOut?.has(key.latin1Slice()) === true) return;
     this.#crc = crc32c(crc32c(this.#crc, key), value);
   }
 

@@ -160,6 +160,7 @@ export class LocalStore {
       alarms: this.alarmSet,
       settings: this.#applySettings,
     });
+    backend.beforeCommit = () => this.machine.lineage.save(backend);
     this.quota = new BackendQuota(
       backend,
       settings.quotaBytes,

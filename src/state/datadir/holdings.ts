@@ -1,0 +1,42 @@
+/** Reads which writes a member holds, in its store and in the rest of its WAL. */
+import type { Backend } from "#backend";
+import type { Disk } from "#io";
+import { type Lineage, LineageRecorder } from "#lineage";
+import { readWal, walExists } from "#wal";
+import type { Entry } from "#wire";
+import { requestOf } from "./replay.ts";
+
+export interface KnownHoldings {
+  readonly committed: Lineage;
+  readonly logged: Lineage;
+}
+
+/** `entries` follow those that `applied` has recorded, and are committed up to `commit`. */
+export function holdingsOf(
+  applied: Pick<LineageRecorder, "copy">,
+  entries: readonly Entry[],
+  commit: number,
+): KnownHoldings {
+  const recorder = applied.copy();
+  let committed: Lineage | undefined;
+  for (const entry of entries) {
+    if (entry.index > commit) committed ??= recorder.current;
+    recorder.record(entry.index, entry.term, requestOf(entry));
+  }
+  const logged = recorder.current;
+  return { committed: committed ?? logged, logged };
+}
+
+/** For a member that is not running. Rejects with WalCorrupt or a disk error. */
+export async function readHoldings(
+  disk: Disk,
+  walDirectory: string,
+  store: Pick<Backend, "applied" | "get">,
+): Promise<KnownHoldings> {
+  const applied = LineageRecorder.open(store);
+  if (!(await walExists(disk, walDirectory))) return holdingsOf(applied, [], 0);
+  const reader = await readWal(disk, walDirectory, store.applied);
+  const entries: Entry[] = [];
+  for await (const batch of reader.batches()) for (const entry of batch) entries.push(entry);
+  return holdingsOf(applied, entries, reader.hardState.commit);
+}

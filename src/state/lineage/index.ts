@@ -1,0 +1,20 @@
+export {
+  areForked,
+  countLacking,
+  coverage,
+  type Holdings,
+  isWithout,
+  knowsPartOf,
+  overrules,
+  standing,
+} from "./compare.ts";
+export { type Permit, permitToBegin, permitToGiveUp, permitWithoutData } from "./gate.ts";
+export {
+  abridged,
+  EMPTY_LINEAGE,
+  LINEAGE,
+  type Lineage,
+  parseLineage,
+  withDecision,
+} from "./lineage.ts";
+export { LineageRecorder, writeLineage } from "./recorder.ts";

@@ -1,0 +1,198 @@
+/**
+ * Keeps a store's lineage as entries are applied. It reads the entries alone and not their effects,
+ * so a member whose state has diverged still names its spans as its peers do.
+ *
+ * The lineage is two rows of the table `cluster`, outside the state digest. The small one changes
+ * with every commit, and names the applied index. etcd and earlier releases leave it as it is,
+ * which shows that they have applied entries.
+ */
+import { type AppliedPoint, type Backend, CLUSTER_LINEAGE, CLUSTER_LINEAGE_HEAD } from "#backend";
+import { assert } from "#base";
+import { count, type Infer, object, oneOf, parseAs } from "#schema";
+import type { AuthRequest, RaftOperation, RaftRequest } from "#wire";
+import {
+  abridged,
+  EMPTY_LINEAGE,
+  type Lineage,
+  parseLineage,
+  SPAN,
+  spanName,
+  SPANS,
+  SPANS_MAX,
+  withDecision,
+} from "./lineage.ts";
+
+type Head = Infer<typeof HEAD>;
+const HEAD = object({
+  index: count,
+  term: count,
+  revision: count,
+  /** The next write extends `span`, begins a span, or is part of one whose start was not seen. */
+  next: oneOf("extends", "begins", "unnamed"),
+  /** The newest span, if the other row does not have it yet. */
+  span: SPAN.optional(),
+});
+
+const AUTH_READS: readonly AuthRequest["type"][] = [
+  "authenticate",
+  "status",
+  "userGet",
+  "userList",
+  "roleGet",
+  "roleList",
+];
+
+type Rows = Pick<Backend, "applied" | "get">;
+
+/**
+ * Whether an entry is a write that a client could miss. What a cluster does by itself is not:
+ * the other side also compacts, and ends the leases and v2 keys that nobody renews.
+ */
+function isWrite(operation: RaftOperation): boolean {
+  switch (operation.kind) {
+    case "put":
+    case "txn":
+    case "deleteRange":
+    case "leaseGrant":
+      return true;
+    case "auth":
+      return !AUTH_READS.includes(operation.auth.type);
+    case "quota":
+      return operation.action !== "count";
+    case "v2":
+      return operation.request.method !== "SYNC";
+    case "alarm":
+    case "clusterVersionSet":
+    case "compaction":
+    case "downgradeInfoSet":
+    case "leaseCheckpoint":
+    case "leaseRevoke":
+    case "memberAttributesSet":
+    case "range":
+    case "unknown":
+    case "v2FromEtcd":
+      return false;
+  }
+}
+
+export class LineageRecorder {
+  #past: Lineage;
+  #span: { readonly name: string; index: number; writes: number } | undefined;
+  #next: Head["next"];
+  #index: number;
+  #term: number;
+  #revision: number;
+  #savedPast: Lineage | undefined;
+  #savedIndex: number;
+
+  /** Continues from a store's rows. `revision` is the store's, if the caller knows it. */
+  static open(rows: Rows, revision = 1): LineageRecorder {
+    const { index, term } = rows.applied;
+    const head = parseAs(HEAD, rows.get("cluster", CLUSTER_LINEAGE_HEAD)?.toString() ?? "");
+    const past = parseLineage(rows.get("cluster", CLUSTER_LINEAGE)?.toString());
+    if (past !== undefined && head?.index === index && head.term === term)
+      return new LineageRecorder(past, head);
+    const unknown = { ...EMPTY_LINEAGE, unnamedUpTo: index };
+    return new LineageRecorder(unknown, { index, term, revision, next: "unnamed" });
+  }
+
+  private constructor(past: Lineage, { index, term, revision, next, span }: Head) {
+    this.#past = past;
+    this.#span = span && { ...span };
+    this.#next = next;
+    this.#index = index;
+    this.#term = term;
+    this.#revision = revision;
+    this.#savedIndex = index;
+  }
+
+  get current(): Lineage {
+    const past = this.#past;
+    const spans = this.#span === undefined ? past.spans : [...past.spans, { ...this.#span }];
+    return { ...past, spans, revision: this.#revision };
+  }
+
+  /** A recorder that can be given entries which the store has not applied. */
+  copy(): LineageRecorder {
+    return new LineageRecorder(this.#past, this.#head());
+  }
+
+  /** Call it for every entry, in order. `revision` is the store's after it, if that is known. */
+  record(index: number, term: number, request?: RaftRequest, revision?: number): void {
+    assert(index > this.#index, "lineage: entries must be recorded in order");
+    if (term !== this.#term) this.#next = "begins";
+    this.#index = index;
+    this.#term = term;
+    if (request === undefined) return;
+    const { operation } = request;
+    const counts = isWrite(operation);
+    this.#revision =
+      revision ?? this.#revision + Number(counts || operation.kind === "leaseRevoke");
+    if (counts) return this.#write(request);
+    if (operation.kind !== "memberAttributesSet") return;
+    if (operation.waived !== undefined) this.#waive(request, operation.waived);
+    // Each start publishes the member. One that was just upgraded can name the writes after that.
+    else if (operation.fleet === undefined) this.#next = "begins";
+  }
+
+  #write(request: RaftRequest): void {
+    const index = this.#index;
+    if (this.#next === "extends") {
+      assert(this.#span !== undefined, "lineage: only an open span is extended");
+      this.#span.index = index;
+      this.#span.writes += 1;
+    } else if (this.#next === "begins") {
+      this.#past = abridged(this.current, SPANS_MAX);
+      this.#span = { name: spanName(this.#seedOf(request)), index, writes: 1 };
+      this.#next = "extends";
+    } else {
+      this.#past = { ...EMPTY_LINEAGE, unnamedUpTo: index };
+    }
+  }
+
+  #waive(request: RaftRequest, json: string): void {
+    const waived = parseAs(SPANS, json) ?? [];
+    const decision = { seed: this.#seedOf(request), index: this.#index, waived };
+    this.#past = withDecision(this.current, decision);
+    this.#span = undefined;
+    this.#next = "begins";
+  }
+
+  /** Copies can put a write at the same term and index, but give it different request IDs. */
+  #seedOf({ header }: RaftRequest): string {
+    return `${this.#term} ${this.#index} ${header.memberPrefix} ${header.sequence}`;
+  }
+
+  #head(): Head {
+    const [index, term, revision] = [this.#index, this.#term, this.#revision];
+    return { index, term, revision, next: this.#next, span: this.#span };
+  }
+
+  /** Call it before each commit of the store. */
+  save(backend: Pick<Backend, "put">): void {
+    if (this.#index === this.#savedIndex) return;
+    if (this.#past !== this.#savedPast) putRow(backend, CLUSTER_LINEAGE, this.#past);
+    putRow(backend, CLUSTER_LINEAGE_HEAD, this.#head());
+    this.#savedPast = this.#past;
+    this.#savedIndex = this.#index;
+  }
+}
+
+/** Stores the lineage of a new history, whose log begins after `point`. */
+export function writeLineage(
+  backend: Pick<Backend, "put">,
+  lineage: Lineage,
+  { index, term }: AppliedPoint,
+): void {
+  putRow(backend, CLUSTER_LINEAGE, lineage);
+  putRow(backend, CLUSTER_LINEAGE_HEAD, {
+    index,
+    term,
+    revision: lineage.revision,
+    next: "begins",
+  });
+}
+
+function putRow(backend: Pick<Backend, "put">, key: Buffer, row: Head | Lineage): void {
+  backend.put("cluster", key, Buffer.from(JSON.stringify(row)));
+}
