@@ -174,7 +174,8 @@ export class BackupService {
     if (source.isQuarantined) this.#timeline.clear();
     else if (this.#own !== undefined) {
       const { applied, revision } = source.position;
-      const mark = { ...applied, revision, timeMs: clock.wallMs(), atMs: nowMs };
+      const lineage = source.lineageRecorder.current;
+      const mark = { ...applied, revision, lineage, timeMs: clock.wallMs(), atMs: nowMs };
       this.#timeline.record(mark, this.metrics.archivedIndex);
     }
     const error = this.#archive.error ?? this.#snapshots.failure?.error;

@@ -10,10 +10,12 @@ import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
 import { type Marker, readAncestorsMarker, readMarker } from "./marker-files.ts";
 import {
+  type LineageFileName,
   type SnapshotFileName,
   type SegmentFileName,
   plainNameOf,
   readCompressedName,
+  readLineageName,
   readName,
 } from "./names.ts";
 
@@ -26,6 +28,7 @@ interface Stored {
 }
 export type SnapshotFile = SnapshotFileName & Stored;
 export type SegmentFile = SegmentFileName & Stored;
+export type LineageFile = LineageFileName & Stored;
 export type BackupFile = SnapshotFile | SegmentFile;
 
 export interface Chain {
@@ -37,6 +40,7 @@ export interface Chain {
   readonly segments: readonly SegmentFile[];
   /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
+  readonly lineages?: readonly LineageFile[];
   readonly markers?: readonly Marker[];
   /** The incarnations that the cluster was restored from, if the directory records them. */
   readonly ancestors?: readonly string[];
@@ -95,6 +99,10 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     return named && Object.assign(named, object, { path: pathIn(directory, object.name) });
   });
   const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
+  const lineages = objects.flatMap(({ name }) => {
+    const named = readLineageName(name);
+    return named === undefined ? [] : [{ ...named, path: pathIn(directory, name) }];
+  });
   const markers = objects.flatMap(({ name }) => readMarker(name) ?? []);
   const lists = objects.map(({ name }) => readAncestorsMarker(name)).filter((one) => !!one);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
@@ -106,6 +114,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     snapshots,
     segments,
     ...(compressed.length > 0 && { compressed }),
+    ...(lineages.length > 0 && { lineages }),
     ...(markers.length > 0 && { markers }),
     ...(lists.length > 0 && { ancestors: lists.flat() }),
   };
@@ -192,8 +201,8 @@ export function latestFilesOf(chain: Chain): BackupFile[] {
 }
 
 /** The index of the last entry that a file covers. */
-export function endOf(file: SnapshotFileName | SegmentFileName): number {
-  return file.kind === "snapshot" ? file.index : file.last;
+export function endOf(file: SnapshotFileName | SegmentFileName | LineageFileName): number {
+  return file.kind === "segment" ? file.last : file.index;
 }
 
 /** Yields the WAL files that follow `index` without a gap, preferring those that reach further. */

@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { closing, codeOf, ignoring, parentOf } from "#base";
 import { LOST_AND_FOUND, writeChunks } from "#datadir";
 import type { Disk, ObjectListing, ObjectStore } from "#io";
-import { PART_SUFFIX, readCompressedName, readName } from "./names.ts";
+import { PART_SUFFIX, readCompressedName, readLineageName, readName } from "./names.ts";
 
 const READ_BYTES = 1024 * 1024;
 
@@ -46,7 +46,8 @@ export class DirectoryStore implements ObjectStore {
     const directories: string[] = [];
     for (const name of await this.#namesIn(directory)) {
       if (name <= after || name === LOST_AND_FOUND || name.endsWith(PART_SUFFIX)) continue;
-      const isBackup = (readName(name) ?? readCompressedName(name)) !== undefined;
+      const isBackup =
+        (readName(name) ?? readLineageName(name) ?? readCompressedName(name)) !== undefined;
       if (isBackup || (await this.#isFile(`${this.describe(directory)}/${name}`))) {
         objects.push({ name });
       } else {

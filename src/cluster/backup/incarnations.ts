@@ -86,7 +86,7 @@ function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
 }
 
 /** Its ID, and the cluster ID under which it was backed up before it had one. */
-function namesOf({ chains }: Incarnation): string[] {
+export function namesOf({ chains }: Incarnation): string[] {
   return chains.map(({ directory }) => readHistoryName(historyNameOf(directory)).incarnation);
 }
 

@@ -4,7 +4,13 @@ export { endOf, type RestoreTarget } from "./chain.ts";
 export { BackupRefused } from "./errors.ts";
 export { readMeta } from "./snapshot-reader.ts";
 export { type HistoryInventory, readInventory } from "./inventory.ts";
-export { hasBackups, listBackups, listIncarnations, locatePlan } from "./locate.ts";
+export {
+  hasBackups,
+  listBackups,
+  listIncarnations,
+  locatePlan,
+  readBackupHistories,
+} from "./locate.ts";
 export { materialize } from "./materialize.ts";
 export {
   type BackupLocation,
@@ -15,6 +21,7 @@ export {
 } from "./location.ts";
 export { loggedRestore, restoreBackups } from "./restore-backups.ts";
 export type { RetentionPolicy, RetentionTier } from "./retention.ts";
+export { type BackupHistory, chooseHistory } from "./succession.ts";
 export { openSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";
 export { windowMaxMs } from "./limits.ts";

@@ -31,7 +31,9 @@ import {
 import type { BackupLocation } from "./location.ts";
 import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
+import { historiesOf } from "./read-histories.ts";
 import { shortfallOf } from "./shortfall.ts";
+import type { BackupHistory } from "./succession.ts";
 
 /** A result of `listBackups`. The functions that are given one do not list the location again. */
 type Listing = readonly Chain[];
@@ -171,6 +173,14 @@ export async function listIncarnations(
   listing?: Listing,
 ): Promise<Incarnation[]> {
   return groupByIncarnation((listing ?? (await listBackups(store))).filter(hasFiles));
+}
+
+/** The newest state of each history in `location`. Rejects if it cannot be read completely. */
+export async function readBackupHistories(
+  { store }: BackupLocation,
+  listing?: Listing,
+): Promise<BackupHistory[]> {
+  return historiesOf(store, (listing ?? (await listBackups(store))).filter(hasFiles));
 }
 
 /** Whether `location` holds any backups. Rejects if that cannot be determined. */

@@ -16,6 +16,7 @@ import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
 import { BackupStopped } from "./errors.ts";
 import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, collectMsFor, SEGMENTS_MAX } from "./limits.ts";
+import { writeLineageFile } from "./lineage-files.ts";
 import { type BackupLocation, pathIn } from "./location.ts";
 import { isPlain, nameSegmentFile, type SegmentFileName } from "./names.ts";
 import type { OwnDirectory } from "./own-directory.ts";
@@ -139,7 +140,7 @@ export class LogArchiver {
     this.#open = undefined;
     const { location, own, directory, isAbandoned, metrics, clock } = this.#options;
     const startMs = clock.monotonicMs();
-    const { timeMs, atMs, ...last } = open.end;
+    const { timeMs, atMs, lineage, ...last } = open.end;
     const { revision, index } = last;
     assert(open.first - 1 === this.#archived?.index, "a WAL file must continue the archive");
     assert(index >= open.first, "the archive must only advance");
@@ -148,9 +149,10 @@ export class LogArchiver {
     const isReadInPlace = location.local !== undefined && isPlain(encoding);
     const mark = !isReadInPlace && { fingerprint: await this.#fingerprintAt(last) };
     const range = { first: open.first, last: index };
-    const { name } = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
-    const path = pathIn(directory, name);
+    const file = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
+    const path = pathIn(directory, file.name);
     await own.claim(directory, path, index);
+    await writeLineageFile(location.store, directory, file, lineage);
     const chunks = location.encode(this.#chunksOf(open));
     let bytes = 0;
     async function* counted(): AsyncGenerator<Uint8Array> {
@@ -199,7 +201,14 @@ export class LogArchiver {
       this.#completeMs = clock.monotonicMs();
       return;
     }
-    const end = { ...applied, revision, timeMs: clock.wallMs(), atMs: clock.monotonicMs() };
+    const lineage = source.lineageRecorder.current;
+    const end = {
+      ...applied,
+      revision,
+      lineage,
+      timeMs: clock.wallMs(),
+      atMs: clock.monotonicMs(),
+    };
     this.#open ??= this.#begin(this.#archived, end);
     this.#open.end = end;
     await this.#fill(this.#open);

@@ -4,6 +4,8 @@
  *
  *   continues_<history>   The log was backed up there before the cluster had an incarnation.
  *   beside_<history>      The cluster still had a quorum when that later incarnation was backed up.
+ *   copies_<incarnation>  The fleet was declared a separate copy of that one.
+ *   replaces_<incarnation>  The fleet was recovered to take the place of that one.
  *   ancestors_<a>-<b>     The cluster was restored from incarnation a, and that one from b. With
  *                         `none`, from data that names no incarnation.
  */
@@ -11,13 +13,14 @@ import type { ObjectStore } from "#io";
 import { pathIn } from "./location.ts";
 
 export interface Marker {
-  readonly relation: "continues" | "beside";
+  readonly relation: "continues" | "beside" | "copies" | "replaces";
   readonly history: string;
 }
 
 /** Undefined for any other file. */
 export function readMarker(name: string): Marker | undefined {
-  const [, relation, history] = /^(continues|beside)_([0-9a-f]+(?:\.\d+)?)$/.exec(name) ?? [];
+  const [, relation, history] =
+    /^(continues|beside|copies|replaces)_([0-9a-f]+(?:\.\d+)?)$/.exec(name) ?? [];
   return history === undefined ? undefined : { relation: relation as Marker["relation"], history };
 }
 

@@ -4,6 +4,7 @@
  *
  *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          a snapshot
  *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   an archived WAL file
+ *   2026-11-21T15:04:15.482Z_lineage_i300468.json             its lineage (lineage-files.ts)
  *
  * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
  * the last one in a snapshot, or the first and last in a WAL file.
@@ -110,6 +111,23 @@ export function readName(name: string): SnapshotFileName | SegmentFileName | und
     last,
     ...(fingerprint && { fingerprint }),
   };
+}
+
+export interface LineageFileName {
+  readonly kind: "lineage";
+  readonly timeMs: number;
+  readonly index: number;
+}
+
+export function nameLineageFile(timeMs: number, index: number): string {
+  return `${formatTime(timeMs)}_lineage_i${index}.json`;
+}
+
+/** Undefined for any other name. */
+export function readLineageName(name: string): LineageFileName | undefined {
+  const [, time = "", index] = /^(.{24})_lineage_i(\d{1,16})\.json$/.exec(name) ?? [];
+  if (index === undefined) return undefined;
+  return { kind: "lineage", timeMs: Date.parse(time), index: Number(index) };
 }
 
 function formatTime(timeMs: number): string {

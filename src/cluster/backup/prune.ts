@@ -4,9 +4,10 @@
  */
 import { assert, codeOf, errorText } from "#base";
 import type { ObjectStore } from "#io";
-import { type BackupFile, type Chain, endOf, latestFilesOf } from "./chain.ts";
+import { type BackupFile, type Chain, endOf, latestFilesOf, type LineageFile } from "./chain.ts";
 import { joinChains, type MemberChain } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
+import { outdatedLineageFiles } from "./lineage-files.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { expiredFiles, type Now } from "./retention.ts";
 import type { BackupParts, BackupSettings, BackupSource } from "./types.ts";
@@ -56,7 +57,8 @@ export class Pruner {
     }
     const needed = [chain, joinChains(chains)].flatMap(latestFilesOf);
     assert(!needed.some((file) => expired.has(file)), "pruning must keep the latest state");
-    const removed = await this.#remove([...expired]);
+    const outdated = settings.retentionMs === Infinity ? [] : outdatedLineageFiles(chains);
+    const removed = await this.#remove([...expired], outdated);
     if (settings.retentionMs === Infinity) this.#pause();
     else await this.#cleanFormerMembers(found);
     return {
@@ -80,10 +82,10 @@ export class Pruner {
    * always be restored. After several failures in a row it skips ever more files. A location that
    * forbids deletion then gets few requests, and protected files do not shield later ones.
    */
-  async #remove(files: BackupFile[]): Promise<Set<BackupFile>> {
+  async #remove(backups: BackupFile[], lineages: LineageFile[]): Promise<Set<BackupFile>> {
     const { location, logger } = this.#parts;
     const { store } = location;
-    files.sort((a, b) => endOf(a) - endOf(b));
+    const files = [...backups, ...lineages].sort((a, b) => endOf(a) - endOf(b));
     const removed = new Set<BackupFile>();
     let failure: { readonly path: string; readonly error: string } | undefined;
     let failuresInRow = 0;
@@ -92,10 +94,10 @@ export class Pruner {
       at < files.length;
       at += 2 ** Math.max(0, failuresInRow - PRUNE_FAILURES_MAX)
     ) {
-      const file = files[at] as BackupFile;
+      const file = files[at] as BackupFile | LineageFile;
       try {
         await store.remove(file.path);
-        removed.add(file);
+        if (file.kind !== "lineage") removed.add(file);
         failuresInRow = 0;
       } catch (error) {
         // The member is stopping, which says nothing about the location.

@@ -6,15 +6,18 @@
  * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
 import { assert, closing } from "#base";
+import { requestOf } from "#datadir";
 import type { SnapshotSource, Timer } from "#io";
+import type { Lineage, LineageRecorder } from "#lineage";
 import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
-import { STALLED_MS } from "./limits.ts";
+import { COLLECT_BYTES, STALLED_MS } from "./limits.ts";
+import { writeLineageFile } from "./lineage-files.ts";
 import { pathIn } from "./location.ts";
 import { isPlain, nameSnapshotFile, type SnapshotFileName } from "./names.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { checkSnapshotFile, type CheckSnapshotOptions, withChecksum } from "./snapshot-file.ts";
-import type { BackupParts } from "./types.ts";
+import type { BackupParts, BackupSource } from "./types.ts";
 
 /** What a step of HashKV costs in the pacer. It reads 500 records, or 1 MiB if that is less. */
 const HASH_STEP_BYTES = 256 * 1024;
@@ -47,7 +50,8 @@ export class SnapshotUploader {
     const { source, location, digests, clock } = this.#parts;
     const { local, store, encoding } = location;
     this.#refuseQuarantined();
-    const { revision: revisionBefore } = source.position;
+    const { revision: revisionBefore, applied: before } = source.position;
+    const recorder = source.lineageRecorder.copy();
     const { snapshot, applied, revision } = await source.maintenance.openBboltSnapshot();
     // Date the file after opening the snapshot, so that it holds no write later than its date.
     const timeMs = clock.wallMs();
@@ -57,11 +61,13 @@ export class SnapshotUploader {
     const sent = { bytes: 0 };
     // A copy of the cluster may turn up in the directory at any time during a long upload.
     async function* owned(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      const lineage = await lineageAt(source, recorder, before.index, applied.index);
       for await (const chunk of chunks) {
         own.require(directory);
         yield chunk;
       }
       await own.claim(directory, path, applied.index);
+      if (lineage !== undefined) await writeLineageFile(store, directory, file, lineage);
     }
     const watchdog = this.#watch(snapshot);
     // Start hashing now: by the time the file is verified, the revision may be compacted.
@@ -178,4 +184,22 @@ export class SnapshotUploader {
     }
     return { guard, progressed, end };
   }
+}
+
+/** Advances `recorder` over the entries that were applied while a snapshot was being opened. */
+async function lineageAt(
+  { appliedLog }: BackupSource,
+  recorder: LineageRecorder,
+  recorded: number,
+  wanted: number,
+): Promise<Lineage | undefined> {
+  let index = recorded;
+  while (index < wanted) {
+    const entries = await appliedLog.read(index + 1, wanted + 1, COLLECT_BYTES);
+    if (entries === "released") return undefined;
+    assert(entries.length > 0, "the log must have its applied entries", index);
+    for (const entry of entries) recorder.record(entry.index, entry.term, requestOf(entry));
+    index += entries.length;
+  }
+  return index === wanted ? recorder.current : undefined;
 }

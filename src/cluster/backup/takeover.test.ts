@@ -68,6 +68,9 @@ class Host {
       get isQuarantined() {
         return isQuarantined();
       },
+      get lineageRecorder() {
+        return member.lineageRecorder;
+      },
       get position() {
         return position();
       },
@@ -192,7 +195,7 @@ for (const [fault, set] of Object.entries(FAULTS)) {
       await cluster.disk.list("/backups"),
       [1, 2].map((id) => `${INCARNATION}-${id}`),
     );
-    assert.ok((await cluster.files(2n)).every((name) => name.includes("_log_")));
+    assert.ok((await cluster.files(2n)).every((name) => /_(log|lineage)_/.test(name)));
     await cluster.assertRestorable();
   });
 }

@@ -4,6 +4,7 @@
  * Entries carry no time, so a restore to a time can stop only at the end of a file. A backlog, as
  * after an outage of the location, is therefore cut into files at these marks.
  */
+import type { Lineage } from "#lineage";
 import type { LogPoint } from "#wal";
 
 /** Beyond this, marks are kept half as often. It also bounds the number of files of a backlog. */
@@ -12,6 +13,7 @@ const MARKS_MAX = 1_024;
 /** The last applied entry, and the revision after it, at one moment. */
 export interface Mark extends LogPoint {
   readonly revision: number;
+  readonly lineage: Lineage;
   readonly timeMs: number;
   /** The same moment on the monotonic clock. */
   readonly atMs: number;

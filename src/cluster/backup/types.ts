@@ -2,6 +2,7 @@
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { PeerEncryption } from "#health";
+import type { LineageRecorder } from "#lineage";
 import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Disk, Entropy, Logger, SnapshotSource, Timers } from "#io";
 import type { PacedTask } from "#scheduler";
@@ -26,6 +27,8 @@ export interface BackupSource {
   readonly isQuarantined: boolean;
   /** The applied index and the revision, read at the same moment. */
   readonly position: { readonly applied: AppliedPoint; readonly revision: number };
+  /** Has recorded the entries up to `position`. */
+  readonly lineageRecorder: Pick<LineageRecorder, "copy" | "current">;
   readonly appliedLog: {
     term(index: number): number | undefined;
     read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released">;

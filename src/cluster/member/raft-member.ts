@@ -1,6 +1,6 @@
 /** A running member: the `Member` interface over its core and features. startup/ opens one. */
 import { readAncestors } from "#datadir";
-import type { ApplyResponse, DowngradeInfo } from "#apply";
+import type { ApplyResponse, DowngradeInfo, Machine } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
 import { errors } from "#errors";
@@ -140,6 +140,10 @@ class RunningMember implements CoreMember {
   /** The applied index and the revision, read at the same moment. */
   get position(): { readonly applied: AppliedPoint; readonly revision: number } {
     return { applied: this.core.state.current.backend.applied, revision: this.currentRevision };
+  }
+
+  get lineageRecorder(): Machine["lineage"] {
+    return this.core.state.current.machine.lineage;
   }
 
   status(): MemberStatus {

@@ -37,6 +37,16 @@ export function knowsPartOf(holder: Lineage | undefined, other: Lineage | undefi
   return other.spans.some(({ name }) => known.has(name));
 }
 
+/** As `coverage`, across restores. Those renumber the log, so unnamed writes have any index. */
+export function coverageOfBackup(
+  holder: Lineage | undefined,
+  backup: Lineage | undefined,
+): Coverage {
+  const found = coverage(holder, backup);
+  const mayHold = holder?.unnamedUpTo !== 0 && !knowsPartOf(holder, backup);
+  return found === "lacks" && mayHold ? "unknown" : found;
+}
+
 /** Whether `holder` is known not to have all writes of `other`, be they waived or not. */
 export function isWithout(holder: Lineage | undefined, other: Lineage | undefined): boolean {
   const found = coverage(holder, other);

@@ -2,6 +2,7 @@ export {
   areForked,
   countLacking,
   coverage,
+  coverageOfBackup,
   type Holdings,
   isWithout,
   knowsPartOf,

@@ -1,0 +1,112 @@
+/** Decides which history of backups may be restored in place of the others. Pure. */
+import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
+import { readHistoryName } from "./directory-names.ts";
+import type { Marker } from "./marker-files.ts";
+import { type FileFacts, inferObjection } from "./old-backups.ts";
+
+/** The newest state in the backups of one Raft log. */
+export interface BackupHistory {
+  /** Its directories are named `<name>-<member>`. */
+  readonly name: string;
+  readonly incarnation: string;
+  /** Undefined if a release before 0.6.0 wrote the newest file. */
+  readonly lineage: Lineage | undefined;
+  readonly revision: number;
+  readonly markers?: readonly Marker[];
+  readonly lacksSnapshot?: boolean;
+  /** Used only where lineages cannot be compared. */
+  readonly files?: FileFacts;
+}
+
+/** Why one history does not succeed another, from the most distant relation to the closest. */
+export const OBJECTIONS = {
+  unrelated: "unrelated cluster incarnations, as after a cluster lost its data and started empty",
+  overlap:
+    "cluster incarnations whose revisions overlap, as after a restore without --bump-revision",
+  forked:
+    "cluster incarnations of which none has all writes, as after a restore of an older snapshot",
+  beside: "cluster incarnations that ran at the same time, as after a rehearsal of a restore",
+  diverged:
+    "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy",
+};
+export type Objection = keyof typeof OBJECTIONS;
+const BY_DISTANCE = Object.keys(OBJECTIONS) as Objection[];
+
+/** Undefined if `heir` may be restored in place of `other`. */
+export function objectionTo(heir: BackupHistory, other: BackupHistory): Objection | undefined {
+  const found = coverageOfBackup(heir.lineage, other.lineage);
+  // A clone holds all writes of its idle original, so only an operator can choose between them.
+  if (heir.incarnation === other.incarnation) return found === "waived" ? undefined : "diverged";
+  if (found === "waived" && wasChosenLater(heir.lineage, other.lineage)) return undefined;
+  if (hasMarker(heir, "copies", other)) return "beside";
+  const ranBeside = hasMarker(other, "beside", heir) && !hasMarker(heir, "replaces", other);
+  if (found === "unknown") return inferObjection(heir, other, ranBeside);
+  if (ranBeside) return "beside";
+  if (found !== "lacks") return undefined;
+  return knowsPartOf(heir.lineage, other.lineage) ? "forked" : "unrelated";
+}
+
+function hasMarker(one: BackupHistory, wanted: Marker["relation"], about: BackupHistory): boolean {
+  return (one.markers ?? []).some(
+    ({ relation, history }) =>
+      relation === wanted && readHistoryName(history).incarnation === about.incarnation,
+  );
+}
+
+/** Whether `other` was waived after the restore that began `heir`, which may have been a test. */
+function wasChosenLater(heir: Lineage | undefined, other: Lineage | undefined): boolean {
+  if (heir === undefined || other === undefined) return false;
+  const shared = new Set(other.spans.map(({ name }) => name));
+  const lastShared = heir.spans.findLastIndex(({ name }) => shared.has(name));
+  const waiver = heir.waived.find(({ name }) => name === other.spans.at(-1)?.name);
+  return lastShared >= 0 && waiver?.by !== heir.spans[lastShared + 1]?.name;
+}
+
+/** Those of `others` that `heir` does not succeed. */
+export function uncoveredBy<T extends BackupHistory>(
+  heir: BackupHistory,
+  others: readonly T[],
+): T[] {
+  const covered = new Set(others.filter((one) => objectionTo(heir, one) === undefined));
+  // Records of the past are bounded, so only a history in between may know a distant ancestor.
+  const distant = others.filter(
+    (one) =>
+      objectionTo(heir, one) === "unrelated" &&
+      coverageOfBackup(heir.lineage, one.lineage) === "unknown",
+  );
+  for (const between of covered) {
+    for (const one of distant) if (objectionTo(between, one) === undefined) covered.add(one);
+  }
+  return others.filter((one) => !covered.has(one));
+}
+
+/** Omits incarnations without a snapshot: a cluster lost before its first must come back. */
+export function restorableOf<T extends BackupHistory>(all: readonly T[]): readonly T[] {
+  const whole = new Set(all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation));
+  return whole.size === 0 ? all : all.filter(({ incarnation }) => whole.has(incarnation));
+}
+
+/** The history that succeeds all others, or why an operator must choose. `all` is not empty. */
+export function chooseHistory<T extends BackupHistory>(
+  all: readonly T[],
+): { chosen: T; objection?: undefined } | { chosen?: undefined; objection: Objection } {
+  const histories = restorableOf(all);
+  const rivalsOf = (one: T): T[] =>
+    uncoveredBy(
+      one,
+      histories.filter((other) => other !== one),
+    );
+  const heirs = histories.filter((one) => rivalsOf(one).length === 0);
+  // Several heirs have the same writes, unless one restore was repeated to undo later ones.
+  const isWaived = (one: T): boolean =>
+    heirs.some((other) => coverage(other.lineage, one.lineage) === "waived");
+  const chosen = heirs.findLast((one) => !isWaived(one));
+  if (chosen !== undefined) return { chosen };
+  const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(objectionTo(a, b) ?? "forked");
+  const ranks = histories.flatMap((one) =>
+    rivalsOf(one)
+      .filter((other) => rivalsOf(other).includes(one))
+      .map((other) => Math.max(rank(one, other), rank(other, one))),
+  );
+  return { objection: BY_DISTANCE[Math.min(...ranks)] ?? "forked" };
+}
