@@ -8,7 +8,14 @@ import { isTakenForCopy } from "../host/unconfirmed.ts";
 import { type Placement, settled } from "../record.ts";
 import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";
-import { addReplica, awaitReplicas, explainZones, seedVoterZones, zonesText } from "./replicas.ts";
+import {
+  addReplica,
+  awaitReplicas,
+  awaitServingReplicas,
+  explainZones,
+  seedVoterZones,
+  zonesText,
+} from "./replicas.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { withHostOf } from "./standbys.ts";
 import { blocked, invite, type Plan, seconds, step } from "./step.ts";
@@ -256,7 +263,11 @@ function switchOver(view: FleetView, voters: Voters): Plan | undefined {
   if (staying.length === 0) return undefined;
   // A host that has failed is not awaited, so inviting the next learner would void its invitation.
   const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
-  return addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
+  const next = addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
+  // A site that is cut off has no endpoint to lose.
+  return (
+    next ?? (outside.some(({ isActive }) => isActive) ? awaitServingReplicas(view) : undefined)
+  );
 }
 
 function finishLearner(view: FleetView, voters: Voters): Plan | undefined {

@@ -86,6 +86,27 @@ test("plan: a switchover promotes one, removes one, waits for its replica, and r
   );
 });
 
+test("plan: a replica that is still copying the store holds back the switchover and the next copy", () => {
+  assertSteps(
+    [
+      ["a:e b:e c:e:learner,copying x:w y:w:learner", "[catching-up]"],
+      ["a:e b:e c:e:learner,down x:w y:w:learner", "[catching-up]"],
+      ["a:e b:e c:e:learner,dead x:w y:w:learner", "promote y to a voter"],
+      ["x:w y:w a:e:down c:e:learner,down z:w:learner", "promote z to a voter"],
+      ["x:w y:w z:w a:e:learner,copying", "[catching-up]"],
+      ["x:w y:w z:w a:e:learner,copying b:e:standby", "[catching-up]"],
+    ],
+    WEST,
+  );
+});
+
+test("plan: a restart waits until a replica serves again, and goes on without it after --dead-after", () => {
+  const current = { host: "x", name: "x", boot: "earlier" };
+  const record = { ...EAST, restart: { state: "running", pending: [], current } } as const;
+  assert.equal(next(`${VOTERS} x:w:learner,copying`, record), "[restarting]");
+  assert.equal(next(`${VOTERS} x:w:learner,copying`, record, 60_000), "x is back with version 1");
+});
+
 test("plan: a host that vanishes on its way to being a replica is missed", () => {
   for (const hosts of [`${VOTERS} x:w`, "x:w y:w z:w c:e:learner,joining,dead"]) {
     const removal = plan(view(hosts, WEST), 0);

@@ -3,7 +3,15 @@ import { REPLICAS_MAX } from "#base";
 import { hasVoterZones, mayVoteIn } from "../record.ts";
 import { namesOf, sharesUrl } from "../report.ts";
 import { blocked, invite, type Plan, step } from "./step.ts";
-import { type FleetView, isPlaceOf, type MemberView, replicasOf, votersOf } from "./view.ts";
+import {
+  type FleetView,
+  isDead,
+  isPlaceOf,
+  isServing,
+  type MemberView,
+  replicasOf,
+  votersOf,
+} from "./view.ts";
 
 export function zonesText(zones: readonly string[]): string {
   return zones.map((zone) => zone || '""').join(",");
@@ -27,9 +35,10 @@ export function seedVoterZones(view: FleetView): Plan | undefined {
 
 /** The learners that are receiving their first copy. */
 function joiningOf({ members, hosts }: FleetView): MemberView[] {
-  return members.filter(
-    ({ isNew, peerUrls }) => isNew && hosts.some((host) => sharesUrl(host.peerUrls, peerUrls)),
-  );
+  return members.filter(({ isNew, isLearner, peerUrls, agent }) => {
+    if (isNew) return hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
+    return isLearner && agent?.member?.isServing === false && agent.member.lagMs === undefined;
+  });
 }
 
 /** One at a time, since each takes a copy of the store from the leader. */
@@ -55,7 +64,17 @@ export function awaitReplicas(view: FleetView): Plan | undefined {
   const joining = joiningOf(view).filter(
     (one) => one.isOutside && one.hostId !== record.failedHost,
   );
-  const awaited = [...leaving, ...joining];
+  return awaitAll([...leaving, ...joining]);
+}
+
+/** Also waits for replicas whose hosts do not respond, as when a copy saturates their link. */
+export function awaitServingReplicas(view: FleetView): Plan | undefined {
+  const isAwaited = (one: MemberView): boolean =>
+    one.isOutside && !isServing(one) && !isDead(one, view) && one.hostId !== view.record.failedHost;
+  return awaitAll(replicasOf(view).filter(isAwaited));
+}
+
+function awaitAll(awaited: readonly { readonly name: string }[]): Plan | undefined {
   if (awaited.length === 0) return undefined;
   return blocked(
     "catching-up",

@@ -8,6 +8,7 @@ import {
   type FleetView,
   isDead,
   isHealthy,
+  isServing,
   type MemberView,
   successorAmong,
   votersOf,
@@ -22,11 +23,15 @@ export function awaitRestart(view: FleetView): Plan | undefined {
   const reports = view.hosts.filter((report) => isRunOn(current, report));
   const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
   const members = view.members.filter(({ hostId }) => hostId === host);
-  if (back !== undefined && members.every((member) => member.isReplica || isHealthy(member))) {
+  const isOverdue = view.restartWaitedMs >= view.deadAfterMs;
+  // A replica's site needs it as an endpoint before the next one restarts. The quorum does not.
+  const isReady = (one: MemberView): boolean =>
+    one.isReplica ? isServing(one) || isOverdue : isHealthy(one);
+  if (back !== undefined && members.every(isReady)) {
     const changes = { restart: { ...restart, current: undefined } };
     return step(`${name} is back with version ${back.version}`, undefined, changes);
   }
-  if (view.restartWaitedMs < view.deadAfterMs) {
+  if (!isOverdue) {
     return blocked("restarting", `waiting for ${name} to restart and catch up`);
   }
   return stop(restart, `${name} did not come back within ${seconds(view.deadAfterMs)}`);

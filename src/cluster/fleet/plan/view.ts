@@ -30,7 +30,7 @@ export interface MemberView extends MemberRow, Progress {
   /** The member's host is up but no longer has its data, so the member cannot come back. */
   readonly isLost: boolean;
   readonly isDrained: boolean;
-  /** A learner that has not caught up for the first time. */
+  /** A learner that has not published its name. It does that before it has copied the store. */
   readonly isNew: boolean;
   /** Its host is outside the voter zones. */
   readonly isOutside: boolean;
@@ -187,6 +187,11 @@ export function successorAmong(candidates: readonly MemberView[], { priorityOf }
 
 export function isHealthy({ isActive, isCaughtUp }: MemberView): boolean {
   return isActive && isCaughtUp;
+}
+
+/** Its host reports that the member serves clients, however far it lags. */
+export function isServing({ agent }: MemberView): boolean {
+  return agent?.member?.isServing === true;
 }
 
 export function isDead({ isActive, downMs }: MemberView, { deadAfterMs }: FleetView): boolean {
