@@ -18,3 +18,41 @@ test("put: in flight on a follower that is removed → fails with Stopped (CL-05
   assert.equal(await cluster.settled(refusal), errors.Stopped);
   await cluster.close();
 });
+
+for (const role of ["follower", "leader"]) {
+  test(`put: on a ${role} that is being removed → it succeeds, or has no effect`, async () => {
+    const cluster = await Cluster.start({ seed: 313, size: 3, diskDelayMaxMs: 10 });
+    const leader = await cluster.untilLeader();
+    await cluster.run(6_000);
+    const [asked, follower] = cluster.followers();
+    const leaving = role === "leader" ? leader : follower;
+    const puts: Promise<boolean>[] = [];
+    const write = async (): Promise<void> => {
+      puts.push(cluster.putOn(leaving, `k${puts.length}`, "v").then(Boolean, () => false));
+      await cluster.run(1);
+    };
+    while (puts.length < 50) await write();
+    const { id } = leaving;
+    const removal = cluster.ask(asked, (member, waiter) => member.cluster.remove(id, waiter));
+    while (puts.length < 500 && leaving.member !== undefined) await write();
+    await cluster.settled(removal);
+    const outcomes = await cluster.settled(Promise.all(puts));
+    await cluster.settled(cluster.putOn(asked, "last", "v"), 200);
+    const stored = outcomes.map((_, at) => cluster.read(asked, `k${at}`) !== undefined);
+    assert.deepEqual(outcomes, stored);
+    assert.ok(outcomes.indexOf(false) >= 50);
+    await cluster.close();
+  });
+}
+
+test("put: held for a removal that never comes → it succeeds", async () => {
+  const cluster = await Cluster.start({ seed: 314, size: 3 });
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.followers();
+  await cluster.settled(leader.running.fleet.prepareRemoval(follower.id));
+  const put = cluster.putOn(follower, "k", "v");
+  await cluster.run(100);
+  assert.equal(cluster.read(leader, "k"), undefined);
+  await cluster.settled(put);
+  await cluster.close();
+});

@@ -415,6 +415,7 @@ class EndpointNetwork implements PeerNetwork {
   readonly promote: PeerNetwork["promote"];
   readonly hashKv: PeerNetwork["hashKv"];
   readonly removalBlockers: PeerNetwork["removalBlockers"];
+  readonly prepareRemoval: PeerNetwork["prepareRemoval"];
   readonly replace: NonNullable<PeerNetwork["replace"]>;
 
   constructor(network: SimulatedNetwork, open: (handler: PeerHandler) => Endpoint) {
@@ -429,6 +430,7 @@ class EndpointNetwork implements PeerNetwork {
     this.promote = (id, learnerId) => ask(id, (peer) => peer.promoteForPeer(learnerId));
     this.hashKv = (id, revision) => ask(id, (peer) => peer.hashKvForPeer(revision));
     this.removalBlockers = (id, member) => ask(id, (peer) => peer.blockersForPeer(member.id));
+    this.prepareRemoval = (id) => ask(id, (peer) => peer.prepareRemoval());
     this.replace = (id, lost) =>
       ask(id, (peer) => peer.replaceForPeer(lost, this.#endpoint.handler.id));
   }

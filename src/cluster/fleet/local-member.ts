@@ -168,6 +168,10 @@ export class LocalMember {
     await promised((waiter) => this.#member.fleet.commitRecord(json, attributes, waiter));
   }
 
+  prepareRemoval(id: string): Promise<void> {
+    return this.#member.fleet.prepareRemoval(parseId(id));
+  }
+
   async perform(action: Action): Promise<void> {
     const { fleet } = this.#member;
     await promised<unknown>((waiter) => {

@@ -92,6 +92,7 @@ export class Manager {
       if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);
       if (next.action === undefined) continue;
+      if (next.action.kind === "remove") await local.prepareRemoval(next.action.id);
       // Plan again: a membership change that timed out may have committed with this record write.
       const after = this.#viewIn(term);
       const again = after && plan(after, initialSize);

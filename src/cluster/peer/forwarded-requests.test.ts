@@ -167,6 +167,19 @@ test("ForwardedRequests: promote returns the members or the leader's error (PE-0
   assert.equal(await status("/members/promote/9"), 412);
 });
 
+test("ForwardedRequests: prepareRemoval reaches the member, but not from a stranger", async (t) => {
+  const [a, b] = await startPair(t);
+  const [row] = b.handler.members();
+  b.handler.members = () => [];
+  await assert.rejects(a.peers.network.prepareRemoval(b.id), /not a member/);
+  const target = "/holdfast/members/prepare-removal";
+  assert.notEqual((await ask(t, b.url, { method: "POST", target })).status, 200);
+  assert.equal(b.handler.preparedRemovals, 0);
+  b.handler.members = () => [{ ...row, id: a.id }];
+  await a.peers.network.prepareRemoval(b.id);
+  assert.equal(b.handler.preparedRemovals, 1);
+});
+
 test("ForwardedRequests: replace sends the member to be replaced, and returns the members with their learner flags", async (t) => {
   const [a, b] = await startPair(t);
   const lost = { id: 2n ** 64n - 3n, peerUrls: ["http://lost"], isLearner: true };

@@ -57,6 +57,7 @@ interface Answer {
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
 export const REPLACE_TARGET = "/holdfast/members/replace";
+export const PREPARE_REMOVAL_TARGET = "/holdfast/members/prepare-removal";
 export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
 
 export class ForwardedRequests {
@@ -153,6 +154,12 @@ export class ForwardedRequests {
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404 && text.includes("member")) throw errors.MemberNotFound;
     throw known(text, REPLACE_REFUSALS) ?? unexpected(answer);
+  }
+
+  async prepareRemoval(): Promise<void> {
+    const answer = await this.#request({ method: "POST", target: PREPARE_REMOVAL_TARGET });
+    // etcd and releases up to 0.5.0 lack this route, and are removed unprepared.
+    if (answer.status !== 200 && answer.status !== 404) throw unexpected(answer);
   }
 
   async removalBlockers(member: PeerMember): Promise<readonly PeerMember[]> {

@@ -224,6 +224,10 @@ class Network implements PeerNetwork {
     return this.#requestsTo(id).removalBlockers(member);
   }
 
+  async prepareRemoval(id: bigint): Promise<void> {
+    return this.#requestsTo(id).prepareRemoval();
+  }
+
   async hashKv(id: bigint, revision: number): Promise<PeerHash> {
     return this.#requestsTo(id).hashKv(revision);
   }

@@ -24,7 +24,11 @@ import { FRAME_BYTES_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { Peer } from "./peer.ts";
 import type { ProcessVerdict } from "./process-check.ts";
-import { REMOVAL_BLOCKERS_TARGET, REPLACE_TARGET } from "./forwarded-requests.ts";
+import {
+  PREPARE_REMOVAL_TARGET,
+  REMOVAL_BLOCKERS_TARGET,
+  REPLACE_TARGET,
+} from "./forwarded-requests.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { areCompatible, HEADER, parseId } from "./versions.ts";
 import { skewError } from "./release.ts";
@@ -76,6 +80,7 @@ export class Router {
       ["/members", (request, response) => this.#members(request, response)],
       [REPLACE_TARGET, (request, response) => this.#replace(request, response)],
       [REMOVAL_BLOCKERS_TARGET, (request, response) => this.#removalBlockers(request, response)],
+      [PREPARE_REMOVAL_TARGET, (request, response) => this.#prepareRemoval(request, response)],
       ["/members/hashkv", (request, response) => this.#hashKv(request, response)],
       ["/leases", (request, response) => this.#keepAlive(request, response)],
       ["/leases/internal", (request, response) => this.#leaseTimes(request, response)],
@@ -238,6 +243,18 @@ export class Router {
     const { id } = await this.#memberIn(request);
     const members = await this.#context.handler.blockersForPeer(id);
     response.send(200, this.#headers(JSON_TYPE), `${encodeMembers(members)}\n`);
+  }
+
+  async #prepareRemoval(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
+    this.#checkSender(request);
+    await this.#readPostBody(request);
+    const { handler } = this.#context;
+    const from = parseId(request.headers[HEADER.from]);
+    if (!handler.members().some(({ id }) => id === from)) {
+      throw new Refused(403, "the sender is not a member");
+    }
+    await handler.prepareRemoval();
+    response.send(200, this.#headers(TEXT), "");
   }
 
   async #replace(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {

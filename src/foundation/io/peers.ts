@@ -197,6 +197,8 @@ export interface PeerNetwork {
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
   /** Asks the leader `id` which members must be removed before `member` to keep a quorum. */
   removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]>;
+  /** Asks member `id` to finish its writes, because it is about to be removed. */
+  prepareRemoval(id: bigint): Promise<void>;
   /** Waits briefly for queued messages to be sent, then closes all connections. */
   close(): Promise<void>;
 }
@@ -254,6 +256,8 @@ export interface PeerHandler {
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
   /** The members to remove before `id` to keep a quorum. Rejects with `NotLeader` on a follower. */
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
+  /** This member is about to be removed. Resolves when it has no write in flight. */
+  prepareRemoval(): Promise<void>;
   /** Another process answers at this member's peer URL. The peer network has already shut down. */
   duplicated(): void;
   /** The last message to the member could not be sent. */

@@ -162,6 +162,10 @@ export class PeerSide implements PeerHandler {
     return Promise.resolve(cluster.removalBlockers(id));
   }
 
+  prepareRemoval(): Promise<void> {
+    return this.#core.cluster.departures.prepare(this.#core.id);
+  }
+
   duplicated(): void {
     this.#core.repair.duplicated();
   }

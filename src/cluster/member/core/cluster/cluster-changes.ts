@@ -107,6 +107,11 @@ export class ClusterChanges {
     this.#propose(change, (view) => checkRemove(view, id), waiter);
   }
 
+  /** Why the strict checks would refuse `remove` now. */
+  refusalToRemove(id: bigint): EtcdError | undefined {
+    return this.#stopError ?? (this.#options.isStrict ? checkRemove(this.#view(), id) : undefined);
+  }
+
   /** Removes a member without strict checks. The caller has verified that a quorum remains. */
   removeLost(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.#propose(planRemove(this.#options.newRequestId(), id), () => undefined, waiter);
@@ -147,6 +152,16 @@ export class ClusterChanges {
     return this.#options.state.current.machine.members();
   }
 
+  #view(): ReconfigView {
+    const { id, clock, network } = this.#options;
+    return {
+      members: this.#members(),
+      selfId: id,
+      nowMs: clock.monotonicMs(),
+      connectedSinceMs: (other) => network.connectedSinceMs(other),
+    };
+  }
+
   #propose(
     change: ConfChange | EtcdError,
     check: (view: ReconfigView) => EtcdError | undefined,
@@ -155,17 +170,11 @@ export class ClusterChanges {
     if (this.#stopError !== undefined) return waiter.refused(this.#stopError);
     if (change instanceof EtcdError) return waiter.refused(change);
     if (this.#pending.size >= CHANGES_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
-    const { id, clock, network, driver, isStrict } = this.#options;
-    const nowMs = clock.monotonicMs();
-    const view = {
-      members: this.#members(),
-      selfId: id,
-      nowMs,
-      connectedSinceMs: (other: bigint) => network.connectedSinceMs(other),
-    };
+    const { driver, isStrict } = this.#options;
+    const view = this.#view();
     const refusal = isStrict ? check(view) : undefined;
     if (refusal !== undefined) return waiter.refused(refusal);
-    this.#pending.set(change.id, { change, waiter, atMs: nowMs });
+    this.#pending.set(change.id, { change, waiter, atMs: view.nowMs });
     driver.proposeConfChange(change);
   }
 

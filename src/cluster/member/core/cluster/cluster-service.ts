@@ -21,6 +21,7 @@ import type { ConfState } from "#wire";
 import type { ChangeObserver, MembershipEffect } from "../common/change-observer.ts";
 import { ClusterChanges, type ClusterChangesOptions } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
+import { Departures } from "./departures.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
@@ -42,13 +43,13 @@ export interface ClusterServiceOptions {
   /** This member's version, such as "3.7.1". */
   readonly serverVersion: string;
   readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
-  readonly driver: ClusterChangesOptions["driver"] & Pick<Driver, "transferLeader">;
+  readonly driver: ClusterChangesOptions["driver"] & Pick<Driver, "proposals" | "transferLeader">;
   readonly raft: RaftStatus;
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
   readonly confStates: ConfStates;
   readonly settings: MemberSettings;
-  readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader">;
+  readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader" | "setPaused">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly entropy: Entropy;
@@ -68,6 +69,7 @@ export class ClusterService implements MemberCluster {
   /** On a leader that must resign: the voter that should follow it, if one is preferred. */
   leaderChoice: { successor(): bigint | undefined } | undefined;
   readonly changes: ClusterChanges;
+  readonly departures: Departures;
   readonly leadership: Leadership;
   readonly versions: ClusterVersionMonitor;
   readonly #options: ClusterServiceOptions;
@@ -88,6 +90,10 @@ export class ClusterService implements MemberCluster {
       voters: () => this.voters,
     });
     this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
+    this.departures = new Departures({
+      ...options,
+      tryTransferLeadership: () => this.tryTransferLeadership(),
+    });
     this.changes = new ClusterChanges({
       ...options,
       newRequestId: () => proposer.newRequestId(),
@@ -182,7 +188,8 @@ export class ClusterService implements MemberCluster {
   }
 
   #remove(id: bigint, waiter: Waiter<MembershipChange>): void {
-    const { id: self, raft } = this.#options;
+    const refusal = this.changes.refusalToRemove(id);
+    if (refusal !== undefined) return waiter.refused(refusal);
     const wasVoter = this.voters.includes(id);
     const confirming: Waiter<MembershipChange> = {
       done: (change) => {
@@ -194,9 +201,7 @@ export class ClusterService implements MemberCluster {
       },
       refused: (error) => waiter.refused(error),
     };
-    if (id !== self || !raft.isLeader) return this.changes.remove(id, confirming);
-    // Transfer leadership first, or the others would have no leader for an election timeout.
-    void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
+    void this.departures.prepare(id).then(() => this.changes.remove(id, confirming));
   }
 
   /** Waits until a quorum has applied a removal; undefined if the cluster's size needs no wait. */
@@ -378,6 +383,7 @@ export class ClusterService implements MemberCluster {
   stop(): void {
     this.versions.close();
     this.#isStopped = true;
+    this.departures.stop();
     this.changes.stop(errors.Stopped);
     this.#transfers.refuseAll(errors.Stopped);
   }

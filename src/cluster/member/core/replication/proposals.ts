@@ -103,6 +103,11 @@ export class Proposals {
     return this.#queue.size > 0;
   }
 
+  /** Nothing is queued or submitted. Proposals may still be held. */
+  get isDrained(): boolean {
+    return this.#queue.size === 0 && this.#submitted === 0;
+  }
+
   add(proposal: Proposal): void {
     this.#queue.push(proposal);
     this.#open.set(proposal.request.header.sequence, proposal);

@@ -58,6 +58,7 @@ export class Proposer {
   readonly #firstSequence: number;
   /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
   #sequence: number;
+  #isPaused = false;
   /** Proposals that were rejected before Raft saw them, or timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
@@ -138,14 +139,21 @@ export class Proposer {
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
       return proposals.hold(proposal);
     }
+    if (this.#isPaused && !isLeaders) return proposals.hold(proposal);
     proposals.add(proposal);
     driver.wake();
+  }
+
+  /** While paused, new proposals are held, and those made before go on. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.releaseHeld();
   }
 
   /** Call it when the cluster version may have been set. */
   releaseHeld(): void {
     const { driver, hasClusterVersion } = this.#options;
-    if (!hasClusterVersion()) return;
+    if (!hasClusterVersion() || this.#isPaused) return;
     driver.proposals.release();
     driver.wake();
   }

@@ -44,6 +44,8 @@ export interface FleetAccess {
   /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */
   addLearner(peerUrls: readonly string[], waiter: Waiter<unknown>): void;
   remove(id: bigint, waiter: Waiter<unknown>): void;
+  /** Lets the member finish its writes. Call it just before `remove`. */
+  prepareRemoval(id: bigint): Promise<void>;
   promote(id: bigint, waiter: Waiter<unknown>): void;
   setPeerUrls(id: bigint, peerUrls: readonly string[], waiter: Waiter<unknown>): void;
   transferLeadership(id: bigint, waiter: Waiter<unknown>): void;
@@ -83,6 +85,7 @@ export function openFleet(
       proposer.proposeAsLeader({ kind: "alarm", alarm }, waiter);
     },
     addLearner: (peerUrls, waiter) => cluster.changes.add(peerUrls, true, waiter, true),
+    prepareRemoval: (id) => cluster.departures.prepare(id),
     remove: (id, waiter) => cluster.changes.removeLost(id, waiter),
     promote: (id, waiter) => cluster.changes.promote(id, waiter),
     setPeerUrls: (id, peerUrls, waiter) => cluster.changes.update(id, peerUrls, waiter),
