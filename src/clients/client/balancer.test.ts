@@ -62,12 +62,12 @@ test("Link: a host that accepts a connection but never responds times out", asyn
   world.client.close();
 });
 
-test("Link: keepalive drops a silent server, and its read is retried on another", async () => {
+test("Link: keepalive drops a silent server, and a repeatable write is retried on another", async () => {
   const world = new World(2, { timeoutMs: 60_000 });
   await world.connectAll();
   const silent = world.server(0);
   for (const server of world.servers) server.behavior = () => "silence";
-  const call = world.client.kv.get("k");
+  const call = world.client.kv.put("k", "v", { isRepeatable: true });
   await world.untilTrue(() => world.asked.length === 1);
   const asked = silent.asked.length === 1 ? silent : world.server(1);
   const other = asked === silent ? world.server(1) : silent;

@@ -135,7 +135,8 @@ export class Balancer implements LinkEvents {
         this.#nextIndex = at + 1;
         return link;
       }
-      if (second < 0) second = at;
+      // A member that has refused a call may serve the next, while a silent one would swallow it.
+      if (second < 0 || this.#links[second]?.client?.isSilent === true) second = at;
     }
     if (second < 0) return undefined;
     this.#nextIndex = second + 1;
@@ -161,6 +162,13 @@ export class Balancer implements LinkEvents {
       if (other !== link && other.failure === "" && !other.isSuspect(nowMs)) return true;
     }
     return false;
+  }
+
+  hasReadyAlternativeTo(link: Link): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#links.some(
+      (other) => other !== link && other.client !== undefined && !other.isSuspect(nowMs),
+    );
   }
 
   /** Queues a call until an endpoint connects. The call may be failed before this returns. */

@@ -11,7 +11,7 @@ import { type Meaning, meaningOf, needsToken } from "./error-table.ts";
 import { LOGINS_MAX, QUOTA_WAIT_MS_MAX } from "./limits.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
-import { type DuplexCall, StreamOpener } from "./duplex.ts";
+import { type DuplexCall, StreamOpener, type StreamOptions } from "./duplex.ts";
 import type { CallOptions } from "./types.ts";
 import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
 
@@ -62,7 +62,7 @@ export class Core implements CallContext {
   }
 
   /** Opens a stream once an endpoint is connected. */
-  stream<Q, R>(method: StreamMethod<Q, R>, options: CallOptions = {}): Promise<DuplexCall<Q, R>> {
+  stream<Q, R>(method: StreamMethod<Q, R>, options: StreamOptions = {}): Promise<DuplexCall<Q, R>> {
     return new Promise((resolve, reject) => {
       new StreamOpener(this, method, options, resolve, reject).start();
     });
@@ -83,7 +83,7 @@ export class Core implements CallContext {
     const timeoutMs = options.timeoutMs ?? this.options.timeoutMs;
     const waitMs = this.options.waitsForQuota ? QUOTA_WAIT_MS_MAX : timeoutMs;
     const quotaEndMs = this.clock.monotonicMs() + Math.min(waitMs, QUOTA_WAIT_MS_MAX);
-    for (let logins = 0; ; ) {
+    for (let logins = 0, moves = 1; ; ) {
       const stream = await this.stream(method, { ...options, failFast });
       try {
         await stream.send(request);
@@ -94,6 +94,12 @@ export class Core implements CallContext {
         const { remedy } = this.meaningOf(error);
         if (remedy === "wait" && this.clock.monotonicMs() < quotaEndMs) {
           await backoff.take();
+          continue;
+        }
+        // As for a unary read, but only once for each endpoint.
+        if (remedy === "failover" && options.endpoint === undefined && moves < this.balancer.size) {
+          moves += 1;
+          this.streamFailed(error, stream);
           continue;
         }
         if (!needsToken(remedy) || logins === LOGINS_MAX) throw error;

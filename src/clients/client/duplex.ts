@@ -12,13 +12,18 @@ import type { Link } from "./link.ts";
 import type { StreamMethod } from "./method.ts";
 import type { CallOptions, Duplex } from "./types.ts";
 
+export interface StreamOptions extends CallOptions {
+  /** The caller resumes it on another endpoint, so it ends when its server falls silent. */
+  readonly isResumed?: boolean;
+}
+
 /** Waits for a connection and opens one stream on it. */
 export class StreamOpener<Q, R> implements Waiter {
   readonly endpoint: string | undefined;
   readonly failFast: boolean;
   readonly #core: CallContext;
   readonly #method: StreamMethod<Q, R>;
-  readonly #options: CallOptions;
+  readonly #options: StreamOptions;
   readonly #resolve: (stream: DuplexCall<Q, R>) => void;
   readonly #reject: (error: unknown) => void;
   #timer: Timer | undefined = undefined;
@@ -27,7 +32,7 @@ export class StreamOpener<Q, R> implements Waiter {
   constructor(
     core: CallContext,
     method: StreamMethod<Q, R>,
-    options: CallOptions,
+    options: StreamOptions,
     resolve: (stream: DuplexCall<Q, R>) => void,
     reject: (error: unknown) => void,
   ) {
@@ -103,6 +108,7 @@ export class StreamOpener<Q, R> implements Waiter {
         ? { metadata, isBulk }
         : { metadata, isBulk, timeoutMs },
     );
+    call.isMovable = this.#options.isResumed === true && this.endpoint === undefined;
     const { clock, tokenNumber } = this.#core;
     const method = this.#method;
     this.#resolve(new DuplexCall({ call, method, endpoint, signal, clock, tokenNumber }));

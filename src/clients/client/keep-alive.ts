@@ -186,7 +186,7 @@ export class KeepAliveHub {
 
   async #runStream(signal: AbortSignal): Promise<void> {
     try {
-      const options = { signal, requireLeader: true };
+      const options = { signal, requireLeader: true, isResumed: true };
       const stream = await this.#core.stream(STREAMS.leaseKeepAlive, options);
       this.#stream = stream;
       this.#sentMs = new Map();

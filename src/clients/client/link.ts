@@ -41,6 +41,10 @@ export interface LinkOptions {
 }
 
 export interface LinkEvents {
+  /** The number of configured endpoints. */
+  readonly size: number;
+  /** Whether another endpoint could take a call at once. */
+  hasReadyAlternativeTo(link: Link): boolean;
   linkReady(link: Link): void;
   linkFailed(link: Link): void;
 }
@@ -97,7 +101,7 @@ export class Link {
 
   /** Whether to prefer other endpoints, because this one failed recently or is unresponsive. */
   isSuspect(nowMs: number): boolean {
-    if (this.suspectUntilMs > nowMs) return true;
+    if (this.suspectUntilMs > nowMs || this.client?.isSilent === true) return true;
     return this.#calls > 0 && nowMs - this.#lastResponseMs > SILENT_MS;
   }
 
@@ -150,12 +154,24 @@ export class Link {
       metadata: ["client-api-version", CLIENT_API_VERSION],
       limits: { receiveMessageBytesMax: receiveBytesMax },
       ...(keepalive && { keepalive }),
+      silence: {
+        awaited: () => this.#awaited(),
+        // The connection stays: a write cannot move, and succeeds if the server has only paused.
+        onSilent: () => {
+          if (this.#events.hasReadyAlternativeTo(this)) client.endMovableCalls();
+        },
+      },
       onReady: () => this.#ready(attempt, client),
       onGoaway: () => this.#onGoaway(attempt, client),
       onClose: (reason) => this.#lost(attempt, client, reason),
     });
     this.#opening = client;
     connection.start();
+  }
+
+  #awaited(): "call" | "stream" | undefined {
+    if (this.#events.size === 1) return undefined;
+    return this.#calls > 0 ? "call" : "stream";
   }
 
   #ready(attempt: AbortController, client: GrpcClient): void {

@@ -218,6 +218,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
       },
       options,
     );
+    call.isMovable = this.#isMovable;
     if (!isEnded) this.#call = call;
   }
 
@@ -238,6 +239,11 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
 
   get #isRepeatable(): boolean {
     return this.#method.repeat === "read" || this.#options.isRepeatable === true;
+  }
+
+  /** No write is, even a repeatable one: a server that has only paused would apply it late. */
+  get #isMovable(): boolean {
+    return this.endpoint === undefined && (this.#method.repeat === "read" || this.#isLogin);
   }
 
   #succeed(bytes: Buffer): void {

@@ -135,7 +135,8 @@ export class ClientWatchHub implements WatchHost {
   /** Runs one stream until it ends. Returns its error, unless the hub itself has cancelled it. */
   async #runStream(signal: AbortSignal): Promise<ClientError | undefined> {
     try {
-      const stream = await this.#core.stream(STREAMS.watch, { ...this.#group, signal });
+      const options = { ...this.#group, signal, isResumed: true };
+      const stream = await this.#core.stream(STREAMS.watch, options);
       this.#stream = stream;
       for (const subscription of this.#subscriptions) {
         if (!subscription.isParked) this.#create(subscription);

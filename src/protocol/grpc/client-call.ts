@@ -57,6 +57,8 @@ export class ClientCall {
    * (RFC 9113 8.7).
    */
   isUnprocessed = false;
+  /** Set it if the call can be repeated on another server. `endMovableCalls` then ends it. */
+  isMovable = false;
 
   readonly #host: ClientHost;
   readonly #prepared: PreparedHeaders;
@@ -278,7 +280,7 @@ export class ClientCall {
     this.#end(code, message);
   }
 
-  /** Fails a call that never had a stream. */
+  /** Fails the call, and resets its stream if it has one. */
   refuse(code: Code, message: string): void {
     this.#abort(code, message);
   }

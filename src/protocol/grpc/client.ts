@@ -20,6 +20,7 @@ import {
   TICK_MS,
 } from "./limits.ts";
 import { BufferBudget } from "./message-reader.ts";
+import { Silence } from "./silence.ts";
 import { formatTimeout } from "./status.ts";
 
 export interface ClientOptions {
@@ -35,6 +36,13 @@ export interface ClientOptions {
     readonly timeMs: number;
     readonly timeoutMs: number;
     readonly permitWithoutStream: boolean;
+  };
+  /** If absent, `isSilent` stays false. */
+  readonly silence?: {
+    /** What the open calls wait for. Undefined if the server need not be probed. */
+    readonly awaited: () => "call" | "stream" | undefined;
+    /** Called at each tick while the server is silent and calls are open. */
+    readonly onSilent: () => void;
   };
   /** The server's SETTINGS have arrived, so calls are now sent immediately. */
   readonly onReady?: () => void;
@@ -112,6 +120,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   readonly #driver: Driver;
   readonly #prepared = new Map<string, PreparedHeaders>();
   readonly #keepalive: Keepalive | undefined;
+  readonly #silence = new Silence();
   /** Calls that wait for the server's stream limit, oldest first from `#waitingHead`. */
   #waiting: ClientCall[] = [];
   #waitingHead = 0;
@@ -150,6 +159,18 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   /** No new calls can be made. */
   get isClosed(): boolean {
     return this.http2.isGoingAway;
+  }
+
+  /** The server has left a probe unanswered, and has sent nothing since. */
+  get isSilent(): boolean {
+    return this.#silence.isSilent;
+  }
+
+  /** Ends the calls that are marked `isMovable` with UNAVAILABLE. */
+  endMovableCalls(): void {
+    for (const call of this.#calls()) {
+      if (call.isMovable) call.refuse(Code.UNAVAILABLE, "the server has stopped responding");
+    }
   }
 
   /**
@@ -292,6 +313,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
       return;
     }
     if (nowMs >= this.#deadlineNextMs) this.#sweep(nowMs);
+    this.#checkSilence(nowMs);
     const keepalive = this.#keepalive;
     const isNeeded = http2.streamCount > 0 || this.#options.keepalive?.permitWithoutStream === true;
     if (keepalive === undefined || !isNeeded) return;
@@ -303,12 +325,24 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     }
   }
 
-  #sweep(nowMs: number): void {
+  #checkSilence(nowMs: number): void {
+    const { http2 } = this;
+    const { silence } = this.#options;
+    const awaited = http2.streamCount > 0 ? silence?.awaited() : undefined;
+    if (this.#silence.tick(nowMs, http2.receivedMs, awaited)) http2.sendEmptySettings();
+    if (awaited !== undefined && this.isSilent) silence?.onSilent();
+  }
+
+  #calls(): ClientCall[] {
     const calls: ClientCall[] = this.#waiting.slice(this.#waitingHead);
     for (const { context } of this.http2.streams()) if (context !== undefined) calls.push(context);
+    return calls;
+  }
+
+  #sweep(nowMs: number): void {
     // Reset before expiring calls: their callbacks may start new calls with new deadlines.
     this.#deadlineNextMs = Number.POSITIVE_INFINITY;
-    for (const call of calls) {
+    for (const call of this.#calls()) {
       if (call.deadlineMs <= nowMs) call.expire();
       else if (call.deadlineMs < this.#deadlineNextMs) this.#deadlineNextMs = call.deadlineMs;
     }

@@ -721,6 +721,11 @@ export class Http2Connection<C> {
     writeUint32(this.output.buffer, at + 4, value);
   }
 
+  /** Changes nothing, but the peer must acknowledge it. */
+  sendEmptySettings(): void {
+    if (!this.isClosed) this.output.frame(0, FrameType.SETTINGS << 8, 0);
+  }
+
   /**
    * Graceful shutdown. Sends GOAWAY with the maximum stream ID and a PING. After the ack, sends
    * GOAWAY with the actual last ID. Open streams may finish; `onClose` follows the last one.

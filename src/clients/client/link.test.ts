@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { Code } from "#errors";
+import { headerAnswer, World } from "../../../test/fixtures/client.ts";
+
+async function connected(t: TestContext, count: number): Promise<World> {
+  const world = new World(count);
+  t.after(() => world.client.close());
+  await world.connectAll();
+  return world;
+}
+
+test("Link: a host falls silent → its reads move within a second, and no write follows them", async (t) => {
+  const world = await connected(t, 2);
+  const { kv } = world.client;
+  world.server(0).isStopped = true;
+  const startMs = world.time.monotonicMs();
+  await world.end(Promise.all([kv.get("k"), kv.get("k")]));
+  assert.ok(world.time.monotonicMs() - startMs < 1_000);
+  await world.pass(20_000);
+  for (let count = 0; count < 4; count += 1) await world.end(kv.put("k", "v"));
+  world.server(0).isStopped = false;
+  await world.pass(100);
+  for (let count = 0; count < 4; count += 1) await world.end(kv.put("k", "v"));
+  assert.equal(world.server(0).asked.filter((name) => name === "Put").length, 2);
+});
+
+test("Link: a host falls silent → its idle watch resumes elsewhere, without a gap", async (t) => {
+  const world = await connected(t, 2);
+  const watch = world.client.watch("k");
+  await world.settle();
+  const [other, silent] = world.servers.toSorted((a, b) => a.watches.length - b.watches.length);
+  silent.watches[0].created(1, 10);
+  await world.pass(60_000);
+  assert.deepEqual([other.watches.length, silent.opened], [0, 1]);
+  silent.isStopped = true;
+  await world.pass(1_250);
+  assert.equal(other.watches[0]?.creates[0]?.startRevision, 11);
+  watch.cancel();
+});
+
+test("Link: a host falls silent → lease renewals move before the next one is due", async (t) => {
+  const world = await connected(t, 2);
+  world.client.lease.keepAlive(1n, { ttlSeconds: 60 });
+  await world.settle();
+  const [other, silent] = world.servers.toSorted((a, b) => a.renewals.length - b.renewals.length);
+  silent.isStopped = true;
+  await world.pass(1_250);
+  assert.deepEqual(other.asked, ["renewal"]);
+});
+
+test("Link: a host pauses → its write and its pinned read wait, and are sent once", async (t) => {
+  const world = await connected(t, 2);
+  const { kv } = world.client;
+  world.server(0).isStopped = true;
+  const calls = [kv.put("k", "v"), kv.put("k", "v"), kv.get("k", { endpoint: "s0:1" })];
+  await world.pass(4_000);
+  world.server(0).isStopped = false;
+  await world.end(Promise.all(calls));
+  assert.deepEqual(world.asked, ["Put", "Range", "Put"]);
+});
+
+test("Link: a slow read stays on a server that responds to probes", async (t) => {
+  const world = await connected(t, 2);
+  for (const server of world.servers) server.behavior = () => "silence";
+  const read = world.client.kv.get("k");
+  await world.pass(8_000);
+  for (const server of world.servers) server.answerHeld();
+  await world.end(read);
+  assert.deepEqual(world.asked, ["Range"]);
+});
+
+test("Link: all hosts pause → a read tries each once, and waits on the last", async (t) => {
+  const world = await connected(t, 3);
+  for (const server of world.servers) server.isStopped = true;
+  const read = world.client.kv.get("k");
+  await world.pass(7_000);
+  for (const server of world.servers) server.isStopped = false;
+  await world.end(read);
+  assert.equal(world.asked.length, 3);
+});
+
+test("Link: a member sends its clients on → even a write goes to the next", async (t) => {
+  const world = await connected(t, 2);
+  const refusal = { code: Code.UNAVAILABLE, message: "there is no connection available" };
+  world.server(0).behavior = () => refusal;
+  world.server(1).behavior = () => headerAnswer();
+  for (let count = 0; count < 4; count += 1) await world.end(world.client.kv.put("k", "v"));
+  assert.deepEqual([world.server(0).asked.length, world.server(1).asked.length], [1, 4]);
+});
+
+test("getStream: refused → tries each endpoint once", async (t) => {
+  const world = await connected(t, 3);
+  const refusal = { code: Code.UNAVAILABLE, message: "there is no connection available" };
+  for (const server of world.servers) server.behavior = () => refusal;
+  await assert.rejects(world.end(world.client.kv.getStream("k")), refusal);
+  for (const { asked } of world.servers) assert.deepEqual(asked, ["RangeStream"]);
+});
