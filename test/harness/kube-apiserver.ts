@@ -5,7 +5,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import type { TestContext } from "node:test";
 import { SKIP_UNLESS_LONG } from "./long-suite.ts";
 import { Pki } from "./pki.ts";
 import { freePort } from "./ports.ts";
@@ -28,7 +27,10 @@ export function whyNoApiserver(): string | false {
 }
 
 /** Resolves when it is ready. It is killed when the test ends. */
-export async function startApiserver(t: TestContext, storeUrl: string): Promise<KubeCall> {
+export async function startApiserver(
+  t: { after(cleanUp: () => void): void },
+  storeUrl: string,
+): Promise<KubeCall> {
   const directory = temporaryDirectory("apiserver");
   const pki = new Pki();
   const { certFile, keyFile } = pki.issue("apiserver");

@@ -137,6 +137,12 @@ const IDLE_STAGES: readonly Stage[] = [
     failure: /^problem /,
   },
   {
+    name: "one-failure",
+    command: "bench/one-failure/main.ts --targets holdfast",
+    summary: /^(Over|Within) the limit/,
+    failure: /^Over the limit|^\w*Error/,
+  },
+  {
     name: "costs",
     command: "test/qualify/costs.ts",
     summary: /^this build \/ |, peak \d/,
