@@ -201,6 +201,8 @@ export class WatchedBackend extends MemoryBackend {
 const OWN_META = new Set(["consistent_index", "term", "finishedCompactRev", "holdfast_digest2"]);
 
 function isEffect(table: Table, key: Buffer): boolean {
+  // Like the state digest, the lineage is written with each commit and not by an entry.
+  if (table === "cluster") return !key.latin1Slice().startsWith("lineage");
   return table !== "local" && !(table === "meta" && OWN_META.has(key.latin1Slice()));
 }
 
