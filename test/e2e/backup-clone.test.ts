@@ -94,3 +94,36 @@ test("backups: a clone writes to the member's location → health reports it, an
   assert.doesNotMatch(await new Operator([restarted]).ctl("health -w json"), /backup-diverged/);
   assert.deepEqual(readdirSync(location), [own]);
 });
+
+test("backups: a member starts empty beside its backups → health reports it, and after the advised restore nothing asks again", async (t) => {
+  const root = temporaryDirectory("backup-empty");
+  const location = join(root, "backups");
+  const serve = async (name: string): Promise<Server> => {
+    const flags = [`--backup-location=${location}`, "--backup-log-period=100ms"];
+    const server = await start("holdfast", { dataDirectory: join(root, name), flags });
+    t.after(() => server.dispose());
+    await server.says("created and verified a backup");
+    using client = connect({ endpoints: [server.address] });
+    const { revision } = (await client.kv.put(name, "v")).header;
+    const own = /created and verified a backup.*?\/backups\/([^/]+)\//.exec(server.log)?.[1] ?? "";
+    await poll("the write is archived", () =>
+      readdirSync(join(location, own)).some((file) => file.includes(`_r${revision}_`)),
+    );
+    return server;
+  };
+  await (await serve("first")).stop();
+  const [old] = readdirSync(location).map((name) => name.split("-")[0]);
+  const empty = await serve("empty");
+  await new Operator([empty]).until("the empty start is reported", ({ findings }) =>
+    findings.some(({ problem }) => problem.includes(`without the data in ${location}/${old}-*`)),
+  );
+  await empty.stop();
+
+  const from = `--from=${location}`;
+  const target = `--data-dir=${join(root, "restored")}`;
+  const chosen = await utl("snapshot", "restore", from, `--incarnation=${old}`, target);
+  assert.equal(chosen.code, 0, chosen.output);
+  const restored = await serve("restored");
+  assert.match((await http(`${restored.url}/metrics`)).body, /^holdfast_backup_failing 0$/m);
+  assert.match((await utl("backup", "verify", from)).output, /^Restored revision .* Keys: 2,/);
+});

@@ -78,7 +78,7 @@ function filesIn(location: string): string[] {
   if (!existsSync(location)) return [];
   return readdirSync(location).flatMap((name) =>
     readdirSync(join(location, name))
-      .filter((file) => file !== "lock")
+      .filter((file) => file !== "lock" && !file.includes("_lineage_"))
       .map((file) => join(location, name, file)),
   );
 }

@@ -116,6 +116,8 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   rmSync(data, { recursive: true });
   const after = await begin(t, data, ...flags);
   await after.says(new RegExp(`started without the data.*--incarnation ${old}`));
+  await put(after, "d");
+  await after.says(/_etcd_r2_/);
   await after.says("removed old backups");
   await after.stop();
   assert.deepEqual(readdirSync(join(location, directory)), files);
@@ -124,7 +126,7 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   const restore = (...more: string[]) =>
     holdfast("utl", "snapshot", "restore", "--from", location, "--data-dir", target, ...more);
   const listing = new RegExp(
-    `incarnation ${old}: .*revision 4,\\n +3 keys, [^]*revision 1,\\n +0 keys`,
+    `incarnation ${old}: .*revision 4,\\n +3 keys, [^]*revision 2,\\n +1 key,`,
   );
   assertExplained(await restore(), listing);
   assert.equal(existsSync(target), false);
@@ -132,6 +134,7 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   assertExplained(await holdfast(...automatic, ...(await serverFlags())), /unrelated cluster/);
   const chosen = await restore("--incarnation", old);
   assert.equal(chosen.code, 0, chosen.stderr);
+  assert.match(chosen.stderr, /giving up writes.*"writes":1,/);
   assert.match(chosen.stderr, /"msg":"restored snapshot".*"keys":3\}/);
 });
 

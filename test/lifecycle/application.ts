@@ -130,6 +130,8 @@ export class Application {
   #writing: Promise<void> | undefined;
   /** Each restore ends one, and the next `resume` begins another. */
   readonly #histories: History[] = [];
+  /** Set by `mayHaveLost`, until the checks of that step have passed. */
+  hasJustLostWrites = false;
   #history: History | undefined;
   readonly #connections = new Map<number, Connection>();
 
@@ -167,6 +169,7 @@ export class Application {
 
   /** Allows the loss of the writes from this number on, as after a restore. */
   mayHaveLost(from: number): void {
+    this.hasJustLostWrites = true;
     this.#isDue.fill(false, from);
     this.#history?.end();
     this.#history = undefined;

@@ -219,6 +219,18 @@ async function remedy(site: Site, mishap: Mishap, isLast: boolean): Promise<stri
   return named;
 }
 
+/** A restore cannot waive backups that it does not see. The finding says to move them. */
+async function moveLeftOutBackups(site: Site, findings: readonly Finding[]): Promise<void> {
+  if (!site.application.hasJustLostWrites) return;
+  const named = findings
+    .filter(({ problem }) => problem.includes("holds writes that its cluster lacks"))
+    .flatMap(({ action }) => action.match(/[0-9a-f]{16}[\w.]*-/g) ?? []);
+  for (const prefix of new Set(named)) {
+    if (has(site, "bucket")) await site.bucket!.delete(`prod/${prefix}`);
+    else await site.sh(`rm -rf share/backups/${prefix}* h*/backup-disk/backups/${prefix}*`);
+  }
+}
+
 /** Waits until health is green, without the findings in `named`, and every promise holds. */
 async function turnGreen(site: Site, named: readonly string[], left: string[]): Promise<void> {
   let promises = new Promises();
@@ -237,12 +249,14 @@ async function turnGreen(site: Site, named: readonly string[], left: string[]): 
       site.note(`not green: ${findings.map(({ state }) => state).join(", ")}`);
     }
     await afterElections(health);
+    await moveLeftOutBackups(site, findings);
     if (performance.now() - since > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
       const check = named.length > 0 ? "the remedy makes health green" : "health turns green";
       throw new Violation(check, describe(findings) || JSON.stringify(health));
     }
   }
   site.safeWrites = promises.writes;
+  site.application.hasJustLostWrites = false;
 }
 
 /** Remedies the mishaps in turn. Returns the codes that named them. */

@@ -18,12 +18,12 @@ import { memberIdOf } from "./directory-names.ts";
 import { encryptionHold, EncryptionMemory } from "./encryption-hold.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { FileSizes } from "./file-sizes.ts";
-import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
+import { endsEncrypted, listForeignBackups } from "./foreign-backups.ts";
 import { CLOSE_MS, collectMsFor } from "./limits.ts";
 import { listIncarnations } from "./locate.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
-import { writeAncestorsMarker } from "./marker-files.ts";
+import { writeAncestorsMarker, writeMarker } from "./marker-files.ts";
 import { OwnDirectory } from "./own-directory.ts";
 import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
@@ -51,6 +51,8 @@ interface Place {
   readonly check: ChainCheck;
   /** Undefined while the member stands by, or has to start over. */
   archiver?: LogArchiver | undefined;
+  /** The relations that the directory has markers of, as JSON. */
+  marked?: string | undefined;
 }
 
 export class BackupService {
@@ -215,6 +217,7 @@ export class BackupService {
     if (this.metrics.isUploading) {
       if (place.archiver === undefined && this.#isSnapshotting) return { kind: "skipped" };
       place.archiver ??= await this.#begin(place, listed);
+      await this.#markRelations(place);
       await place.archiver.collect();
       await this.#checkChain(place);
       await this.#sizes.save();
@@ -271,6 +274,15 @@ export class BackupService {
     this.#place.check.damage = undefined;
   }
 
+  /** After a recovery without an agent, the fleet learns only later whether it is a copy. */
+  async #markRelations(place: Place): Promise<void> {
+    const { location, relations } = this.#parts;
+    const markers = relations?.() ?? [];
+    if (JSON.stringify(markers) === place.marked) return;
+    for (const marker of markers) await writeMarker(location.store, place.directory, marker);
+    place.marked = JSON.stringify(markers);
+  }
+
   async #checkChain(place: Place): Promise<void> {
     const damaged = await place.check.run(place.own, place.directory);
     if (damaged === undefined) return;
@@ -281,7 +293,8 @@ export class BackupService {
   }
 
   /** Starts archiving and schedules the first snapshot. */
-  async #begin({ own, directory }: Place, listed: Chain | undefined): Promise<LogArchiver> {
+  async #begin(place: Place, listed: Chain | undefined): Promise<LogArchiver> {
+    const { own, directory } = place;
     const { clock, location, settings, logger } = this.#parts;
     const chain = listed ?? (await own.read(directory)).chain;
     await this.#makeDirectory(directory);
@@ -294,6 +307,8 @@ export class BackupService {
     });
     await own.linkToEarlier(directory);
     await writeAncestorsMarker(location.store, directory, this.#parts.source.ancestors);
+    place.marked = undefined;
+    await this.#markRelations(place);
     this.#reportRestorable(chain);
     this.#checkEncryption([chain]);
     const archiver = new LogArchiver({
@@ -338,13 +353,7 @@ export class BackupService {
     metrics.lastSnapshot = undefined;
     metrics.archivedIndex = 0;
     await this.#unlock();
-    this.#checkEncryption(
-      await warnOfForeignBackups(
-        parts,
-        directory,
-        this.#place === undefined ? own.startRevision : parts.source.position.revision,
-      ),
-    );
+    this.#checkEncryption(await listForeignBackups(parts, directory));
     const role = parts.settings.hasOneUploader
       ? new UploadRole(parts, metrics, () => this.#isSnapshotting)
       : undefined;

@@ -153,6 +153,10 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
   };
 }
 
+export function hasFiles({ snapshots, segments }: Chain): boolean {
+  return snapshots.length + segments.length > 0;
+}
+
 /** 0 for an empty chain. */
 export function newestRevisionOf({ snapshots, segments }: Chain): number {
   return [...snapshots, ...segments].reduce((most, { revision }) => Math.max(most, revision), 0);

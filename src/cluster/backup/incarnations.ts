@@ -1,18 +1,9 @@
-/**
- * The cluster incarnations that have backups in one location, and whether they form one history.
- *
- * A restore or a disaster recovery starts a new incarnation, and records which ones it came from.
- * Releases up to 0.4.0 did not. For their backups, an incarnation is taken to continue the one
- * before if its revision is far above, as a restore makes it. A cluster that lost its data and
- * bootstrapped again has no record and starts at revision 1, so it continues none.
- */
+/** Groups the backups in a location by cluster incarnation, and describes them to an operator. */
 import { assert, closing } from "#base";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, endOf, newestRevisionOf } from "./chain.ts";
 import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
-import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
-import type { Marker } from "./marker-files.ts";
 
 export interface Incarnation {
   readonly id: string;
@@ -28,9 +19,6 @@ export interface Incarnation {
   /** When `lastRevision` was first backed up. An idle cluster goes on taking snapshots. */
   readonly lastWriteMs: number;
 }
-
-/** After this long alone, a restored cluster has clearly replaced the one that it came from. */
-const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /** Oldest first. Each chain must hold a file. */
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
@@ -107,62 +95,6 @@ export function linkContinued(chains: readonly Chain[]): Chain[] {
     const incarnations = new Set(later.map((one) => readHistoryName(one).incarnation));
     return incarnations.size === 1 ? { ...chain, continuedBy: later[0] as string } : chain;
   });
-}
-
-/** Describes an incarnation with several histories, among which a restore cannot choose. */
-export const DIVERGED =
-  "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy";
-
-/**
- * Describes the incarnations if a restore cannot choose among them; else undefined. `revision` is
- * the restore's target, if it has one: within one history, it belongs to one incarnation.
- */
-export function ambiguityOf(
-  oldestFirst: readonly Incarnation[],
-  revision?: number,
-): string | undefined {
-  if (!isOneHistory(oldestFirst)) {
-    return "unrelated cluster incarnations, as after a cluster lost its data and started empty";
-  }
-  if (
-    oldestFirst.some((one, at) => one.firstRevision <= (oldestFirst[at - 1]?.lastRevision ?? -1))
-  ) {
-    return "cluster incarnations whose revisions overlap, as after a restore without --bump-revision";
-  }
-  if (revision !== undefined || !ranSideBySide(oldestFirst)) return undefined;
-  return "cluster incarnations that ran at the same time, as after a rehearsal of a restore";
-}
-
-/** Whether each incarnation comes from an earlier one, or from the same ancestor. */
-function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
-  return oldestFirst.every(({ ancestors, firstRevision }, at) => {
-    const before = oldestFirst[at - 1];
-    if (before === undefined) return true;
-    if (ancestors === undefined) return firstRevision > before.lastRevision + SAFE_BUMP / 2;
-    return oldestFirst
-      .slice(0, at)
-      .flatMap((earlier) => [...namesOf(earlier), ...(earlier.ancestors ?? [])])
-      .some((name) => ancestors.includes(name));
-  });
-}
-
-/**
- * Whether an earlier incarnation took writes or had a quorum beside the newest one. The newest may
- * then be a rehearsal of a restore, and not the cluster in use.
- */
-function ranSideBySide(oldestFirst: readonly Incarnation[]): boolean {
-  const newest = oldestFirst.at(-1);
-  if (newest === undefined) return false;
-  const replacedMs = newest.lastMs - REPLACED_AFTER_MS;
-  const namesNewest = ({ relation, history }: Marker): boolean =>
-    relation === "beside" && readHistoryName(history).incarnation === newest.id;
-  return oldestFirst
-    .slice(0, -1)
-    .some(
-      ({ chains, lastMs, lastWriteMs }) =>
-        lastWriteMs > Math.max(newest.firstMs, replacedMs) ||
-        (lastMs > replacedMs && chains.some(({ markers }) => markers?.some(namesNewest))),
-    );
 }
 
 /** Describes each cluster incarnation in two lines, so that an operator can pick one to restore. */

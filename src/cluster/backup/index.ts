@@ -19,7 +19,9 @@ export {
   openLocation,
   withLocation,
 } from "./location.ts";
+export { chainsOf } from "./read-histories.ts";
 export { loggedRestore, restoreBackups } from "./restore-backups.ts";
+export { permitToRestore, relatedTo } from "./restore-permit.ts";
 export type { RetentionPolicy, RetentionTier } from "./retention.ts";
 export { type BackupHistory, chooseHistory } from "./succession.ts";
 export { openSnapshotReader } from "./thread-reader.ts";

@@ -1,9 +1,11 @@
-/** What a location can restore, from a listing alone. It reads no file, so it needs no identity. */
+/** What a location can restore, from a listing and the lineages. It needs no identity. */
 import { type Coverage, coverageOf } from "./coverage.ts";
 import { joinChains } from "./history.ts";
-import { ambiguityOf, DIVERGED, groupByHistory, groupByIncarnation } from "./incarnations.ts";
+import { groupByHistory, groupByIncarnation } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
+import { historiesOf } from "./read-histories.ts";
+import { chooseHistory, OBJECTIONS } from "./succession.ts";
 
 export interface HistoryInventory extends Coverage {
   readonly incarnation: string;
@@ -22,7 +24,8 @@ export interface Inventory {
 
 /** Rejects with BackupRefused if the location holds no backups or cannot be listed completely. */
 export async function readInventory(location: BackupLocation): Promise<Inventory> {
-  const incarnations = groupByIncarnation(await chainsIn(location, {}));
+  const listed = await chainsIn(location, {});
+  const incarnations = groupByIncarnation(listed);
   const histories = incarnations.flatMap(({ id: incarnation, chains }) =>
     groupByHistory(chains)
       .sort((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }))
@@ -33,7 +36,6 @@ export async function readInventory(location: BackupLocation): Promise<Inventory
         ...coverageOf(joinChains(own)),
       })),
   );
-  const newest = histories.at(-1);
-  const diverged = newest?.id === newest?.incarnation ? undefined : DIVERGED;
-  return { histories, ambiguity: ambiguityOf(incarnations) ?? diverged };
+  const { objection } = chooseHistory(await historiesOf(location.store, listed));
+  return { histories, ambiguity: objection && OBJECTIONS[objection] };
 }

@@ -1,27 +1,25 @@
 /**
  * Selects the backups that a restore uses. A location holds one directory for each member and
- * cluster incarnation. If incarnations are unrelated, or one has diverging
- * histories, the operator must choose.
+ * history. Unless one history succeeds all others (succession.ts), the operator must choose.
  */
 import { codeOf } from "#base";
 import type { ObjectStore } from "#io";
 import {
   type Chain,
   chainOf,
+  hasFiles,
   lastFileOf,
   newestRevisionOf,
   readChain,
   type RestorePlan,
   type RestoreTarget,
 } from "./chain.ts";
-import { historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
+import { historyNameOf, nameHistory, readHistoryName, selectorOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { BackupGap, BackupRefused } from "./errors.ts";
 import { joinChains, planHistory } from "./history.ts";
 import {
-  ambiguityOf,
   describeIncarnations,
-  DIVERGED,
   groupByHistory,
   groupByIncarnation,
   historyIdOf,
@@ -33,12 +31,18 @@ import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
 import { historiesOf } from "./read-histories.ts";
 import { shortfallOf } from "./shortfall.ts";
-import type { BackupHistory } from "./succession.ts";
+import {
+  type BackupHistory,
+  chooseHistory,
+  type Objection,
+  OBJECTIONS,
+  objectionTo,
+} from "./succession.ts";
 
 /** A result of `listBackups`. The functions that are given one do not list the location again. */
 type Listing = readonly Chain[];
 
-interface History {
+interface History extends BackupHistory {
   /** Its directories, and their combined files. */
   readonly own: readonly Chain[];
   readonly chain: Chain;
@@ -47,7 +51,7 @@ type Candidate = History & { readonly plan: RestorePlan };
 type Refused = History & { readonly error: BackupRefused };
 
 /**
- * Returns the plan that reaches furthest within the newest incarnation that contains the target.
+ * Returns the plan that reaches furthest within the newest history that contains the target.
  * `location` is a member's backup directory or a parent of such directories. If no chain reaches
  * the target, rejects with the BackupRefused of the most recently written chain, or of the oldest
  * if the target is before all backups.
@@ -56,38 +60,68 @@ export async function locatePlan(
   location: BackupLocation,
   target: RestoreTarget,
   listing?: Listing,
-): Promise<RestorePlan> {
+): Promise<RestorePlan & { readonly histories: readonly BackupHistory[] }> {
   const chains = await chainsIn(location, target, listing);
-  const eligible = await eligibleChains(location, chains, target);
+  const histories = await historiesOf(location.store, chains);
+  const eligible = withChains(histories, await eligibleChains(location, chains, target));
+  const { chosen: heir, objection } = chooseHistory(eligible);
+  // Related incarnations have revisions of their own, so a revision chooses among them.
+  const isNamed =
+    target.revision !== undefined && (objection === "forked" || objection === "beside");
+  if (objection !== undefined && !isNamed) throw await askToChoose(location, eligible, objection);
   const { candidates, refused } = planEachHistory(eligible, target);
   const [latest] = refused;
   if (candidates.length === 0 && latest !== undefined) {
-    await refuseDiverged(location, eligible, latest.own);
     throw (startsFirst(refused, target) ?? latest).error;
   }
-  const chosen = ofNewestHistory(candidates);
-  await refuseDiverged(location, eligible, chosen.own);
-  const later = refused.filter(({ chain }) => newestRevisionOf(chain) > chosen.plan.newestRevision);
+  const chosen = await chooseCandidate(location, candidates, target);
+  const later = refused.filter(
+    (one) => one.name === heir?.name || objectionTo(one, chosen) === undefined,
+  );
   // A gap in a later history must not silently select an earlier one.
   const gap = later.find(({ error }) => error instanceof BackupGap);
   if (gap !== undefined && target.revision === undefined) throw gap.error;
   await refuseMixedLogs(location, chosen.own, chosen.plan);
   const newestRevision = Math.max(...chains.map(newestRevisionOf));
-  return { ...chosen.plan, newestRevision, ...missingFrom(chosen, later[0]?.chain, target) };
+  const missing = missingFrom(chosen, later[0]?.chain, target);
+  return { ...chosen.plan, newestRevision, histories, ...missing };
 }
 
-function planEachHistory(chains: readonly Chain[], target: RestoreTarget) {
+/** The histories of `chains`, in the order of those. */
+function withChains(histories: readonly BackupHistory[], chains: readonly Chain[]): History[] {
+  const groups = Map.groupBy(chains, (one) => nameHistory(historyIdOf(one)));
+  return [...groups].flatMap(([name, own]) =>
+    histories
+      .filter((one) => one.name === name)
+      .map((one) => ({ ...one, own, chain: joinChains(own) })),
+  );
+}
+
+function planEachHistory(histories: readonly History[], target: RestoreTarget) {
   const [candidates, refused]: [Candidate[], Refused[]] = [[], []];
-  for (const own of Map.groupBy(chains, (one) => selectorOf(historyIdOf(one))).values()) {
-    const chain = joinChains(own);
+  for (const history of histories) {
     try {
-      candidates.push({ own, chain, plan: planHistory(own, target) });
+      candidates.push({ ...history, plan: planHistory(history.own, target) });
     } catch (error) {
       if (!(error instanceof BackupRefused)) throw error;
-      refused.push({ own, chain, error });
+      refused.push({ ...history, error });
     }
   }
   return { candidates, refused };
+}
+
+/** Chooses among the histories that contain the target. */
+async function chooseCandidate(
+  location: BackupLocation,
+  candidates: readonly Candidate[],
+  { revision }: RestoreTarget,
+): Promise<Candidate> {
+  if (revision !== undefined && new Set(candidates.map((one) => one.incarnation)).size > 1) {
+    throw await askToChoose(location, candidates, "overlap");
+  }
+  const { chosen, objection } = chooseHistory(candidates);
+  if (objection !== undefined) throw await askToChoose(location, candidates, objection);
+  return chosen;
 }
 
 /** The writes that `chosen` lacks. `later` is a history that reaches further, but has no plan. */
@@ -119,39 +153,30 @@ function startsFirst<T extends { readonly chain: Chain }>(
   return histories.toSorted((a, b) => startMs(a) - startMs(b))[0];
 }
 
-/** Throws if the incarnation of `chosen` has another history among `eligible`. */
-async function refuseDiverged(
+async function askToChoose(
   location: BackupLocation,
-  eligible: readonly Chain[],
-  chosen: readonly Chain[],
-): Promise<void> {
-  const { incarnation } = historyIdOf(chosen[0] as Chain);
-  const histories = groupByHistory(
-    eligible.filter((chain) => historyIdOf(chain).incarnation === incarnation),
-  );
-  if (histories.length === 1) return;
-  throw new BackupRefused(
-    `${location.store.describe("")} holds backups of ${DIVERGED}:\n` +
-      `${await describeIncarnations(location, histories)}\n` +
-      "Choose one with --incarnation <id>.<n>, or move the directories of the others out of the location",
+  histories: readonly History[],
+  objection: Objection,
+): Promise<BackupRefused> {
+  const chains = histories.flatMap(({ own }) => own);
+  const [groups, id] =
+    objection === "diverged"
+      ? [groupByHistory(chains), "<id>.<n>"]
+      : [groupByIncarnation(chains), "<id>"];
+  return new BackupRefused(
+    `${location.store.describe("")} holds backups of ${OBJECTIONS[objection]}:\n` +
+      `${await describeIncarnations(location, groups)}\n` +
+      `Choose one with --incarnation ${id}, or move the directories of the others out of the location`,
   );
 }
 
 async function eligibleChains(
   location: BackupLocation,
   chains: readonly Chain[],
-  { incarnation, revision }: RestoreTarget,
+  { incarnation }: RestoreTarget,
 ): Promise<readonly Chain[]> {
-  const all = groupByIncarnation(chains);
+  if (incarnation === undefined) return chains;
   const root = location.store.describe("");
-  if (incarnation === undefined) {
-    const what = ambiguityOf(all, revision);
-    if (what === undefined) return chains;
-    throw new BackupRefused(
-      `${root} holds backups of ${what}:\n${await describeIncarnations(location, all)}\n` +
-        "Choose one with --incarnation <id>, or move the directories of the others out of the location",
-    );
-  }
   const chosen = chains.filter((chain) => {
     const named = readHistoryName(historyNameOf(chain.directory));
     const id = historyIdOf(chain);
@@ -162,7 +187,7 @@ async function eligibleChains(
     `${root} holds no backups of incarnation "${incarnation}". It holds:\n` +
       (await describeIncarnations(
         location,
-        incarnation.includes(".") ? groupByHistory(chains) : all,
+        incarnation.includes(".") ? groupByHistory(chains) : groupByIncarnation(chains),
       )),
   );
 }
@@ -187,10 +212,6 @@ export async function readBackupHistories(
 export async function hasBackups({ store }: BackupLocation, listing?: Listing): Promise<boolean> {
   const chains = listing ?? (await listBackups(store));
   return chains.some((chain) => hasFiles(chain) || chain.compressed !== undefined);
-}
-
-function hasFiles({ snapshots, segments }: Chain): boolean {
-  return snapshots.length + segments.length > 0;
 }
 
 /** The backups in the root of `store`, and those in each directory in it. */
@@ -256,11 +277,4 @@ async function readSubdirectory(store: ObjectStore, name: string): Promise<Chain
 
 function newestMs({ snapshots, segments }: Chain): number {
   return [...snapshots, ...segments].reduce((most, { timeMs }) => Math.max(most, timeMs), 0);
-}
-
-/** Unless the operator chose one incarnation, each has higher revisions than the one before. */
-function ofNewestHistory(candidates: readonly Candidate[]): Candidate {
-  return candidates.reduce((best, one) =>
-    one.plan.newestRevision > best.plan.newestRevision ? one : best,
-  );
 }

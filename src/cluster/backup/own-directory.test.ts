@@ -218,12 +218,17 @@ test("OwnDirectory: an operator unpacks the member's files in their directory â†
 test("OwnDirectory: a clone of an older image â†’ the idle member reports it, and keeps its directory at a restart", async () => {
   const real = await archived();
   const clone = await cloneOf(real);
+  clone.member.term += 1;
   await real.member.write(5);
   await real.pass(12_000);
   await clone.pass(1_000);
   await clone.member.write(30);
   await clone.pass(12_000);
-  const expected = { own: `/backups/${INCARNATION}-*`, others: [`/backups/${INCARNATION}.2-*`] };
+  const expected = {
+    own: `/backups/${INCARNATION}-*`,
+    others: [`/backups/${INCARNATION}.2-*`],
+    reason: "missing-writes",
+  };
   await real.pass(31_000);
   assert.deepEqual(real.service.metrics.divergence, expected);
   real.killService();
@@ -330,6 +335,7 @@ test("OwnDirectory: a cluster with the same cluster ID that started empty is not
   await before.member.write(30);
   await before.pass(35_000);
   const empty = new Fixture(await FakeMember.open(2), SETTINGS, before.disk);
+  await empty.member.write(3);
   empty.time.advance(60_000);
   await empty.pass(2_000);
   await assert.rejects(locatePlan(empty.location, {}), /unrelated cluster incarnations/);

@@ -8,21 +8,26 @@
  * continues in a new history (directory-names.ts), and a restore asks which history to use.
  */
 import { formatId } from "#datadir";
+import { isWithout } from "#lineage";
 import { type Chain, readChain } from "./chain.ts";
 import { historyOf, memberIdOf, nameHistory, readHistoryName } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
-import { type Choice, choose, type FoundHistory } from "./history-choice.ts";
-import { findLaterIncarnations } from "./later-incarnations.ts";
+import { type Choice, choose, type FoundHistory, type Match } from "./history-choice.ts";
 import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
+import { readLineage } from "./lineage-files.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
+import { OtherHistories } from "./other-histories.ts";
 import type { BackupMetrics, BackupParts, BackupSettings } from "./types.ts";
 
 /** After this long without a write, the next one is preceded by a listing of all members' files. */
 const PAUSE_MS = 15_000;
 
-type Parts = Pick<BackupParts, "source" | "location" | "clock" | "entropy" | "logger"> & {
+type Parts = Pick<
+  BackupParts,
+  "source" | "location" | "clock" | "entropy" | "logger" | "relations"
+> & {
   readonly settings: Pick<BackupSettings, "hasOneUploader">;
 };
 
@@ -41,10 +46,8 @@ interface Listed extends FoundHistory {
 }
 
 export class OwnDirectory {
-  /** The member's revision when it had started. */
-  readonly startRevision: number;
   readonly #parts: Parts;
-  readonly #metrics: Pick<BackupMetrics, "divergence">;
+  readonly #others: OtherHistories;
   readonly #matcher: LogMatcher;
   readonly #startMs: number;
   #incarnation = "";
@@ -56,10 +59,9 @@ export class OwnDirectory {
 
   /** Create it when the member has published its attributes, and so has replayed its log. */
   constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
-    const { applied, revision } = parts.source.position;
-    this.startRevision = revision;
+    const { applied } = parts.source.position;
     this.#parts = parts;
-    this.#metrics = metrics;
+    this.#others = new OtherHistories(parts, metrics);
     this.#matcher = new LogMatcher(parts.source, parts.location, applied.index);
     this.#startMs = parts.clock.monotonicMs();
   }
@@ -76,6 +78,7 @@ export class OwnDirectory {
     const incarnation = source.incarnation ?? formatId(source.clusterId);
     if (incarnation !== this.#incarnation) this.#choice = { state: "unchosen" };
     this.#incarnation = incarnation;
+    this.#others.review();
     if (this.#choice.state === "using" && nowMs - this.#root.atMs < CHECK_MS) return this.#inUse;
     const { directories } = await location.store.list("");
     const isChanged = directories.join() !== this.#root.names;
@@ -83,6 +86,7 @@ export class OwnDirectory {
     if (this.#choice.state !== "using" || isChanged || isDue) {
       this.#surveyed = { outlook: await this.#survey(directories, isChanged), atMs: nowMs };
     }
+    if (this.#choice.state === "using") await this.#others.check(directories);
     this.#root = { names: directories.join(), atMs: nowMs };
     return this.#inUse;
   }
@@ -158,46 +162,39 @@ export class OwnDirectory {
     return this.#directoryIn(nameHistory({ incarnation: this.#incarnation, number }));
   }
 
-  /** Chooses the history and reports the others, unless they cannot be compared yet. */
+  /** Chooses the history, unless those of this incarnation cannot be compared yet. */
   async #survey(directories: readonly string[], isChanged: boolean): Promise<Outlook> {
-    const { source, entropy } = this.#parts;
+    const { entropy } = this.#parts;
     const incarnation = this.#incarnation;
     const found = await this.#list(incarnation, directories);
     if (found === undefined) {
       return this.#surveyed.outlook === "awaitingFiles" ? "awaitingFiles" : "unsettled";
     }
     const { number } = (this.#choice = choose(this.#choice, found, entropy));
-    const nameOf = (one: { number: number }): string => nameHistory({ ...one, incarnation });
-    const siblings = found.filter((one) => one.number !== number).map(nameOf);
-    const listed = [...historiesIn(directories)].map((name) => ({
-      name,
-      ...readHistoryName(name),
-    }));
-    const foreign = listed
-      .filter((one) => ![incarnation, formatId(source.clusterId)].includes(one.incarnation))
-      .map(({ name }) => name);
     const own = found.find((one) => one.number === number)?.chains ?? [];
-    const others = [...siblings, ...(await findLaterIncarnations(this.#parts, own, foreign))];
-    this.#report(nameOf({ number }), others);
+    const directory = this.#directoryIn(nameHistory({ incarnation, number }));
+    this.#others.setOwn(
+      directory,
+      own.map(({ chain }) => chain),
+    );
+    const listed = [...historiesIn(directories)].map(readHistoryName);
     const known = [number, ...found.map((one) => one.number)];
     if (listed.some((one) => one.incarnation === incarnation && !known.includes(one.number))) {
       return "awaitingFiles";
     }
-    return isChanged || others.length > 0 ? "unsettled" : "settled";
+    return isChanged || found.some((one) => one.number !== number) ? "unsettled" : "settled";
   }
 
-  #report(history: string, otherHistories: readonly string[]): void {
-    const { location, logger } = this.#parts;
-    const patternOf = (name: string): string => `${location.store.describe(name)}-*`;
-    const [own, others] = [patternOf(history), otherHistories.map(patternOf)];
-    const divergence = others.length === 0 ? undefined : { own, others };
-    if (divergence && JSON.stringify(divergence) !== JSON.stringify(this.#metrics.divergence)) {
-      logger.warn(
-        "another copy of this cluster has written to the backup location; stop the copy that is not in use, and move its backups out of the location",
-        { "own-backups": own, "other-backups": others.join(", ") },
-      );
-    }
-    this.#metrics.divergence = divergence;
+  /** Where the log no longer shows it, the lineage tells that files are another history's. */
+  async #match(found: readonly MemberChain[]): Promise<Match | undefined> {
+    const { source, location } = this.#parts;
+    const match = await this.#matcher.match(found);
+    if (match !== "unknown" && match !== "plausible") return match;
+    const lineage = await readLineage(
+      location.store,
+      found.map(({ chain }) => chain),
+    );
+    return isWithout(source.lineageRecorder.current, lineage) ? "diverged" : match;
   }
 
   /** The histories of `incarnation` that have files. Undefined if one cannot be compared yet. */
@@ -210,7 +207,7 @@ export class OwnDirectory {
       const chains = await readHistory(location.store, this.#directoryIn(history));
       const lastIndex = lastIndexOf(chains);
       if (lastIndex === 0) continue;
-      const match = await this.#matcher.match(chains);
+      const match = await this.#match(chains);
       if (match === undefined) return undefined;
       const hasOwnFiles = lastIndexOf(chains.filter(({ memberId }) => memberId === source.id)) > 0;
       found.push({ number: id.number, match, lastIndex, hasOwnFiles, chains });

@@ -1,8 +1,8 @@
 /** Reads what is compared of the histories in a location. It needs no identity. */
 import type { ObjectStore } from "#io";
-import type { Chain } from "./chain.ts";
+import { type Chain, newestRevisionOf } from "./chain.ts";
 import { nameHistory, readHistoryName } from "./directory-names.ts";
-import { groupByHistory, namesOf } from "./incarnations.ts";
+import { groupByHistory, historyIdOf, namesOf } from "./incarnations.ts";
 import { readLineage } from "./lineage-files.ts";
 import type { BackupHistory } from "./succession.ts";
 
@@ -25,4 +25,11 @@ export async function historiesOf(
     });
   }
   return histories;
+}
+
+/** The directories of a history, with the one that reaches furthest first. */
+export function chainsOf({ name }: BackupHistory, all: readonly Chain[]): Chain[] {
+  return all
+    .filter((chain) => nameHistory(historyIdOf(chain)) === name)
+    .sort((a, b) => newestRevisionOf(b) - newestRevisionOf(a));
 }

@@ -4,6 +4,7 @@ import { type Backend, TABLES } from "#backend";
 import { readAncestors, restoreSnapshot, writeAncestors } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
+import { coverage, LineageRecorder } from "#lineage";
 import { openStore } from "#mvcc";
 import { Fixture, INCARNATION } from "../../../test/fixtures/backup.ts";
 import type { RestoreTarget } from "./chain.ts";
@@ -11,6 +12,7 @@ import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import { materialize } from "./materialize.ts";
 import { restoreBackups } from "./restore-backups.ts";
+import { permitToRestore } from "./restore-permit.ts";
 
 async function backedUp(): Promise<Fixture> {
   const fixture = await Fixture.open();
@@ -99,7 +101,11 @@ test("restoreBackups: replaying WAL files gives the rows that a snapshot of that
   assert.ok(plan.segments.length > 0);
   const { path } = await materialize({ ...partsOf(direct), plan, target, scratch: "/scratch" });
   const parts = { ...partsOf(direct), ...MEMBER, revisionBump: 5, skipHashCheck: false };
-  await restoreSnapshot({ ...parts, snapshotPath: path });
+  await restoreSnapshot({
+    ...parts,
+    permit: (restored) => permitToRestore(restored, plan.histories, true).permit,
+    snapshotPath: path,
+  });
   const backend = await parts.openBackend("/new//member/store");
   assert.deepEqual(rowsOf(await restore(replayed, target, 5)), rowsOf({ backend }));
 });
@@ -146,4 +152,21 @@ test("restoreBackups: uses newer files if retention removes the chosen ones mean
   const { store } = await restore(fixture, {}, 0);
   assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));
   assert.equal(await disk.exists("/new/restore.scratch"), false);
+});
+
+test("restoreBackups: the new cluster holds the restored writes, and waives those after a target", async () => {
+  for (const [back, wanted] of [
+    [0, "holds"],
+    [7, "waived"],
+  ] as const) {
+    const fixture = await backedUp();
+    const old = fixture.member.lineageRecorder.current;
+    const { backend, restored } = await restore(
+      fixture,
+      back ? { revision: old.revision - back } : {},
+    );
+    const lineage = LineageRecorder.open(backend).current;
+    assert.deepEqual([coverage(lineage, old), coverage(old, lineage)], [wanted, "lacks"]);
+    assert.equal(lineage.revision, restored.revision);
+  }
 });

@@ -10,22 +10,32 @@ import { assert, codeOf } from "#base";
 import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
 import type { Logger } from "#io";
+import type { Lineage, Permit } from "#lineage";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
 import { historyNameOf, readHistoryName } from "./directory-names.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 import { fetchSnapshot, type Replayed, replaySegments } from "./materialize.ts";
+import { type LeftOut, permitToRestore, relatedTo } from "./restore-permit.ts";
+import type { BackupHistory } from "./succession.ts";
 
 const ATTEMPTS_MAX = 3;
 
 export interface RestoreBackupsOptions
-  extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump" | "replay"> {
+  extends Omit<
+    RestoreOptions,
+    "snapshotPath" | "skipHashCheck" | "revisionBump" | "replay" | "permit"
+  > {
   readonly location: BackupLocation;
   readonly target: RestoreTarget;
   /** Added to the restored revision. If undefined, the result is SAFE_BUMP above all backups. */
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
+  /** The backups in another location of the same cluster. */
+  readonly elsewhere?: readonly BackupHistory[];
+  /** Shows the writes that an explicit target gives up. The new cluster records them as waived. */
+  readonly onLeftOut?: (backups: LeftOut) => void;
   readonly onPlan: (plan: RestorePlan) => void;
   readonly onState: (state: Replayed & { readonly revisionBump: number }) => void;
 }
@@ -38,8 +48,8 @@ export interface RestoreBackupsOptions
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
   const { location, target } = options;
   for (let attempt = 1; ; attempt += 1) {
-    const plan = await locatePlan(location, target);
     await checkRestorePlace(options);
+    const plan = await locatePlan(location, target);
     options.onPlan(plan);
     try {
       return await restorePlan(options, plan);
@@ -55,9 +65,15 @@ export async function restoreBackups(options: RestoreBackupsOptions): Promise<Re
 export function loggedRestore(
   logger: Pick<Logger, "info" | "warn">,
   givenBump: number | undefined,
-): Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState"> {
+): Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState" | "onLeftOut"> {
   return {
     revisionBump: givenBump,
+    onLeftOut: ({ name, revision, writes }) =>
+      logger.warn("giving up writes that the chosen state lacks; their backups are kept", {
+        backups: `${name}-*`,
+        writes,
+        "up-to-revision": revision,
+      }),
     onPlan: ({ directory, snapshot, segments, lost, shortfall }) => {
       const last = segments.at(-1) ?? snapshot;
       if (lost !== undefined) logger.warn("restoring an earlier state", { reason: lost });
@@ -92,7 +108,7 @@ async function isListed({ store }: BackupLocation, { path, name }: SnapshotFile)
 
 async function restorePlan(
   options: RestoreBackupsOptions,
-  plan: RestorePlan,
+  plan: Awaited<ReturnType<typeof locatePlan>>,
 ): Promise<RestoredMember> {
   const { disk, dataDirectory, target } = options;
   const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
@@ -105,9 +121,22 @@ async function restorePlan(
     options.onState({ ...replayed, revisionBump });
     return revision;
   };
+  const permit = (restored: Lineage): Permit => {
+    const isChosen = (target.incarnation ?? target.revision ?? target.timeMs) !== undefined;
+    const inSight = [...plan.histories, ...relatedTo(restored, options.elsewhere ?? [])];
+    const allowed = permitToRestore(restored, inSight, isChosen);
+    for (const backups of allowed.leftOut) options.onLeftOut?.(backups);
+    return allowed.permit;
+  };
   try {
     const parent = readHistoryName(historyNameOf(plan.directory)).incarnation;
-    const verified = { ...(await fetchSnapshot(steps)), skipHashCheck: true, revisionBump, parent };
+    const verified = {
+      ...(await fetchSnapshot(steps)),
+      skipHashCheck: true,
+      revisionBump,
+      parent,
+      permit,
+    };
     if (plan.segments.length > 0) return await restoreSnapshot({ ...options, ...verified, replay });
     options.onState({ revision, entries: 0, digestsCompared: 0, revisionBump });
     return await restoreSnapshot({ ...options, ...verified });

@@ -86,7 +86,7 @@ export function restorableOf<T extends BackupHistory>(all: readonly T[]): readon
   return whole.size === 0 ? all : all.filter(({ incarnation }) => whole.has(incarnation));
 }
 
-/** The history that succeeds all others, or why an operator must choose. `all` is not empty. */
+/** The history that succeeds all others, or why an operator must choose. */
 export function chooseHistory<T extends BackupHistory>(
   all: readonly T[],
 ): { chosen: T; objection?: undefined } | { chosen?: undefined; objection: Objection } {
@@ -100,7 +100,7 @@ export function chooseHistory<T extends BackupHistory>(
   // Several heirs have the same writes, unless one restore was repeated to undo later ones.
   const isWaived = (one: T): boolean =>
     heirs.some((other) => coverage(other.lineage, one.lineage) === "waived");
-  const chosen = heirs.findLast((one) => !isWaived(one));
+  const chosen = heirs.sort((a, b) => a.name.localeCompare(b.name)).find((one) => !isWaived(one));
   if (chosen !== undefined) return { chosen };
   const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(objectionTo(a, b) ?? "forked");
   const ranks = histories.flatMap((one) =>

@@ -265,7 +265,11 @@ test("takeover: a cloned cluster uploads under another member's ID → all membe
   assert.equal(cluster.uploaders.length, 1);
   for (const { service } of cluster.hosts.values()) {
     const others = [`/backups/${INCARNATION}-*`];
-    assert.deepEqual(service.metrics.divergence, { own: `/backups/${INCARNATION}.2-*`, others });
+    assert.deepEqual(service.metrics.divergence, {
+      own: `/backups/${INCARNATION}.2-*`,
+      others,
+      reason: "copy",
+    });
   }
   await cluster.assertRestorable({ incarnation: `${INCARNATION}.2` });
   await clone.assertRestorable({ incarnation: `${INCARNATION}.1` });

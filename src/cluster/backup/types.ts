@@ -8,6 +8,7 @@ import type { Clock, Digests, Disk, Entropy, Logger, SnapshotSource, Timers } fr
 import type { PacedTask } from "#scheduler";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
+import type { Marker } from "./marker-files.ts";
 import type { RetentionPolicy } from "./retention.ts";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
@@ -66,6 +67,8 @@ export interface BackupParts {
   readonly settings: BackupSettings;
   /** Undefined until the other members have been asked. */
   readonly peerEncryption: () => PeerEncryption | undefined;
+  /** The incarnations that the fleet replaces, or is a declared copy of. */
+  readonly relations?: () => readonly Marker[];
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
   /** Paces snapshots. Archiving the WAL must keep up with the writes, so it is not paced. */
@@ -86,6 +89,13 @@ export interface BackupParts {
     path: string,
     rest: (bytes: number) => Promise<void>,
   ) => Promise<SnapshotReader>;
+}
+
+/** The location has backups that the cluster does not succeed. Each is a pattern of paths. */
+export interface Divergence {
+  readonly own: string;
+  readonly others: readonly string[];
+  readonly reason: "unrelated" | "missing-writes" | "copy";
 }
 
 /** Counters since the process started. Timestamps are wall-clock times. */
@@ -114,8 +124,7 @@ export interface BackupMetrics {
   cutFiles: readonly string[];
   /** Why this member, which does not encrypt, writes no backups; undefined if it may. */
   hold: string | undefined;
-  /** Set while the location has backups of a copy of the cluster. Each is a pattern of paths. */
-  divergence: { readonly own: string; readonly others: readonly string[] } | undefined;
+  divergence: Divergence | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */
   isUploading: boolean;
   /** What the location could restore at the last full listing. Undefined unless uploading. */

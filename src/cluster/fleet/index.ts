@@ -21,6 +21,7 @@ export {
   RestoreWithdrawn,
   type Start,
 } from "./ports.ts";
+export { hasLaterWrites } from "./host/newest-backups.ts";
 export { recordAfterDisaster } from "./record.ts";
 export type { HostBackups } from "./report.ts";
 export { standbyRoutes } from "./standby-routes.ts";

@@ -87,6 +87,19 @@ export function isRunOn(
   return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
 }
 
+/** The incarnations that a fleet replaces or is a copy of, which its backups record. */
+export function relationsIn(
+  row: string | undefined,
+  own = "",
+): { relation: "replaces" | "copies"; history: string }[] {
+  const { predecessors, copiedFrom } = readRecord(row, own);
+  const relation = copiedFrom === undefined ? "replaces" : "copies";
+  return (copiedFrom === undefined ? predecessors : [copiedFrom]).map(({ id, incarnation }) => ({
+    relation,
+    history: incarnation ?? id,
+  }));
+}
+
 export function hasVoterZones(record: FleetRecord | undefined): boolean {
   return (record?.voterZones ?? []).length > 0;
 }

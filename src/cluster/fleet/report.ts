@@ -1,4 +1,5 @@
 /** What an agent tells other agents about its host. All decisions are made from these reports. */
+import { LINEAGE } from "#lineage";
 import { array, boolean, count, hexId, type Infer, object, oneOf, string } from "#schema";
 import { CLUSTER_REF, FLEET_RECORD } from "./record.ts";
 
@@ -61,6 +62,8 @@ const HOST_BACKUPS = object({
   directory: string,
   revision: count,
   index: count,
+  /** The last spans of that state. Absent if a release before 0.6.0 wrote or reports it. */
+  lineage: LINEAGE.optional(),
   /** The location is not one host's own, such as a bucket. */
   isShared: boolean,
   /** Why the state cannot be restored. */

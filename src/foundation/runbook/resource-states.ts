@@ -115,20 +115,51 @@ export const RESOURCE_STATES = {
       "new connections are rejected at the limit",
       `find the client with \`holdfast ctl top --by client\`, or ${moreDescriptors(place)}`,
     ),
-  "backup-failing": ({ cause }: Facts<{ cause: string }>) =>
+  "backup-failing": ({ cause, isQuarantined }: Facts<{ cause: string; isQuarantined?: boolean }>) =>
     warning(
       `its backups fail: ${cause}`,
       "a restore would lack the writes since the last backup",
-      "fix the backup location; backups resume by themselves",
+      isQuarantined
+        ? "resolve the quarantine first, and keep the existing backups; backups then resume by themselves"
+        : "fix the backup location; backups resume by themselves",
     ),
-  "backup-diverged": ({ own, others }: Facts<{ own: string; others: readonly string[] }>) =>
-    warning(
-      `it backs up to ${own}, and a copy of the cluster has written to ${others.join(", ")}`,
-      "a restore cannot tell which backups are right, so an unattended one stops or takes the copy's",
-      "if this is the cluster in use, stop the copy (a cloned machine, a copied data directory or " +
-        `a test restore) and move ${others.join(", ")} out of the location; keep those files if ` +
-        "you may need a state from before the copy was made; this finding ends within 30 s",
-    ),
+  "backup-diverged": (
+    facts: Facts<{
+      own: string;
+      others: readonly string[];
+      reason?: "unrelated" | "missing-writes" | "copy";
+    }>,
+  ) => {
+    const { own, reason = "copy", place } = facts;
+    const others = facts.others.join(", ");
+    const move = `move ${others} out of the location`;
+    const stopCopy = "(a cloned machine, a copied data directory or a test restore)";
+    if (reason === "copy") {
+      return warning(
+        `it backs up to ${own}, and a copy of the cluster has written to ${others}`,
+        "a restore cannot tell which backups are right, so an unattended one stops",
+        `if this is the cluster in use, stop the copy ${stopCopy} and ${move}; keep those files ` +
+          "if you may need a state from before the copy was made; this finding ends within 30 s",
+      );
+    }
+    const restore =
+      "stop this cluster and restore them with --incarnation (docs/operating/restore.md)";
+    if (reason === "unrelated") {
+      return warning(
+        `it backs up to ${own}, but its cluster started without the data in ${others}`,
+        "the cluster may have lost its data, and an unattended restore cannot choose between the two",
+        `if those backups have the right data, ${restore}; otherwise ${move}, or give each ` +
+          "cluster a --backup-location of its own; this finding ends within 30 s",
+      );
+    }
+    const waive = place?.isFleet ? "run `holdfast disaster` on one of its hosts, or " : "";
+    return warning(
+      `it backs up to ${own}, and ${others} holds writes that its cluster lacks`,
+      "those writes were lost in a rollback or a recovery, or are a copy's; an unattended restore stops",
+      `if you need the writes in those backups, ${restore}; to keep this cluster instead, stop ` +
+        `any copy ${stopCopy}, then ${waive}${move} and keep the files; this finding ends within 30 s`,
+    );
+  },
   "tracing-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its trace spans are dropped: ${cause}`,

@@ -15,6 +15,7 @@ import {
 } from "#cli";
 import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
 import { hostDisk, sha256OfFile, systemClock, systemDigests, systemTimers } from "#host";
+import { permitToBeginAlone } from "#lineage";
 import { checksumIn } from "#snapshot";
 import { BACKUP_FLAGS, checkBackupLocation, readTarget } from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
@@ -113,6 +114,7 @@ export const restore: UtlCommand = {
                 clusterToken: await tokenOf(plainPath),
               }),
               snapshotPath: plainPath,
+              permit: permitToBeginAlone,
               skipHashCheck,
               revisionBump: revisionBump ?? 0,
             }),

@@ -1,6 +1,15 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
-import { CLUSTER_ANCESTRY, type EtcdTable, META_CONSISTENT_INDEX, META_DIGEST } from "#backend";
+import {
+  CLUSTER_ANCESTRY,
+  CLUSTER_LINEAGE,
+  CLUSTER_LINEAGE_HEAD,
+  type EtcdTable,
+  META_CONSISTENT_INDEX,
+  META_DIGEST,
+  META_TERM,
+} from "#backend";
 import { unlessMalformed } from "#base";
+import { type Lineage, LineageRecorder } from "#lineage";
 import { AlarmType, decodeAlarmMember, decodeStateDigest, optionalAlarmIn } from "#wire";
 import { ancestorsIn } from "./ancestry.ts";
 
@@ -12,6 +21,8 @@ export class OldCluster {
   #isHoldfast = false;
   #version = "";
   #appliedIndex = 0;
+  #appliedTerm = 0;
+  readonly #lineageRows = new Map<string, Buffer>();
   #digestIndex: number | undefined;
 
   /** To be called for each row of the snapshot. */
@@ -23,6 +34,8 @@ export class OldCluster {
 
   #readCluster(key: Buffer, value: Buffer): void {
     if (key.equals(CLUSTER_ANCESTRY)) this.ancestors = ancestorsIn(value);
+    else if (key.equals(CLUSTER_LINEAGE) || key.equals(CLUSTER_LINEAGE_HEAD))
+      this.#lineageRows.set(key.toString(), Buffer.from(value));
     else if (key.toString() === "clusterVersion") this.#version = value.toString();
     else if (key.toString() === "incarnation") {
       this.#isHoldfast = true;
@@ -36,7 +49,17 @@ export class OldCluster {
       this.#digestIndex = decodeStateDigest(value)?.index;
     } else if (key.toString() === META_CONSISTENT_INDEX) {
       this.#appliedIndex = Number(value.readBigUInt64BE(0));
+    } else if (key.toString() === META_TERM) {
+      this.#appliedTerm = Number(value.readBigUInt64BE(0));
     }
+  }
+
+  /** The writes in the snapshot. They are unnamed if etcd or an earlier release applied any. */
+  get lineage(): Lineage {
+    return LineageRecorder.open({
+      applied: { index: this.#appliedIndex, term: this.#appliedTerm },
+      get: (_table, key) => this.#lineageRows.get(key.toString()),
+    }).current;
   }
 
   /** If not, etcd may have written to the store, without updating the usage of its quotas. */

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { systemClock as clock, systemDigests as digests } from "#host";
+import { LineageRecorder, permitToBeginAlone } from "#lineage";
 import { openStore } from "#mvcc";
 import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
@@ -49,6 +50,7 @@ function options(disk: Disk, given: Partial<RestoreOptions> = {}): RestoreOption
     skipHashCheck: false,
     acceptsOpenAccess: false,
     revisionBump: 0,
+    permit: permitToBeginAlone,
     ...given,
   };
 }
@@ -56,6 +58,7 @@ function options(disk: Disk, given: Partial<RestoreOptions> = {}): RestoreOption
 test("restoreSnapshot: members restored from one file share a cluster ID and applied point, with distinct IDs (UT-04)", async () => {
   const bytes = await sample();
   const seen = new Set<bigint>();
+  const decisions = new Set<string>();
   const clusters = new Set<bigint>();
   for (const name of ["a", "b", "c"]) {
     const disk = new SimulatedDisk();
@@ -71,12 +74,14 @@ test("restoreSnapshot: members restored from one file share a cluster ID and app
     assert.equal(backend.storedRows("lease"), 1);
     assert.equal(backend.storedRows("members"), 3);
     assert.equal(backend.storedRows("members_removed"), 0);
-    // The only row is the record of its ancestors, and etcd's snapshots name none.
-    assert.equal(backend.storedRows("cluster"), 1);
+    // The rows are its lineage and its ancestors, of which etcd's snapshots name none.
+    assert.equal(backend.storedRows("cluster"), 3);
+    decisions.add(LineageRecorder.open(backend).current.spans[0]?.name ?? assert.fail());
     assert.deepEqual(readAncestors(backend, clusterId), []);
   }
   assert.equal(seen.size, 3);
   assert.equal(clusters.size, 1);
+  assert.equal(decisions.size, 1);
 });
 
 /**

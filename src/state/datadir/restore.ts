@@ -15,6 +15,7 @@ import { closing, parentOf } from "#base";
 import { FEATURE_ROWS, META_CONF_STATE, writeMembership } from "#apply";
 import { type Backend, META_DIGEST, TABLES } from "#backend";
 import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
+import { type Lineage, LineageRecorder, type Permit, withDecision, writeLineage } from "#lineage";
 import { openStore } from "#mvcc";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 import { createWal } from "#wal";
@@ -71,6 +72,8 @@ export interface RestoreOptions {
   readonly revisionBump: number;
   /** Names the old cluster if its data has no incarnation: the name that it backed up under. */
   readonly parent?: string | undefined;
+  /** Asks the gate whether the restored writes may begin a history, and throws if not. */
+  readonly permit: (restored: Lineage) => Permit;
   /** Applies later log entries to the imported store, and resolves with its revision after them. */
   readonly replay?: ((backend: Backend) => Promise<number>) | undefined;
 }
@@ -266,7 +269,7 @@ async function restoreStore(
     if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
     return table === "key" || FEATURE_ROWS.some((feature) => feature.isRestored(table, key));
   };
-  const finish = (backend: Backend): void => {
+  const finish = (backend: Backend, restored = old.lineage): void => {
     const mayBeWrittenByEtcd = replay === undefined && !old.isDigestCurrent;
     for (const { afterRestore } of FEATURE_ROWS) {
       if (afterRestore === "nothing") continue;
@@ -274,14 +277,17 @@ async function restoreStore(
     }
     describeNewCluster(backend, members);
     writeAncestors(backend, clusterId, [old.incarnation ?? options.parent, ...old.ancestors]);
-    if (revisionBump === 0) return;
     revision += revisionBump;
     if (!Number.isSafeInteger(revision)) {
       throw new DataDirectoryError(
         `--bump-revision ${revisionBump} would raise the revision beyond 2^53`,
       );
     }
-    bumpRevision(backend, revision);
+    if (revisionBump > 0) bumpRevision(backend, revision);
+    // Members that are restored one by one must record the same decision.
+    const seed = JSON.stringify([String(clusterId), revision, restored.spans.at(-1)]);
+    const decision = { seed, index: newPoint.index, waived: options.permit(restored).waived };
+    writeLineage(backend, withDecision({ ...restored, revision }, decision), newPoint);
   };
   let keys = 0;
   const use = async (backend: Backend): Promise<void> => {
@@ -295,12 +301,13 @@ async function restoreStore(
   await importStore({ ...options, directory });
   await closing(options.openBackend(directory), async (backend) => {
     revision = await replay(backend);
+    const restored = LineageRecorder.open(backend).current;
     for (const table of TABLES.filter((name) => name !== "key")) {
       for (const row of backend.scan(table, Buffer.alloc(0), undefined, Infinity)) {
         if (!keeps(table, row)) backend.delete(table, row.key);
       }
     }
-    finish(backend);
+    finish(backend, restored);
     await commitImport(backend, newPoint);
     await use(backend);
   });

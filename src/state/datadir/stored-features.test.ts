@@ -8,6 +8,7 @@ import { EtcdError } from "#errors";
 import { SimulatedDisk } from "#fakes";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { systemClock as clock, systemDigests as digests } from "#host";
+import { permitToBeginAlone } from "#lineage";
 import { openLessor } from "#lease";
 import { openStore } from "#mvcc";
 import { AlarmAction, AlarmType, EMPTY_QUOTA, emptyV2Request, type RaftOperation } from "#wire";
@@ -76,6 +77,7 @@ async function restored(source: MemoryBackend, replay?: RestoreOptions["replay"]
   const openBackend = (directory: string) => openDiskBackend(disk, directory);
   const options = { disk, paths, clock, timers, openBackend, openReadOnly: openBackend };
   await restoreSnapshot({
+    permit: permitToBeginAlone,
     ...options,
     digests,
     snapshotPath: "/s.db",
@@ -131,6 +133,8 @@ for (const [how, replay] of [
       rows.map(({ key }) => key.toString()),
       [
         "ancestry",
+        "lineage",
+        "lineage-head",
         ...FEATURE_ROWS.flatMap(({ name }) => [`test/${name}/added`, `test/${name}/kept`]).sort(),
       ],
     );

@@ -62,3 +62,8 @@ export function permitToBegin(
   const waived = own === undefined ? [] : spansToWaive(own, shown);
   return new Permit(waived.length > 0, waived);
 }
+
+/** For the restore of a snapshot file, from which no host and no other backup is in sight. */
+export function permitToBeginAlone(): Permit {
+  return new Permit(false);
+}

@@ -9,7 +9,13 @@ export {
   overrules,
   standing,
 } from "./compare.ts";
-export { type Permit, permitToBegin, permitToGiveUp, permitWithoutData } from "./gate.ts";
+export {
+  type Permit,
+  permitToBegin,
+  permitToBeginAlone,
+  permitToGiveUp,
+  permitWithoutData,
+} from "./gate.ts";
 export {
   abridged,
   EMPTY_LINEAGE,

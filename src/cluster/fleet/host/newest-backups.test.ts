@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER, host, member, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../../test/fixtures/lineage.ts";
 import type { HostBackups, HostReport } from "../report.ts";
 import { decideHost } from "./decide.ts";
 
@@ -76,4 +77,18 @@ test("restore: a standby forgets its cluster only if every member's host is back
   assert.equal(kindBeside(a, host("b", { hasData: true, cluster: CLUSTER })), "wait");
   assert.equal(kindBeside(host("a"), host("b")), "wait", "nothing would be restored");
   assert.match(restorer(a, standby), /stop the agent on s, remove agent.json/);
+});
+
+test("restore: the backups have lineages → a host restores only if it covers the others, whatever the revisions", () => {
+  const [early, late] = [lineageOf("p:5"), lineageOf("p:9")];
+  const beside = (has: Partial<HostBackups>, more = {}): string =>
+    restorer(holder("a", { lineage: late, revision: 50 }), holder("b", has, more));
+  const recovered = { incarnation: "y", earlier: ["x"], revision: 99 };
+  assert.equal(beside({ lineage: early, revision: 99 }), "a");
+  assert.equal(beside({ lineage: chosenOver(early, late) }), "b");
+  assert.equal(beside({ ...recovered, lineage: chosenOver(late) }), "b");
+  assert.match(beside({ ...recovered, lineage: chosenOver(early) }), /have diverged/);
+  assert.match(beside({ ...recovered, earlier: [], lineage: chosenOver(late) }), /have diverged/);
+  assert.match(beside({ lineage: lineageOf("p:5 q:6") }), /have diverged/);
+  assert.match(beside({ lineage: lineageOf("p:5 q:6") }, { backups: "found" }), /may not restore/);
 });

@@ -1,4 +1,5 @@
 /** Decides which host restores a lost cluster. Each may see other backups than the rest. Pure. */
+import { coverageOfBackup, knowsPartOf } from "#lineage";
 import { compareText, type HostBackups, type HostReport, namesOf } from "../report.ts";
 
 export type RestoreChoice = { readonly host: HostReport } | { readonly objection: string };
@@ -9,8 +10,8 @@ function isHolder(host: HostReport): host is Holder {
   return host.newest !== undefined;
 }
 
-/** Sorts the newest state first. Leases and users change without a new revision. */
-function byState({ newest: a }: Holder, { newest: b }: Holder): number {
+/** Orders backups with the same writes, and those without a lineage, as hosts of 0.5.0 do. */
+function byState(a: HostBackups, b: HostBackups): number {
   return b.revision - a.revision || b.index - a.index;
 }
 
@@ -48,24 +49,32 @@ export function chooseRestorer(
     };
   }
 
-  const latest = sources.filter((host) => hasSeenAll(host.newest.incarnation, sources));
-  if (new Set(latest.map(({ newest }) => newest.incarnation)).size !== 1) {
+  const latest = sources.filter(({ newest }) => {
+    const earlier = sources.flatMap((one) =>
+      one.newest.incarnation === newest.incarnation ? one.newest.earlier : [],
+    );
+    return sources.every((other) => succeeds({ ...newest, earlier }, other.newest));
+  });
+  if (latest.length === 0) {
     return {
       objection:
-        `the hosts' backups differ, and may be of unrelated clusters: ${describe(sources)}; ` +
+        `the hosts' backups have diverged, or are of unrelated clusters: ${describe(sources)}; ` +
         "move aside those that are not to be restored",
     };
   }
   const [best] = able
     .filter((host): host is Holder => latest.some((one) => one === host))
-    .sort((a, b) => byState(a, b) || Number(!!a.newest.refusal) - Number(!!b.newest.refusal));
-  const incarnation = latest[0]?.newest.incarnation ?? "";
-  const newer = holders.filter((host) =>
-    host.newest.incarnation === incarnation
-      ? best === undefined ||
-        (host.newest.directory !== best.newest.directory && byState(host, best) < 0)
-      : host.newest.earlier.includes(incarnation),
-  );
+    .sort(
+      (a, b) =>
+        byState(a.newest, b.newest) || Number(!!a.newest.refusal) - Number(!!b.newest.refusal),
+    );
+  const newer =
+    best === undefined
+      ? latest
+      : holders.filter(
+          ({ newest }) =>
+            newest.directory !== best.newest.directory && hasLaterWrites(newest, best.newest),
+        );
   if (best === undefined || newer.length > 0) {
     return {
       objection:
@@ -87,10 +96,24 @@ export function chooseRestorer(
   };
 }
 
-/** Whether each host's newest incarnation is this one, or is known to have come before it. */
-function hasSeenAll(incarnation: string, sources: readonly Holder[]): boolean {
-  const seen = sources
-    .filter(({ newest }) => newest.incarnation === incarnation)
-    .flatMap(({ newest }) => [incarnation, ...newest.earlier]);
-  return sources.every(({ newest }) => seen.includes(newest.incarnation));
+/** Whether `heir` may be restored in place of `other`. */
+function succeeds(heir: HostBackups, other: HostBackups): boolean {
+  const isSame = heir.incarnation === other.incarnation;
+  // The hosts have listed one location at different times.
+  if (isSame && heir.directory === other.directory) return true;
+  const found = coverageOfBackup(heir.lineage, other.lineage);
+  if (found === "lacks" || found === "waived") return found === "waived";
+  if (isSame) return found === "holds" || byState(heir, other) <= 0;
+  // A declared copy holds its original's writes, but does not name it as earlier.
+  const isEmpty = found === "holds" && other.lineage?.spans.length === 0;
+  return isEmpty || heir.earlier.includes(other.incarnation);
+}
+
+/** Whether `one` has a common past with `than`, and writes that it lacks. */
+export function hasLaterWrites(one: HostBackups, than: HostBackups): boolean {
+  const isSame = one.incarnation === than.incarnation;
+  const isLater = one.earlier.includes(than.incarnation);
+  const found = coverageOfBackup(than.lineage, one.lineage);
+  if (found === "unknown") return isSame ? !succeeds(than, one) : isLater;
+  return found === "lacks" && (isSame || isLater || knowsPartOf(than.lineage, one.lineage));
 }

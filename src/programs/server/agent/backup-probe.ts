@@ -3,7 +3,7 @@
  * listed in the background, and less often if that is slow: a bucket charges for each page.
  */
 import { errorText } from "#base";
-import type { FoundBackups, HostBackups } from "#fleet";
+import { type FoundBackups, hasLaterWrites, type HostBackups } from "#fleet";
 import type { Clock } from "#io";
 
 const INTERVAL_MS_MIN = 2_000;
@@ -75,18 +75,13 @@ export class BackupProbe {
     const newest = await at(restoreFrom);
     const own = location === restoreFrom ? undefined : await at(location);
     if (newest === undefined) return own ? { backups: "found", newest: own } : { backups: "none" };
-    if (own === undefined || !(isLater(own, newest) || (await isSnapshotFile(restoreFrom))))
+    if (own === undefined || !(hasLaterWrites(own, newest) || (await isSnapshotFile(restoreFrom))))
       return { backups: "restorable", newest };
     const refusal =
       `${location} holds backups, which may be newer than ${restoreFrom}; ` +
       "name those in --initial-restore-from, or use an empty --backup-location";
     return { backups: "restorable", newest: { ...newest, refusal } };
   }
-}
-
-function isLater(one: HostBackups, than: HostBackups): boolean {
-  if (one.incarnation !== than.incarnation) return one.earlier.includes(than.incarnation);
-  return one.directory !== than.directory && one.revision > than.revision;
 }
 
 function unknown(backupsError: string): FoundBackups {

@@ -3,40 +3,46 @@ import { basename } from "node:path";
 import {
   type BackupLocation,
   BackupRefused,
+  chooseHistory,
   endOf,
   hasBackups,
   listBackups,
-  listIncarnations,
+  chainsOf,
   locatePlan,
+  readBackupHistories,
 } from "#backup";
 import { closing } from "#base";
 import type { HostBackups } from "#fleet";
 import { hostDisk } from "#host";
+import { abridged } from "#lineage";
 import { checksumIn } from "#snapshot";
 
 /** Most earlier incarnations that a report names. */
 const EARLIER_MAX = 32;
+/** Most spans that a report carries. */
+const SPANS_MAX = 64;
 
 /** Undefined if the location holds no backups. Rejects if it cannot be read. */
 export async function describeBackups(location: BackupLocation): Promise<HostBackups | undefined> {
   const listing = await listBackups(location.store);
   if (!(await hasBackups(location, listing))) return undefined;
-  const all = await listIncarnations(location, listing);
-  // An incarnation without a snapshot cannot be restored, so a restore gives the one before it.
-  const at = all.findLastIndex(({ chains }) => chains.some((one) => one.snapshots.length > 0));
-  const last = all.at(at);
-  const before = all
-    .slice(0, at)
-    .map(({ id }) => id)
-    .reverse();
-  const chains = last?.chains ?? [];
+  const all = await readBackupHistories(location, listing);
+  // If none succeeds the others, the report carries the restore's refusal.
+  const last = chooseHistory(all).chosen ?? all.at(-1);
+  const originals = (last?.markers ?? []).filter(({ relation }) => relation === "copies");
+  const others = all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation);
+  const earlier = [...new Set([...(last?.files?.ancestors ?? []), ...others.reverse()])].filter(
+    (id) => id !== last?.incarnation && !originals.some(({ history }) => history === id),
+  );
+  const chains = last === undefined ? [] : chainsOf(last, listing);
   const files = chains.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
   const found = {
-    incarnation: last?.id ?? "",
-    earlier: [...new Set([...(last?.ancestors ?? []), ...before])].slice(0, EARLIER_MAX),
+    incarnation: last?.incarnation ?? "",
+    earlier: earlier.slice(0, EARLIER_MAX),
     directory: basename(chains[0]?.directory ?? ""),
-    revision: last?.lastRevision ?? 0,
+    revision: last?.revision ?? 0,
     index: files.reduce((most, file) => Math.max(most, endOf(file)), 0),
+    ...(last?.lineage && { lineage: abridged(last.lineage, SPANS_MAX) }),
     isShared: location.local === undefined,
   };
   try {

@@ -8,7 +8,7 @@ import {
   systemEntropy,
   systemTimers,
 } from "#host";
-import { diagnose, failing } from "#runbook";
+import { diagnose } from "#runbook";
 import { IdleOutput } from "../health/idle-output.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { backupAccess } from "../startup/backup-access.ts";
@@ -23,10 +23,12 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
   if (backup === undefined) return undefined;
   const { BackupService, openLocation, openSnapshotReader } = await import("#backup");
   const location = await openLocation(backup.location, backupAccess(config, logger, threads));
+  const { relationsIn } = await import("#fleet/record");
   const directory = IdleOutput.ofBackups(config);
   const start = ({ member, place, health }: Needs): Feature => {
     const backups = new BackupService({
       source: member,
+      relations: () => relationsIn(member.fleet.record(), member.incarnation),
       peerEncryption: () => health.encryption,
       settings: { ...backup, ...(memory && { budgetBytes: memory.cache }) },
       location,
@@ -45,13 +47,22 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       service: undefined,
       close: { stage: "member", run: () => backups.close() },
       findings: () => {
-        const { name } = member;
+        const { name, isQuarantined } = member;
         const { isUploading, problem, hold, divergence, cutFiles: files } = backups.metrics;
         const whileIdle = isUploading ? undefined : directory?.check();
+        const cause = problem ?? whileIdle;
         return [
-          ...failing("backup-failing", name, problem ?? whileIdle),
+          ...(cause === undefined
+            ? []
+            : [
+                diagnose("backup-failing", {
+                  name,
+                  cause,
+                  ...(isQuarantined && { isQuarantined }),
+                }),
+              ]),
           ...(hold ? [diagnose("backup-unencrypted", { name, place, cause: hold })] : []),
-          ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
+          ...(divergence ? [diagnose("backup-diverged", { name, place, ...divergence })] : []),
           ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
         ];
       },

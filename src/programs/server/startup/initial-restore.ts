@@ -5,7 +5,17 @@
  */
 import { stat } from "node:fs/promises";
 import { openLmdbBackend } from "#backend";
-import { BackupRefused, hasBackups, loggedRestore, restoreBackups, withLocation } from "#backup";
+import {
+  type BackupHistory,
+  BackupRefused,
+  hasBackups,
+  loggedRestore,
+  permitToRestore,
+  readBackupHistories,
+  relatedTo,
+  restoreBackups,
+  withLocation,
+} from "#backup";
 import { codeOf, errorText } from "#base";
 import {
   discardRestore,
@@ -39,10 +49,19 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isBootstrapped(dataDirectory) && !isUnfinished) return;
   if (await isSnapshotFile(from)) {
+    const own = await ownBackups(config, logger);
+    const permit: RestoreOptions["permit"] = (restored) =>
+      permitToRestore(restored, relatedTo(restored, own), false).permit;
     logger.info("restoring a snapshot", { path: from });
     // The revisions stay as they are, since such a file hands over a stopped cluster's data.
     return restoreWith(config, logger, isUnfinished, (options) =>
-      restoreSnapshot({ ...options, snapshotPath: from, skipHashCheck: false, revisionBump: 0 }),
+      restoreSnapshot({
+        ...options,
+        snapshotPath: from,
+        skipHashCheck: false,
+        revisionBump: 0,
+        permit,
+      }),
     );
   }
   const access = backupAccess(config, logger);
@@ -56,17 +75,37 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     });
     return;
   }
+  const elsewhere = config.backup?.location === from ? [] : await ownBackups(config, logger);
   const identity = config.flags["initial-restore-identity"];
   const identityFiles = identity === "" ? [] : [identity];
   await withLocation(from, { ...access, identityFiles }, (location) =>
     restoreWith(config, logger, isUnfinished, (options) =>
-      restoreBackups({ ...options, location, target: {}, ...loggedRestore(logger, undefined) }),
+      restoreBackups({
+        ...options,
+        location,
+        target: {},
+        elsewhere,
+        ...loggedRestore(logger, undefined),
+      }),
     ),
   ).catch((error: unknown) => {
     if (!(error instanceof SnapshotCorrupt || error instanceof BackupRefused)) throw error;
     const remedy = "move that file out of the location, and an earlier snapshot is used";
     throw new RestoreFailed(errorText(error).replace("take another snapshot", remedy));
   });
+}
+
+/** The backups in --backup-location. A member starts without that location, so this does too. */
+async function ownBackups(config: ServerConfig, logger: Logger): Promise<BackupHistory[]> {
+  const location = config.backup?.location;
+  if (location === undefined) return [];
+  try {
+    return await withLocation(location, backupAccess(config, logger), readBackupHistories);
+  } catch (error) {
+    const fields = { location, error: errorText(error) };
+    logger.warn("cannot check whether --backup-location holds newer backups", fields);
+    return [];
+  }
 }
 
 /** Whether --initial-restore-from names a file, and not a backup location. */
@@ -84,7 +123,7 @@ async function restoreWith(
   logger: Logger,
   isUnfinished: boolean,
   restore: (
-    options: Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump">,
+    options: Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump" | "permit">,
   ) => Promise<RestoredMember>,
 ): Promise<void> {
   const { initialCluster, dataDirectory } = config;

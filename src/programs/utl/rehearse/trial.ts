@@ -13,6 +13,7 @@ import {
   restoreSnapshot,
   unappliableIn,
 } from "#datadir";
+import { permitToBeginAlone } from "#lineage";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import { ConfChangeType, decodeConfChange, EntryType } from "#wire";
 import { withPlainSnapshot } from "../restore-input.ts";
@@ -137,6 +138,7 @@ export function trySnapshot(
           name: "rehearsal",
           members: [{ name: "rehearsal", peerUrls: ["http://localhost:2380"] }],
           clusterToken: "rehearsal",
+          permit: permitToBeginAlone,
           skipHashCheck: true,
           acceptsOpenAccess: false,
           revisionBump: 0,
