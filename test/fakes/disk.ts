@@ -136,6 +136,8 @@ export class SimulatedDisk implements Disk {
   readonly delay: () => Promise<void>;
   /** May be changed at any time. */
   capacityBytes: number;
+  /** Allows renames between directories. Such a rename is atomic, and syncs both at once. */
+  renamesAcrossDirectories = false;
   /** The number of crashes so far. Files opened before the latest crash are unusable. */
   epoch = 0;
   /** Operations by kind, to choose moments for faults. */
@@ -385,7 +387,7 @@ export class SimulatedDisk implements Disk {
     }
   }
 
-  /** Supports renames within one directory only. */
+  /** Supports renames within one directory only, unless `renamesAcrossDirectories` is set. */
   async rename(source: string, target: string): Promise<void> {
     this.enter("rename", source);
     await this.#delayed(() => this.#renameNow(source, target));
@@ -396,10 +398,17 @@ export class SimulatedDisk implements Disk {
     const to = this.#locate(target);
     const node = from.parent.entries.get(from.name);
     if (node === undefined) throw systemError("ENOENT", source);
-    if (from.parent !== to.parent) throw systemError("EXDEV", target);
+    const isAcross = from.parent !== to.parent;
+    if (isAcross && !this.renamesAcrossDirectories) throw systemError("EXDEV", target);
     const replaced = to.parent.entries.get(to.name);
     if (replaced?.kind === "directory" && replaced.entries.size > 0) {
       throw systemError("ENOTEMPTY", target);
+    }
+    if (isAcross) {
+      from.parent.change((entries) => entries.delete(from.name));
+      to.parent.change((entries) => entries.set(to.name, node));
+      for (const { parent } of [from, to]) parent.settle();
+      return;
     }
     from.parent.change((entries) => {
       entries.delete(from.name);

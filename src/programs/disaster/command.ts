@@ -18,9 +18,10 @@ import {
   runProgram,
   switchFlag,
 } from "#cli";
+import { finishInterrupted, pathsOf } from "#datadir";
 import { type DirectoryLock, explainFileError, hostDisk } from "#host";
 import { compareHashes } from "./compare-hashes.ts";
-import { finishRecovery, recover } from "./recover.ts";
+import { recover } from "./recover.ts";
 import { quote, rejoinText, restartAgentText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
@@ -224,7 +225,8 @@ async function withLocks(
 
 async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
-    if (!(await finishRecovery(hostDisk, place.directory))) continue;
+    const paths = pathsOf(place.directory, place.walDirectory);
+    if ((await finishInterrupted({ disk: hostDisk, paths })) !== "recovery") continue;
     io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
     return printRecovered(await readSurvivor(place), io);
   }

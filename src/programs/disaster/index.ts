@@ -1,4 +1,3 @@
 export { AGENT_DATA_DIRECTORY, serveAgentSocket } from "./agent-socket.ts";
 export { runDisaster } from "./command.ts";
-export { finishRecovery } from "./recover.ts";
 export { recoverStopped } from "./with-agent.ts";

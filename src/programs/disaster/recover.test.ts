@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { openStoreReadOnly } from "#backend";
 import { closing } from "#base";
 import {
+  finishInterrupted,
   formatId,
   openDataDirectory,
   pathsOf,
@@ -23,7 +24,7 @@ import {
 import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
 import { IS_LONG } from "../../../test/harness/long-suite.ts";
 import { copyData } from "../../../test/harness/sparse-files.ts";
-import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
+import { recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";
 
@@ -38,7 +39,8 @@ async function intact(place: Place): Promise<IntactSurvivor> {
 }
 
 async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
-  if (await finishRecovery(disk, place.directory)) return;
+  const paths = pathsOf(place.directory, place.walDirectory);
+  if ((await finishInterrupted({ disk, paths })) === "recovery") return;
   await recover(await intact(place), { disk, onStep: () => {} });
 }
 
@@ -186,7 +188,7 @@ test("recover: a disk error while building the new member directory changes noth
   const refusing: Disk = {
     ...hostDisk,
     open: async (path, mode) => {
-      if (path.endsWith("plan.json")) throw new Error("no space left");
+      if (mode === "create" && path.endsWith(".wal")) throw new Error("no space left");
       return await hostDisk.open(path, mode);
     },
   };
@@ -246,9 +248,10 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
     await reset();
     await assert.rejects(recoverAt(place, dying(left).disk), Killed, `${left} of ${steps}`);
     assert.ok(await isRefusedByEtcd(hostDisk, place.directory), `${left} of ${steps}`);
-    const isReady = existsSync(`${copy}/disaster.ready`);
+    const isReady = existsSync(`${copy}/conversion.json`);
     if (isReady) {
       refused += 1;
+      assert.ok((await readSurvivor(place)).isUnfinished);
       await assert.rejects(
         openDataDirectory(hostDisk, copy, place.walDirectory),
         /was interrupted; finish it first/,
@@ -259,7 +262,7 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
     }
     if ((await readSurvivor(place)).store?.mark === undefined) await recoverAt(place);
     await checkRecovered(place);
-    assert.equal(existsSync(`${copy}/disaster.ready`), false);
+    assert.equal(existsSync(`${copy}/conversion.json`), false);
     assert.equal(existsSync(`${copy}/disaster.draft`), false);
     assert.equal(existsSync(`${copy}/proxy`), false);
     const kept = readdirSync(copy).filter((name) => name.startsWith("before-disaster-"));

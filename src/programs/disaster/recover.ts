@@ -6,16 +6,13 @@
  *   1. Build the new member in `<data>/disaster.draft/`: copy the store, apply the rest of the WAL,
  *      remove the other members, bump the revision and create a new WAL. The member's own files are
  *      only read. A draft left by a killed process is discarded and rebuilt.
- *   2. Rename the draft to `<data>/disaster.ready/`. From now on no member starts on `<data>`, and
- *      only renames remain. Each is skipped if already done, so recovery can be resumed.
- *   3. Move any rejoin note and `<data>/member` into `<data>/before-disaster-<time>/`, and set a
- *      separate WAL directory aside likewise. Then move the new data into their places.
- *   4. Remove `<data>/disaster.ready`.
+ *   2. Move the old data into `<data>/before-disaster-<time>/`, and the new data into its place
+ *      (datadir/move-aside.ts).
  *
  * The previous data is kept, and is a valid data directory.
  */
-import { readFileSync } from "node:fs";
-import { dirname, relative } from "node:path";
+import { lstatSync } from "node:fs";
+import { relative, resolve } from "node:path";
 import { closing } from "#base";
 import { recordAfterDisaster } from "#fleet";
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
@@ -27,20 +24,19 @@ import {
   openStoreReadOnly,
 } from "#backend";
 import {
-  beginRenames,
   bumpRevision,
   copyCompat,
   type DataDirectory,
   deriveClusterId,
   deriveMemberId,
-  endRenames,
   finishInstall,
   formatId,
-  isOutsideWal,
+  moveMemberAside,
   openDataDirectory,
   pathsOf,
-  RECOVERY_READY,
-  REJOIN_NOTE,
+  type RecoveryMove,
+  type RecoveryPaths,
+  recoveryPaths,
   Replay,
   recordFormat,
   ancestorsIn,
@@ -65,21 +61,6 @@ export const REVISION_BUMP = 1_000_000_000;
 /** Space needed besides the store's copy: one WAL segment, plus growth from replaying the WAL. */
 const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
-const DRAFT = "disaster.draft";
-
-/** The paths for the renames, saved in `disaster.ready/plan.json`. */
-interface Plan {
-  readonly keptDirectory: string;
-  readonly log?: WalPlan;
-}
-
-/** For a WAL outside the data directory: its path, the new WAL's, and where the old one goes. */
-interface WalPlan {
-  readonly place: string;
-  readonly made: string;
-  readonly kept: string;
-}
-
 export interface RecoverOptions {
   readonly disk: Disk;
   /**
@@ -93,47 +74,27 @@ export interface RecoverOptions {
   readonly onStep: (text: string) => void;
 }
 
-/**
- * Finishes an interrupted recovery; false if there is none. The caller holds the directory lock.
- */
-export async function finishRecovery(disk: Disk, directory: string): Promise<boolean> {
-  const ready = `${directory}/${RECOVERY_READY}`;
-  const path = `${ready}/plan.json`;
-  if (!(await disk.exists(ready))) return false;
-  // plan.json is removed only after all renames, so without it there is nothing left to move.
-  if (await disk.exists(path)) await swap(disk, directory, JSON.parse(readFileSync(path, "utf8")));
-  await disk.remove(ready);
-  await disk.syncDirectory(directory);
-  return true;
-}
-
 /** The caller must hold the directory lock, and must have held it since inspecting `survivor`. */
 export async function recover(survivor: IntactSurvivor, options: RecoverOptions): Promise<void> {
   const { disk, onStep } = options;
   const { directory, walDirectory } = survivor;
-  const draft = `${directory}/${DRAFT}`;
-  const timestamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
-  const plan: Plan = {
-    keptDirectory: `${directory}/before-disaster-${timestamp}`,
-    ...(walDirectory === undefined || innerPath(survivor) !== undefined
-      ? {}
-      : { log: planWal(walDirectory, timestamp) }),
-  };
-  await discardDraft(disk, draft, plan);
+  const place = { disk, paths: pathsOf(directory, walDirectory) };
+  const label = new Date(systemClock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
+  const move: RecoveryMove = { kind: "recovery", label, wal: planWal(survivor) };
+  const plan = recoveryPaths(place, move);
+  await discardDraft(disk, plan);
   try {
-    await makeDraft(survivor, { ...options, draft, plan });
+    await makeDraft(survivor, { ...options, plan });
   } catch (error) {
-    await discardDraft(disk, draft, plan);
+    await discardDraft(disk, plan);
     throw error;
   }
   const member = `${directory}/member`;
-  for (const made of [draft, plan.log?.made]) {
+  for (const made of [plan.draft, plan.wal?.draft]) {
     if (made !== undefined) giveOwner(member, made);
   }
   onStep("installing the recovered data");
-  await disk.rename(draft, `${directory}/${RECOVERY_READY}`);
-  await disk.syncDirectory(directory);
-  await finishRecovery(disk, directory);
+  await moveMemberAside(place, move);
 }
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
@@ -142,28 +103,29 @@ function innerPath({ directory, walDirectory }: Place): string | undefined {
   return path.startsWith("..") ? undefined : path;
 }
 
-async function discardDraft(disk: Disk, draft: string, plan: Plan): Promise<void> {
-  for (const path of [draft, plan.log?.made, plan.log && `${plan.log.made}.tmp`]) {
+async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
+  for (const path of [plan.draft, plan.wal?.draft, plan.wal && `${plan.wal.draft}.tmp`]) {
     if (path !== undefined && (await disk.exists(path))) await disk.remove(path);
   }
 }
 
-/** Plans the new and old WAL's paths: beside `place`, or inside it if it is a mount point. */
-function planWal(place: string, timestamp: string): WalPlan {
-  const prefix = isMountPoint(place) ? `${place}/` : `${place}.`;
-  return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${timestamp}` };
+/** No file can be renamed out of a mount point, or out of a link to another file system. */
+function planWal(place: Place): RecoveryMove["wal"] {
+  if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;
+  const path = resolve(place.walDirectory);
+  return isMountPoint(path) || lstatSync(path).isSymbolicLink() ? "inside" : "beside";
 }
 
 interface DraftOptions extends RecoverOptions {
-  readonly draft: string;
-  readonly plan: Plan;
+  readonly plan: RecoveryPaths;
 }
 
 async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promise<void> {
-  const { disk, draft, plan, onStep } = options;
+  const { disk, plan, onStep } = options;
+  const { draft } = plan;
   const inner = innerPath(survivor);
   const innerLog = inner === undefined ? undefined : `${draft}/member/${inner}`;
-  const paths = await openDataDirectory(disk, draft, plan.log?.made ?? innerLog);
+  const paths = await openDataDirectory(disk, draft, plan.wal?.draft ?? innerLog);
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
   await copyCompat(disk, survivor.directory, draft);
@@ -180,7 +142,6 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
     onStep("creating the single-member cluster");
     await makeSingleMemberCluster(survivor, replay, paths, options);
   });
-  await writePlan(disk, `${draft}/plan.json`, plan);
 }
 
 async function copyStores(
@@ -245,8 +206,8 @@ async function makeSingleMemberCluster(
       clusterId: log.clusterId,
       replicas: survivor.replicas,
     },
-    keptDirectory: plan.keptDirectory,
-    keptWalDirectory: plan.log?.kept,
+    keptDirectory: plan.kept,
+    keptWalDirectory: plan.wal?.kept,
   });
   await backend.commit();
   const bootstrap = {
@@ -302,59 +263,4 @@ function recordSuccession(
 function emptyTable(backend: Backend, table: "members" | "members_removed" | "alarm"): void {
   const rows = backend.scan(table, Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY);
   for (const { key } of rows) backend.delete(table, key);
-}
-
-async function writePlan(disk: Disk, path: string, plan: Plan): Promise<void> {
-  await closing(disk.open(path, "create"), async (file) => {
-    await file.write(Buffer.from(`${JSON.stringify(plan)}\n`), 0);
-    await file.sync();
-  });
-  await disk.syncDirectory(dirname(path));
-}
-
-async function swap(disk: Disk, directory: string, plan: Plan): Promise<void> {
-  const { keptDirectory, log } = plan;
-  const made = `${directory}/${RECOVERY_READY}/member`;
-  const member = `${directory}/member`;
-  await disk.makeDirectory(keptDirectory);
-  await beginRenames(disk, directory);
-  // First move the file that records an unfinished rejoin, or a start would discard the new data.
-  await renameOnce(disk, `${directory}/${REJOIN_NOTE}`, `${keptDirectory}/${REJOIN_NOTE}`);
-  if (log !== undefined && (await disk.exists(log.made))) await swapWal(disk, log);
-  if (await disk.exists(made)) {
-    await renameOnce(disk, member, `${keptDirectory}/member`);
-    await renameOnce(disk, made, member);
-  }
-  await endRenames(disk, directory);
-}
-
-async function swapWal(disk: Disk, { place, made, kept }: WalPlan): Promise<void> {
-  if (dirname(made) !== place) {
-    await renameOnce(disk, place, kept);
-    await renameOnce(disk, made, place);
-    return;
-  }
-  // `kept` appears only once it has all old WAL files, so a rerun never moves the new ones there.
-  if (!(await disk.exists(kept))) {
-    const partial = `${kept}.partial`;
-    await disk.makeDirectory(partial);
-    for (const name of await disk.list(place)) {
-      if (isOutsideWal(name) || `${place}/${name}` === made) continue;
-      await renameOnce(disk, `${place}/${name}`, `${partial}/${name}`);
-    }
-    await renameOnce(disk, partial, kept);
-  }
-  for (const name of await disk.list(made)) {
-    await renameOnce(disk, `${made}/${name}`, `${place}/${name}`);
-  }
-  await disk.remove(made);
-  await disk.syncDirectory(place);
-}
-
-/** Renames durably. Does nothing if `source` is missing or `target` exists. */
-async function renameOnce(disk: Disk, source: string, target: string): Promise<void> {
-  if (!(await disk.exists(source)) || (await disk.exists(target))) return;
-  await disk.rename(source, target);
-  await disk.syncDirectory(dirname(source));
-  await disk.syncDirectory(dirname(target));
 }

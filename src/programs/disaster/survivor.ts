@@ -18,7 +18,8 @@ import {
   readWatermarks,
   readBootEpoch,
   readCurrentAt,
-  RECOVERY_READY,
+  isRecoveryInterrupted,
+  pathsOf,
   REJOIN_NOTE,
   requestOf,
 } from "#datadir";
@@ -144,7 +145,7 @@ export async function takeLock({ directory, walDirectory }: Place): Promise<Dire
 export async function readSurvivor(place: Place): Promise<Survivor> {
   const { directory, walDirectory } = place;
   try {
-    if (await hostDisk.exists(`${directory}/${RECOVERY_READY}`)) {
+    if (await isRecoveryInterrupted({ disk: hostDisk, paths: pathsOf(directory) })) {
       return { ...unread(place), isUnfinished: true };
     }
     const paths = await findDataDirectory(hostDisk, directory, walDirectory);

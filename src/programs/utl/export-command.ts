@@ -2,12 +2,12 @@
 import { openLmdbBackend, openStoreReadOnly } from "#backend";
 import { CliError, type CliOutput, pathFlag } from "#cli";
 import {
-  type ConversionPlace,
+  type DataPlace,
   exportEtcd,
   findDataDirectory,
   isEtcdDirectory,
   pathsOf,
-  resumeConversion,
+  finishInterrupted,
 } from "#datadir";
 import { giveOwner, hostDisk, lockMemberDirectories, systemClock, systemTimers } from "#host";
 import type { UtlCommand } from "./types.ts";
@@ -42,9 +42,9 @@ export const exportToEtcd: UtlCommand = {
   },
 };
 
-async function convert(place: ConversionPlace, io: CliOutput): Promise<void> {
+async function convert(place: DataPlace, io: CliOutput): Promise<void> {
   const { root, wal } = place.paths;
-  await resumeConversion(place);
+  await finishInterrupted(place);
   if (await isEtcdDirectory(hostDisk, root)) return io.stdout(`${root} is in etcd's format.\n`);
   await findDataDirectory(hostDisk, root, wal);
   const { minorVersion, suffix, warnings } = await exportEtcd({

@@ -15,10 +15,10 @@
  *   <data>/member/snap/db/          keeps etcd from starting here (etcd-guard.ts)
  *   <data>/proxy                    does the same while files are being renamed
  *   <data>/member/compat            the etcd version that was imported (etcd/compat-file.ts)
- *   <data>/conversion.json          an unfinished import or export (etcd/conversion.ts)
+ *   <data>/conversion.json          the journal of unfinished renames (journal.ts)
  *   <data>/restore.unfinished       marks an unfinished restore (restore.ts)
  *   <data>/restore.scratch/         working directory of a restore (backup/)
- *   <data>/disaster.ready/          an interrupted recovery, to be finished first (disaster/)
+ *   <data>/disaster.draft/          the member that a recovery is building (move-aside.ts)
  */
 import type { Compression } from "#backend";
 import { parentOf } from "#base";
@@ -56,7 +56,7 @@ export class DataDirectoryError extends Error {
   }
 }
 
-/** Holds the result of a disaster recovery until it has been moved into place. */
+/** Up to 0.5.0, held the result of a disaster recovery until it had been moved into place. */
 export const RECOVERY_READY = "disaster.ready";
 
 /** The working directory of a restore, removed when the restore ends. */
@@ -65,8 +65,11 @@ export const RESTORE_SCRATCH = "restore.scratch";
 /** Exists while a restore is filling the directory, whose contents are then incomplete. */
 export const RESTORE_UNFINISHED = "restore.unfinished";
 
-/** Exists while files are being converted from or to etcd's format. */
-export const CONVERSION_NOTE = "conversion.json";
+/** Records a rejoin in progress. */
+export const REJOIN_NOTE = "rejoin.json";
+
+/** Lists unfinished renames of any kind. Earlier releases open no directory that has it. */
+export const JOURNAL_FILE = "conversion.json";
 
 /** Created by the file system at the top of a volume, and readable only by root. */
 export const LOST_AND_FOUND = "lost+found";
@@ -150,10 +153,10 @@ export async function isEtcdDirectory(disk: Disk, root: string): Promise<boolean
 }
 
 async function refuseEtcdDirectory(disk: Disk, root: string): Promise<void> {
-  if (await disk.exists(`${root}/${CONVERSION_NOTE}`)) {
+  if (await disk.exists(`${root}/${JOURNAL_FILE}`)) {
     throw new DataDirectoryError(
-      `the conversion of data directory ${root} was interrupted; start Holdfast on it, or run ` +
-        "holdfast utl export-to-etcd again",
+      `a conversion, recovery or move of data directory ${root} was interrupted; finish it ` +
+        "first: start Holdfast on it, or repeat the interrupted command",
     );
   }
   if (!(await isEtcdDirectory(disk, root))) return;

@@ -9,10 +9,19 @@ export {
   openDataDirectory,
   pathsOf,
   recordFormat,
-  RECOVERY_READY,
+  REJOIN_NOTE,
   RESTORE_SCRATCH,
 } from "./data-directory.ts";
-export { beginRenames, endRenames } from "./etcd-guard.ts";
+export { beginRenames } from "./etcd-guard.ts";
+export { finishInterrupted, isRecoveryInterrupted } from "./interrupted.ts";
+export type { DataPlace } from "./journal.ts";
+export {
+  moveMemberAside,
+  QUARANTINE_MARK,
+  type RecoveryMove,
+  type RecoveryPaths,
+  recoveryPaths,
+} from "./move-aside.ts";
 export { isForceLeftOver, markForced, unmarkForced } from "./forced-file.ts";
 export { readPeers, writePeers } from "./peers-file.ts";
 export { readCurrentAt, writeCurrentAt } from "./replica-file.ts";
@@ -35,7 +44,6 @@ export {
 export {
   asideLabel,
   type Rejoin,
-  REJOIN_NOTE,
   removeRejoin,
   resumeRejoin,
   writeRejoin,
@@ -66,12 +74,10 @@ export { openNativeSnapshot } from "./native-snapshot.ts";
 export { takeStore } from "./take-store.ts";
 export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";
-export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
 export { WriteCheck } from "./write-check.ts";
 export { writeChunks } from "./write-chunks.ts";
 export { copyCompat, settleCompat, writeCompat } from "./etcd/compat-file.ts";
-export { type ConversionPlace, resumeConversion } from "./etcd/conversion.ts";
 export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";
 export { type EtcdState, inspectEtcd, minorOf } from "./etcd/inspect.ts";

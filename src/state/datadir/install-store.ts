@@ -12,28 +12,23 @@ import { closing, codeOf, parentOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
 import { readSnapshots, walExists } from "#wal";
-import { type DataDirectory } from "./data-directory.ts";
 import { importedPoint } from "./import-store.ts";
+import { type DataPlace, removeDurably } from "./journal.ts";
 import { keepStore } from "./set-aside.ts";
-
-export interface InstallPlace {
-  readonly disk: Disk;
-  readonly paths: DataDirectory;
-}
 
 /**
  * Swaps the new store in. Requires that the import is complete, that its snapshot record is durable
  * in the WAL, and that no backend is open in `paths.store` or `paths.incoming`.
  */
 export async function installStore(
-  place: InstallPlace,
+  place: DataPlace,
   options: {
     /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
     readonly keepsReplaced?: boolean;
   } = {},
 ): Promise<void> {
   const { disk, paths } = place;
-  await removeIfThere(disk, paths.replaced);
+  await removeDurably(disk, paths.replaced);
   if (await disk.exists(paths.store)) {
     await disk.rename(paths.store, paths.replaced);
     await disk.syncDirectory(parentOf(paths.store));
@@ -44,7 +39,7 @@ export async function installStore(
 /** Whether the member continues with its previous store or with the newly installed one. */
 export type InstallOutcome = "unchanged" | "installed";
 
-export interface FinishOptions extends InstallPlace {
+export interface FinishOptions extends DataPlace {
   readonly openBackend: (directory: string) => Promise<Backend>;
   /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
   readonly openReadOnly?: ((directory: string) => Promise<Backend>) | undefined;
@@ -68,24 +63,24 @@ export async function finishInstall(options: FinishOptions): Promise<InstallOutc
       await disk.syncDirectory(parentOf(paths.store));
       return "unchanged";
     }
-    await removeIfThere(disk, paths.replaced);
+    await removeDurably(disk, paths.replaced);
   }
   if (!isIncoming) return "unchanged";
   if (await isRecorded(options)) {
     await installStore(options);
     return "installed";
   }
-  await removeIfThere(disk, paths.incoming);
+  await removeDurably(disk, paths.incoming);
   return "unchanged";
 }
 
-async function putInPlace({ disk, paths }: InstallPlace, keepsReplaced = false): Promise<void> {
+async function putInPlace({ disk, paths }: DataPlace, keepsReplaced = false): Promise<void> {
   await disk.rename(paths.incoming, paths.store);
   await disk.syncDirectory(parentOf(paths.store));
   if (keepsReplaced && (await disk.exists(paths.replaced))) {
     await keepStore(disk, paths, paths.replaced);
   }
-  await removeIfThere(disk, paths.replaced);
+  await removeDurably(disk, paths.replaced);
 }
 
 /** Whether the WAL has recorded the snapshot in `incoming`, and the current store is behind it. */
@@ -122,10 +117,4 @@ async function pointOf(
 async function hasFiles(disk: Disk, directory: string): Promise<boolean> {
   if (!(await disk.exists(directory))) return false;
   return (await disk.list(directory)).length > 0;
-}
-
-async function removeIfThere(disk: Disk, path: string): Promise<void> {
-  if (!(await disk.exists(path))) return;
-  await disk.remove(path);
-  await disk.syncDirectory(parentOf(path));
 }

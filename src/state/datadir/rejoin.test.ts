@@ -6,6 +6,7 @@ import type { Disk } from "#io";
 import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
 import { openDataDirectory } from "./data-directory.ts";
 import { asideLabel, type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
+import { setLogAside } from "./set-aside.ts";
 
 function rejoin(label: string): Rejoin {
   const row = {
@@ -122,4 +123,28 @@ test("resumeRejoin: never deletes moved-aside data of another cluster incarnatio
   }
   assert.ok(await disk.exists(`/d/member.quarantine-${oldest}/epoch`));
   assert.ok(await disk.exists(`/w/0.wal.quarantine-${oldest}`));
+});
+
+test("resumeRejoin: waived data, with a crash at any step → it and its WAL are never pruned", async () => {
+  for (let crashAt = 0, isDone = false; !isDone; crashAt += 1) {
+    const disk = await newDisk();
+    const waived = asideLabel(0, "time-travel");
+    await writeRejoin(disk, "/d", { ...rejoin(waived), isWaived: true });
+    disk.interruptNext(crashAt, () => disk.crash(new Prng(crashAt)));
+    isDone = await resumeRejoin(disk.session(), "/d", "/w").then(Boolean, () => false);
+    disk.cancelInterruption();
+    await resumeRejoin(disk, "/d", "/w");
+    const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));
+    for (const label of later) {
+      const paths = await openDataDirectory(disk, "/d", "/w");
+      await setLogAside(disk, paths);
+      disk.place("/w/0.wal", Buffer.from("later log"));
+      await writeRejoin(disk, "/d", rejoin(label));
+      await resumeRejoin(disk, "/d", "/w");
+    }
+    const kept = (name: string): string[] =>
+      [waived, ...later.slice(1)].map((label) => `${name}.quarantine-${label}`);
+    assert.deepEqual(await disk.list("/d"), [...kept("member"), "proxy", "rejoin.json"]);
+    assert.deepEqual(await disk.list("/w"), kept("0.wal"));
+  }
 });

@@ -4,24 +4,26 @@
  *
  *   <data>/rejoin.json                          the new identity (sealed), until it has joined
  *   <data>/member.quarantine-<time>-<reason>    the old data; the newest three are kept, and all
- *                                               of another incarnation
+ *                                               that are waived or of another incarnation
  *   <log>.quarantine-<time>-<reason>            the old segments in a separate WAL directory
  *
- * Every rename stays within an existing directory, which may be a mount point. The note is durable
- * before anything is moved, so the next start can resume after a crash.
+ * The note is durable before anything is moved, so the next start can resume after a crash.
  */
+import { ignoring } from "#base";
 import type { ClusterOrigin, Disk, PeerMember } from "#io";
-import { DataDirectoryError } from "./data-directory.ts";
-import { beginRenames } from "./etcd-guard.ts";
+import { DataDirectoryError, pathsOf, REJOIN_NOTE } from "./data-directory.ts";
+import { finishInterrupted } from "./interrupted.ts";
+import type { DataPlace } from "./journal.ts";
+import { moveMemberAside, QUARANTINE_MARK } from "./move-aside.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
-import { isOutsideWal } from "./vacancy.ts";
-import { readWhole } from "./whole-file.ts";
+import { isVacant } from "./vacancy.ts";
+import { readWhole, writeWhole } from "./whole-file.ts";
 
 /** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
-const MARK = ".quarantine-";
-/** The file in the data directory that records a rejoin in progress. */
-export const REJOIN_NOTE = "rejoin.json";
+/** A file in a moved-aside `member`, which exempts it and its WAL from that limit. */
+const WAIVED_FILE = "waived";
+const WAIVED_TEXT = "This data may hold writes that its cluster lacks. Only you delete it.\n";
 
 export interface Rejoin {
   /** `moving`: the old data may not have been moved aside yet. */
@@ -41,6 +43,8 @@ export interface Rejoin {
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
+  /** An operator gave up writes in the old data, so its copy is never pruned. */
+  readonly isWaived?: boolean;
 }
 
 /** The name suffix for moved-aside data. `reason` decides whether it may be deleted later. */
@@ -63,57 +67,52 @@ export async function removeRejoin(disk: Disk, root: string): Promise<void> {
   await disk.syncDirectory(root);
 }
 
-/** Call first at startup: if a rejoin is in progress, finishes moving the old data aside. */
+/** Call first at startup: finishes interrupted renames, and moves a rejoin's old data aside. */
 export async function resumeRejoin(
   disk: Disk,
   root: string,
   walDirectory: string | undefined,
 ): Promise<Rejoin | undefined> {
+  const place = { disk, paths: pathsOf(root, walDirectory) };
+  await finishInterrupted(place);
   const found = await readRejoin(disk, root);
   if (found === undefined || found.stage === "joining") return found;
-  // Lasts until the new `member` directory is opened.
-  await beginRenames(disk, root);
-  await moveAside(disk, root, { name: "member", label: found.label });
-  if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
-    for (const name of await disk.list(walDirectory)) {
-      if (name.includes(MARK) || isOutsideWal(name)) continue;
-      await moveAside(disk, walDirectory, { name, label: found.label });
-    }
-    await removeOldest(disk, walDirectory, found.label, isQuarantined);
+  if (found.isWaived === true && !(await isVacant(disk, `${root}/member`))) {
+    await writeWhole(disk, `${root}/member/${WAIVED_FILE}`, Buffer.from(WAIVED_TEXT));
   }
-  await removeOldest(disk, root, found.label, (name) => name.startsWith(`member${MARK}`));
+  await moveMemberAside(place, { kind: "rejoin", label: found.label });
+  if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
+    await removeOldest(place, walDirectory, found.label, isQuarantined);
+  }
+  await removeOldest(place, root, found.label, (name) =>
+    name.startsWith(`member${QUARANTINE_MARK}`),
+  );
   const joining: Rejoin = { ...found, stage: "joining" };
   await writeRejoin(disk, root, joining);
   return joining;
 }
 
 function isQuarantined(name: string): boolean {
-  return name.includes(MARK);
+  return name.includes(QUARANTINE_MARK);
 }
 
-async function moveAside(
-  disk: Disk,
-  directory: string,
-  { name, label }: { readonly name: string; readonly label: string },
-): Promise<void> {
-  if (!(await disk.exists(`${directory}/${name}`))) return;
-  // The label's timestamp is in seconds, so two rejoins in one second need distinct names.
-  let target = `${directory}/${name}${MARK}${label}`;
-  while (await disk.exists(target)) target += "+";
-  await disk.rename(`${directory}/${name}`, target);
-  await disk.syncDirectory(directory);
-}
-
-/** Keeps the newest KEPT_MAX copies, and any data of another cluster: it may be the only copy. */
+/** Keeps the newest KEPT_MAX copies, and any that is waived or of another cluster. */
 async function removeOldest(
-  disk: Disk,
+  { disk, paths }: DataPlace,
   directory: string,
   newest: string,
   isAside: (name: string) => boolean,
 ): Promise<void> {
-  const all = (await disk.list(directory)).filter(isAside);
-  const names = all.filter((name) => !name.includes("-incarnation-"));
-  const labels = new Set(names.map((name) => name.slice(name.indexOf(MARK) + MARK.length)));
+  const labelOf = (name: string): string =>
+    name.slice(name.indexOf(QUARANTINE_MARK) + QUARANTINE_MARK.length);
+  const names: string[] = [];
+  for (const name of (await disk.list(directory)).filter(isAside)) {
+    const waiver = `${paths.root}/member${QUARANTINE_MARK}${labelOf(name)}/${WAIVED_FILE}`;
+    // An operator may have packed a copy into a file with such a name.
+    const isWaived = await disk.exists(waiver).catch(ignoring("ENOTDIR"));
+    if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);
+  }
+  const labels = new Set(names.map(labelOf));
   // Labels begin with the time, which may have been set back since the other copies were made.
   const isNewest = (label: string): number => Number(label.startsWith(newest));
   const byTime = [...labels].sort();
@@ -139,6 +138,7 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
       members: parsed.members.map((member) => ({ ...member, id: BigInt(member.id) })),
       ...(parsed.recovery === undefined ? {} : { recovery: parsed.recovery }),
       ...(parsed.origin === undefined ? {} : { origin: parsed.origin }),
+      ...(parsed.isWaived === true ? { isWaived: true } : {}),
     };
   } catch (error) {
     throw new DataDirectoryError(

@@ -2,6 +2,8 @@
 import { parentOf } from "#base";
 import type { Disk } from "#io";
 import { type DataDirectory } from "./data-directory.ts";
+import { type Rename, runJournal } from "./journal.ts";
+import { QUARANTINE_MARK } from "./move-aside.ts";
 import { isOutsideWal } from "./vacancy.ts";
 
 /** How many damaged stores, and how many damaged WALs, are kept. The oldest is removed first. */
@@ -37,18 +39,18 @@ export async function keepStore(
 }
 
 /** Sets the WAL aside file by file, because its directory may be a mount point. */
-export async function setLogAside(disk: Disk, { wal }: DataDirectory): Promise<void> {
+export async function setLogAside(disk: Disk, paths: DataDirectory): Promise<void> {
+  const { wal } = paths;
   if (!(await disk.exists(wal))) return;
   const names = (await disk.list(wal)).filter((name) => !isOutsideWal(name));
   const numberOf = (name: string): number => Number(name.slice(name.indexOf(LOG_MARK) + 9));
   const asides = names.filter((name) => name.includes(LOG_MARK));
   const next = Math.max(0, ...asides.map(numberOf)) + 1;
-  for (const name of names) {
-    if (name.includes(LOG_MARK)) {
-      if (numberOf(name) <= next - STORES_ASIDE_MAX) await disk.remove(`${wal}/${name}`);
-    } else {
-      await disk.rename(`${wal}/${name}`, `${wal}/${name}${LOG_MARK}${next}`);
-    }
+  for (const name of asides) {
+    if (numberOf(name) <= next - STORES_ASIDE_MAX) await disk.remove(`${wal}/${name}`);
   }
-  await disk.syncDirectory(wal);
+  const renames = names
+    .filter((name) => !name.includes(LOG_MARK) && !name.includes(QUARANTINE_MARK))
+    .map((name): Rename => ({ from: `<wal>/${name}`, to: `<wal>/${name}${LOG_MARK}${next}` }));
+  await runJournal({ disk, paths }, { kind: "move", renames });
 }

@@ -2,7 +2,6 @@
  * The agent's files in the data directory:
  *
  *   agent.json      the cluster that the host belongs to, and where it and its peers were
- *   agent.moving    the suffix of the data that is being moved aside, until all of it has been
  *   member.quarantine-<time>-incarnation-<id>-<reason>    a former member's data
  *
  * The segments of a separate WAL directory get the same suffix. A member that repairs itself prunes
@@ -11,9 +10,12 @@
 import {
   asideLabel,
   DataDirectoryError,
+  type DataPlace,
+  finishInterrupted,
   formatId,
-  isOutsideWal,
+  moveMemberAside,
   pathsOf,
+  QUARANTINE_MARK,
   readPeers,
   readWhole,
   REJOIN_NOTE,
@@ -43,8 +45,6 @@ const HOST_STATE = object({
   usesMachineId: boolean.optional(),
 });
 
-const ASIDE = ".quarantine-";
-
 /** Undefined if no agent has used the directory. Throws DataDirectoryError. */
 async function readState(disk: Disk, dataDirectory: string): Promise<HostState | undefined> {
   const path = `${dataDirectory}/agent.json`;
@@ -66,18 +66,17 @@ export async function usedMachineId(disk: Disk, dataDirectory: string): Promise<
 export class HostStorage {
   readonly #disk: Disk;
   readonly #root: string;
-  readonly #wal: string | undefined;
+  readonly #place: DataPlace;
 
   constructor(disk: Disk, dataDirectory: string, walDirectory: string | undefined) {
     this.#disk = disk;
     this.#root = dataDirectory;
-    this.#wal = walDirectory;
+    this.#place = { disk, paths: pathsOf(dataDirectory, walDirectory) };
   }
 
   /** Also finishes a move that a crash interrupted. Throws DataDirectoryError. */
   async open(): Promise<HostState> {
-    const unfinished = await readWhole(this.#disk, `${this.#root}/agent.moving`);
-    if (unfinished !== undefined) await this.#move(unfinished.toString());
+    await finishInterrupted(this.#place);
     const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
     if (!(await this.hasData())) return state;
     // Trust the member's data over agent.json: a snapshot may have been restored since.
@@ -108,39 +107,16 @@ export class HostStorage {
   }
 
   /** No member may be running. Returns the directory that holds the data now. */
-  async setAside(reason: string, incarnation: string | undefined, wallMs: number): Promise<string> {
-    let suffix = ASIDE + asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
-    while (await this.#disk.exists(`${this.#root}/member${suffix}`)) suffix += "+";
-    await writeWhole(this.#disk, `${this.#root}/agent.moving`, Buffer.from(suffix));
-    await this.#move(suffix);
-    return `${this.#root}/member${suffix}`;
+  setAside(reason: string, incarnation: string | undefined, wallMs: number): Promise<string> {
+    const label = asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
+    return moveMemberAside(this.#place, { kind: "move", label });
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */
   async listAside(): Promise<string[]> {
     const names = await this.#disk.list(this.#root);
     const isAside = (name: string): boolean =>
-      name.startsWith(`member${ASIDE}`) || name.startsWith("before-disaster-");
+      name.startsWith(`member${QUARANTINE_MARK}`) || name.startsWith("before-disaster-");
     return names.filter(isAside).map((name) => `${this.#root}/${name}`);
-  }
-
-  async #move(suffix: string): Promise<void> {
-    const disk = this.#disk;
-    await this.#renameAll(this.#root, [REJOIN_NOTE, "member"], suffix);
-    // A WAL directory inside member/ has just been moved with it, and no longer exists.
-    if (this.#wal !== undefined && (await disk.exists(this.#wal))) {
-      const names = await disk.list(this.#wal);
-      const segments = names.filter((name) => !isOutsideWal(name) && !name.includes(ASIDE));
-      await this.#renameAll(this.#wal, segments, suffix);
-    }
-    await disk.remove(`${this.#root}/agent.moving`);
-    await disk.syncDirectory(this.#root);
-  }
-
-  async #renameAll(directory: string, names: readonly string[], suffix: string): Promise<void> {
-    for (const path of names.map((name) => `${directory}/${name}`)) {
-      if (await this.#disk.exists(path)) await this.#disk.rename(path, path + suffix);
-    }
-    await this.#disk.syncDirectory(directory);
   }
 }

@@ -9,8 +9,8 @@ import {
   usedMachineId,
 } from "#fleet";
 import { errorText } from "#base";
-import { pathsOf, resumeConversion } from "#datadir";
-import { finishRecovery, recoverStopped, serveAgentSocket } from "#disaster";
+import { pathsOf, finishInterrupted } from "#datadir";
+import { recoverStopped, serveAgentSocket } from "#disaster";
 import {
   explainFileError,
   hostDisk,
@@ -68,9 +68,8 @@ export async function startAgent(
   await (await prepareAudit({ config, logger }))?.abandon?.();
   // By then an upgrade may also have replaced the file with this code.
   await prepareV2({ config, logger });
-  // Finish an interrupted recovery or etcd import first, or the directory could look empty.
-  await finishRecovery(hostDisk, directory);
-  await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
+  // Finish interrupted renames first, or the directory could look empty.
+  await finishInterrupted({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
   const peerPorts = await bindPeerPorts(config, parent);
   const serving = Promise.withResolvers<void>();
   const ended = Promise.withResolvers<"restart" | Error>();

@@ -14,9 +14,9 @@ type Wanted = Pick<
   "name" | "advertisePeerUrls" | "initialCluster" | "initialClusterState"
 >;
 
-/** Whether the data directory holds a member: Holdfast's, etcd's, or one being converted. */
+/** Whether the data directory holds a member: Holdfast's, etcd's, or one being renamed. */
 export function isBootstrapped(dataDirectory: string): boolean {
-  const signs = ["member/format", "member/snap/db", "conversion.json"];
+  const signs = ["member/format", "member/snap/db", "conversion.json", "disaster.ready"];
   return signs.some((name) => existsSync(join(dataDirectory, name)));
 }
 

@@ -1,7 +1,7 @@
 /** Converts etcd's data directory, after every check that could refuse it. */
 import { openLmdbBackend } from "#backend";
 import {
-  type ConversionPlace,
+  type DataPlace,
   DataDirectoryError,
   type EtcdState,
   FILE_COPY_WARNING,
@@ -22,7 +22,7 @@ import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.t
 
 export async function convert(
   config: ServerConfig,
-  place: ConversionPlace,
+  place: DataPlace,
   { http, urls: listening }: Pick<PeerPorts, "http" | "urls">,
   logger: Logger,
 ): Promise<void> {

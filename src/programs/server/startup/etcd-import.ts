@@ -1,5 +1,5 @@
 /** Imports an etcd data directory at startup, and adopts the etcd version that its cluster runs. */
-import { isEtcdDirectory, pathsOf, resumeConversion, settleCompat, writeCompat } from "#datadir";
+import { isEtcdDirectory, pathsOf, finishInterrupted, settleCompat, writeCompat } from "#datadir";
 import { hostDisk, lockEtcdWal } from "#host";
 import type { Logger } from "#io";
 import type { StartMode } from "#member";
@@ -16,7 +16,8 @@ export async function adoptEtcdData(
 ): Promise<ServerConfig> {
   const { dataDirectory, walDirectory } = config;
   const place = { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) };
-  if (await resumeConversion(place)) logger.info("finished an interrupted conversion");
+  const finished = await finishInterrupted(place);
+  if (finished !== undefined) logger.info(`finished an interrupted ${finished}`);
   if (await isEtcdDirectory(hostDisk, dataDirectory)) {
     const { convert } = await import("./etcd-conversion.ts");
     const lock = lockEtcdWal(place.paths.wal);

@@ -20,7 +20,7 @@ import {
 } from "../../../../test/fixtures/datadir.ts";
 import { findEtcdStore } from "../etcd-guard.ts";
 import { settleCompat } from "./compat-file.ts";
-import { resumeConversion } from "./conversion.ts";
+import { finishInterrupted } from "../interrupted.ts";
 import { exportEtcd } from "./export.ts";
 import { importEtcd } from "./import.ts";
 import { inspectEtcd } from "./inspect.ts";
@@ -112,12 +112,12 @@ function optionsOf(disk: Disk) {
 /** Runs the conversion steps of a member's startup. */
 async function start(disk: Disk): Promise<void> {
   const options = optionsOf(disk);
-  await resumeConversion(options);
+  await finishInterrupted(options);
   if (await isEtcdDirectory(disk, ROOT)) await importEtcd(options, await inspectEtcd(options));
 }
 
 async function goBack(disk: Disk): Promise<void> {
-  await resumeConversion({ disk, paths });
+  await finishInterrupted({ disk, paths });
   if (!(await isEtcdDirectory(disk, ROOT))) await exportEtcd(optionsOf(disk));
 }
 

@@ -2,21 +2,14 @@
  * Replaces etcd's files with Holdfast's, or the reverse, so that a crash at any point leaves either
  * the old files untouched or a conversion that the next start finishes.
  *
- * 1. The new files are written beside the old ones, as `<name>.converting`.
- * 2. `<data>/conversion.json` lists the renames to make.
- * 3. Old files become `<name>.before-import-<time>` or `<name>.before-export-<time>`, and new ones
- *    get their names. The first rename is the commit point.
- * 4. The list is removed.
- *
- * etcd refuses to start during step 3 (../etcd-guard.ts).
+ * The new files are written beside the old ones, as `<name>.converting`. One journal then renames
+ * the old files to `<name>.before-import-<time>` or `<name>.before-export-<time>`, and gives the
+ * new ones their names.
  *
  * Every rename stays within its directory, because any of them can be a volume of its own.
  */
-import type { Disk } from "#io";
-import { CONVERSION_NOTE, type DataDirectory, DataDirectoryError } from "../data-directory.ts";
-import { beginRenames, endRenames } from "../etcd-guard.ts";
-import { unsealed, writeSealed } from "../sealed-file.ts";
-import { readWhole } from "../whole-file.ts";
+import type { DataDirectory } from "../data-directory.ts";
+import { type DataPlace, type Rename, runJournal } from "../journal.ts";
 
 export type Area = "member" | "snap" | "wal";
 
@@ -26,17 +19,6 @@ export interface Replacement {
   readonly old: readonly string[];
   /** The new files, already written to `stagedPath`. */
   readonly staged: readonly string[];
-}
-
-interface Rename {
-  readonly area: Area;
-  readonly from: string;
-  readonly to: string;
-}
-
-export interface ConversionPlace {
-  readonly disk: Disk;
-  readonly paths: DataDirectory;
 }
 
 const STAGED = ".converting";
@@ -50,7 +32,7 @@ export function stagedPath(paths: DataDirectory, area: Area, name: string): stri
   return `${directoryOf(paths, area)}/${name}${STAGED}`;
 }
 
-export async function discardStaged({ disk, paths }: ConversionPlace): Promise<void> {
+export async function discardStaged({ disk, paths }: DataPlace): Promise<void> {
   for (const area of AREAS) {
     const directory = directoryOf(paths, area);
     if (!(await disk.exists(directory))) continue;
@@ -60,9 +42,9 @@ export async function discardStaged({ disk, paths }: ConversionPlace): Promise<v
   }
 }
 
-/** Lists and performs the renames (steps 2 to 4 above). Resolves with the old files' suffix. */
+/** Puts the staged files in place. Resolves with the old files' suffix. */
 export async function commitConversion(
-  place: ConversionPlace,
+  place: DataPlace,
   { kind, wallMs }: { readonly kind: "import" | "export"; readonly wallMs: number },
   replacements: readonly Replacement[],
 ): Promise<string> {
@@ -70,84 +52,18 @@ export async function commitConversion(
   const suffix = `.before-${kind}-${new Date(wallMs).toISOString().replace(/[-:.]/g, "")}`;
   const renames: Rename[] = [];
   for (const { area, old, staged } of replacements) {
-    const directory = directoryOf(paths, area);
-    await disk.syncDirectory(directory);
-    const names = await disk.list(directory);
+    const names = await disk.list(directoryOf(paths, area));
     const present = old.filter((name) => names.includes(name));
-    renames.push(...present.map((name) => ({ area, from: name, to: `${name}${suffix}` })));
-    renames.push(...staged.map((name) => ({ area, from: `${name}${STAGED}`, to: name })));
+    renames.push(...present.map((name) => renameIn(area, name, name + suffix)));
+    renames.push(...staged.map((name) => renameIn(area, name + STAGED, name)));
   }
-  await writeSealed(disk, notePath(paths), JSON.stringify(renames));
-  await renameAll(place, renames);
+  await runJournal(place, { kind: "conversion", renames });
   return suffix;
 }
 
-/** Finishes a conversion that had passed its commit point, and says whether there was one. */
-export async function resumeConversion(place: ConversionPlace): Promise<boolean> {
-  const { disk, paths } = place;
-  const bytes = await readWhole(disk, notePath(paths));
-  if (bytes === undefined) return false;
-  const text = unsealed(bytes);
-  if (text === undefined) throw stuck(paths, `${notePath(paths)} is damaged`);
-  const renames = JSON.parse(text) as Rename[];
-  const done: Rename[] = [];
-  for (const rename of renames) {
-    if (!(await isDone(place, rename))) break;
-    done.push(rename);
-  }
-  if (done.length === 0) {
-    // Nothing was renamed yet, so the old files may have changed and the new ones may be stale.
-    await removeNote(place);
-    return false;
-  }
-  for (const { area, from } of done) {
-    const path = `${directoryOf(paths, area)}/${from}`;
-    const isInstalled = done.some((other) => other.area === area && other.to === from);
-    if (isInstalled || !(await disk.exists(path))) continue;
-    throw stuck(paths, `${path} was created since, probably by a start of etcd`);
-  }
-  // A process that was killed may not have synced its last rename.
-  for (const area of AREAS) await disk.syncDirectory(directoryOf(paths, area));
-  await renameAll(place, renames.slice(done.length));
-  return true;
-}
-
-async function isDone({ disk, paths }: ConversionPlace, rename: Rename): Promise<boolean> {
-  const directory = directoryOf(paths, rename.area);
-  const isStillStaged =
-    rename.from.endsWith(STAGED) && (await disk.exists(`${directory}/${rename.from}`));
-  return !isStillStaged && disk.exists(`${directory}/${rename.to}`);
-}
-
-async function renameAll(place: ConversionPlace, renames: readonly Rename[]): Promise<void> {
-  const { disk, paths } = place;
-  await beginRenames(disk, paths.root);
-  for (const { area, from, to } of renames) {
-    const directory = directoryOf(paths, area);
-    const [source, target] = [`${directory}/${from}`, `${directory}/${to}`];
-    if (!(await disk.exists(source))) {
-      throw stuck(paths, `${source} is missing (is --wal-dir the same as before?)`);
-    }
-    if (await disk.exists(target)) throw stuck(paths, `${target} already exists`);
-    await disk.rename(source, target);
-    await disk.syncDirectory(directory);
-  }
-  await removeNote(place);
-}
-
-async function removeNote({ disk, paths }: ConversionPlace): Promise<void> {
-  await endRenames(disk, paths.root);
-  await disk.remove(notePath(paths));
-  await disk.syncDirectory(paths.root);
-}
-
-function notePath({ root }: DataDirectory): string {
-  return `${root}/${CONVERSION_NOTE}`;
-}
-
-function stuck({ root }: DataDirectory, reason: string): DataDirectoryError {
-  return new DataDirectoryError(
-    `cannot finish the interrupted conversion of ${root}: ${reason}; nothing was deleted, see ` +
-      '"Interrupted conversion" in docs/operating/migration.md',
-  );
+export function renameIn(area: Area, from: string, to: string): Rename {
+  const directory = (
+    { member: "<data>/member", snap: "<data>/member/snap", wal: "<wal>" } as const
+  )[area];
+  return { from: `${directory}/${from}`, to: `${directory}/${to}` };
 }

@@ -6,20 +6,20 @@ import type { Clock, Timers } from "#io";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
 import { type Entry, entryForEtcd } from "#wire";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
-import { DataDirectoryError } from "../data-directory.ts";
+import { DataDirectoryError, REJOIN_NOTE } from "../data-directory.ts";
 import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
 import { finishInstall } from "../install-store.ts";
-import { REJOIN_NOTE } from "../rejoin.ts";
 import { requestOf } from "../replay.ts";
+import type { DataPlace } from "../journal.ts";
 import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE } from "./compat-file.ts";
-import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
+import { commitConversion, discardStaged, stagedPath } from "./conversion.ts";
 import { snapFiles, walFiles } from "./import.ts";
 import { minorOf } from "./inspect.ts";
 import { replayMembership } from "./membership.ts";
 import { encodeSnapFile, encodeV2Store, membershipIn, snapFileName } from "./v2-store.ts";
 
-export interface ExportEtcdOptions extends ConversionPlace {
+export interface ExportEtcdOptions extends DataPlace {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly openBackend: (directory: string) => Promise<Backend>;
@@ -65,7 +65,7 @@ export async function exportEtcd(options: ExportEtcdOptions): Promise<Exported> 
   return { minorVersion, suffix, warnings };
 }
 
-async function requireHealthy(place: ConversionPlace): Promise<void> {
+async function requireHealthy(place: DataPlace): Promise<void> {
   const { disk, paths } = place;
   if (!(await walExists(disk, paths.wal))) {
     throw refusal(place, `there is no WAL in ${paths.wal}; pass the member's --wal-dir`);
@@ -109,7 +109,7 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
 }
 
 async function readLog(
-  place: ConversionPlace,
+  place: DataPlace,
   { applied }: Backend,
 ): Promise<Omit<LogContent, "snapshot">> {
   if (applied.index === 0) throw refusal(place, "its store is empty; start the member first");
@@ -137,7 +137,7 @@ function hasV2Api(minorVersion: number | undefined): boolean {
 }
 
 /** Returns the warnings for the operator, and throws if a feature refuses the export. */
-function checkFeatures(place: ConversionPlace, backend: Backend, minorVersion: number | undefined) {
+function checkFeatures(place: DataPlace, backend: Backend, minorVersion: number | undefined) {
   const warnings: string[] = [];
   const etcd = { hasV2Api: hasV2Api(minorVersion) };
   for (const { beforeExport } of FEATURE_ROWS) {
@@ -152,6 +152,6 @@ function checkFeatures(place: ConversionPlace, backend: Backend, minorVersion: n
   return warnings;
 }
 
-function refusal({ paths }: ConversionPlace, reason: string): DataDirectoryError {
+function refusal({ paths }: DataPlace, reason: string): DataDirectoryError {
   return new DataDirectoryError(`cannot export ${paths.root}: ${reason}`);
 }

@@ -27,12 +27,13 @@ import { FORMAT_LINE } from "../data-directory.ts";
 import { writeGuard } from "../etcd-guard.ts";
 import { importStore } from "../import-store.ts";
 import { sealed } from "../sealed-file.ts";
+import type { DataPlace } from "../journal.ts";
 import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE, encodeCompat } from "./compat-file.ts";
-import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
+import { commitConversion, discardStaged, stagedPath } from "./conversion.ts";
 import type { EtcdState } from "./inspect.ts";
 
-export interface ImportEtcdOptions extends ConversionPlace {
+export interface ImportEtcdOptions extends DataPlace {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly openBackend: (directory: string) => Promise<Backend>;
@@ -74,11 +75,11 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   ]);
 }
 
-export async function snapFiles({ disk, paths }: ConversionPlace): Promise<string[]> {
+export async function snapFiles({ disk, paths }: DataPlace): Promise<string[]> {
   return (await disk.list(paths.snapshots)).filter((name) => /\.snap(\.db)?$/.test(name));
 }
 
-export async function walFiles({ disk, paths }: ConversionPlace): Promise<string[]> {
+export async function walFiles({ disk, paths }: DataPlace): Promise<string[]> {
   return (await disk.list(paths.wal)).filter((name) => /\.(wal|tmp|broken)$/.test(name));
 }
 

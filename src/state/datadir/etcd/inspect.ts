@@ -8,7 +8,7 @@ import { type EtcdLog, readEtcdLog, type WalMetadata, walExists } from "#wal";
 import { type Entry, EntryType, type HardState } from "#wire";
 import { DataDirectoryError } from "../data-directory.ts";
 import { requestOf } from "../replay.ts";
-import type { ConversionPlace } from "./conversion.ts";
+import type { DataPlace } from "../journal.ts";
 import { replayMembership } from "./membership.ts";
 import { decodeSnapFile, decodeV2Store, idsOf, type Membership, snapFileName } from "./v2-store.ts";
 
@@ -49,7 +49,7 @@ const CLUSTER_ENTRY_BYTES_MAX = 4096;
 const V2_WRITE = /^\cH.{1,10}\cR(?:\cCPUT|\cDPOST)\cZ.{1,3}\/1\//s;
 
 /** Throws DataDirectoryError, WalCorrupt or SnapshotCorrupt. */
-export async function inspectEtcd(place: ConversionPlace): Promise<EtcdState> {
+export async function inspectEtcd(place: DataPlace): Promise<EtcdState> {
   const { disk, paths } = place;
   const own = await readBbolt(disk, `${paths.snapshots}/db`);
   if (!(await walExists(disk, paths.wal))) {
@@ -159,7 +159,7 @@ async function readBbolt(disk: Disk, path: string): Promise<BboltState> {
 
 /** etcd may have been killed between accepting a leader's snapshot and renaming the file. */
 async function newestStore(
-  { disk, paths }: ConversionPlace,
+  { disk, paths }: DataPlace,
   own: BboltState,
   log: EtcdLog,
 ): Promise<BboltState> {
@@ -174,7 +174,7 @@ async function newestStore(
 }
 
 /** Also checks that the WAL continues where the store ends. */
-function pointOf({ paths }: ConversionPlace, store: BboltState, log: EtcdLog): AppliedPoint {
+function pointOf({ paths }: DataPlace, store: BboltState, log: EtcdLog): AppliedPoint {
   const { index } = store;
   const mismatch = (reason: string): DataDirectoryError =>
     new DataDirectoryError(
@@ -198,7 +198,7 @@ function pointOf({ paths }: ConversionPlace, store: BboltState, log: EtcdLog): A
 
 /** The v2 store of the newest intact snapshot file up to `point`, or an empty one at index 0. */
 async function newestV2Store(
-  { disk, paths }: ConversionPlace,
+  { disk, paths }: DataPlace,
   log: EtcdLog,
   point: AppliedPoint,
 ): Promise<{ index: number; membership: Membership; hasKeys: boolean }> {

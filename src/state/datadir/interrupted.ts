@@ -1,0 +1,19 @@
+/** What a process does about interrupted renames, before it reads a data directory. */
+import { RECOVERY_READY } from "./data-directory.ts";
+import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
+import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
+
+/** The caller holds the directory's lock. Returns what it finished. Throws DataDirectoryError. */
+export async function finishInterrupted(place: DataPlace): Promise<Journal["kind"] | undefined> {
+  let finished: Journal["kind"] | undefined;
+  for (const finish of [finishOldConversion, finishJournal, finishOldRecovery, finishOldMove]) {
+    finished = (await finish(place)) ?? finished;
+  }
+  return finished;
+}
+
+/** Changes nothing. */
+export async function isRecoveryInterrupted(place: DataPlace): Promise<boolean> {
+  if (await place.disk.exists(`${place.paths.root}/${RECOVERY_READY}`)) return true;
+  return (await readJournal(place))?.kind === "recovery";
+}

@@ -1,0 +1,198 @@
+/**
+ * Makes several renames as one step, whenever the process or the machine stops.
+ *
+ * The list is written to the data directory, each rename is durable before the next, and the list
+ * is removed. The first rename is the commit point. Before it the files are intact and may have
+ * been used since, so the next start drops the list. After it the next start makes the rest.
+ *
+ * Paths are relative, so a directory that was moved or copied is finished where it is now. etcd
+ * refuses to start meanwhile (etcd-guard.ts), and so do earlier releases (JOURNAL_FILE).
+ */
+import { assert, parentOf } from "#base";
+import type { Disk } from "#io";
+import { type DataDirectory, DataDirectoryError, JOURNAL_FILE } from "./data-directory.ts";
+import { beginRenames, endRenames } from "./etcd-guard.ts";
+import { sealed, unsealed } from "./sealed-file.ts";
+import { isVacant } from "./vacancy.ts";
+import { readWhole, writeWhole } from "./whole-file.ts";
+
+export interface DataPlace {
+  readonly disk: Disk;
+  readonly paths: DataDirectory;
+}
+
+/** `<data>` and `<wal>` stand for the paths of the two directories. */
+export type JournalPath = `<${"data" | "wal"}>${string}`;
+
+/** Within one file system. `to` is free, or freed by an earlier rename. Its parent is created. */
+export interface Rename {
+  readonly from: JournalPath;
+  readonly to: JournalPath;
+}
+
+export interface Journal {
+  /** A "move" and a "rejoin" only set files aside. The others also install new ones. */
+  readonly kind: "conversion" | "recovery" | "move" | "rejoin";
+  readonly renames: readonly Rename[];
+  /** Working directories, removed with the journal. */
+  readonly scratch?: readonly JournalPath[];
+}
+
+interface StoredJournal extends Journal {
+  /** Where the WAL was at the time. Nothing is renamed by this path. */
+  readonly wal?: string;
+}
+
+/** Breaks the seal for releases up to 0.5.0, which then stop. Its length is part of the format. */
+const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than 0.5.0 here.\n");
+
+/** The caller holds the directory's lock. Resolves when all renames are durable. */
+export async function runJournal(place: DataPlace, journal: Journal): Promise<void> {
+  const { disk, paths } = place;
+  assert(!(await disk.exists(journalPath(place))), "a pending journal is finished first");
+  await checkPossible(place, journal, journal.renames);
+  await syncParents(place, journal.renames);
+  const stored: StoredJournal = { ...journal, wal: paths.wal };
+  const bytes = Buffer.concat([HEADER, sealed(JSON.stringify(stored))]);
+  await writeWhole(disk, journalPath(place), bytes);
+  await complete(place, journal, journal.renames);
+}
+
+/** Returns the kind of the journal that it finished: undefined if none had begun its renames. */
+export async function finishJournal(place: DataPlace): Promise<Journal["kind"] | undefined> {
+  const { disk, paths } = place;
+  if (!(await disk.exists(journalPath(place)))) return undefined;
+  const journal = await readJournal(place);
+  if (journal !== undefined) return resumeJournal(place, journal);
+  throw stuck(paths, "renames", `${journalPath(place)} is damaged`);
+}
+
+/** Undefined if the file is missing, damaged, or of an earlier release. */
+export async function readJournal(place: DataPlace): Promise<StoredJournal | undefined> {
+  const bytes = await readWhole(place.disk, journalPath(place));
+  const text = bytes && unsealed(bytes.subarray(HEADER.length));
+  return text === undefined ? undefined : (JSON.parse(text) as StoredJournal);
+}
+
+/** Like finishJournal, for the list that the caller has read from the journal's file. */
+export async function resumeJournal(
+  place: DataPlace,
+  journal: StoredJournal,
+): Promise<Journal["kind"] | undefined> {
+  const { disk } = place;
+  const pending = await pendingRenames(place, journal);
+  const [next] = pending;
+  if (next !== undefined && next === journal.renames[0]) {
+    await checkPossible(place, journal, [next]);
+    const parent = parentOf(pathOf(place, next.to));
+    if ((await disk.exists(parent)) && (await disk.list(parent)).length === 0) {
+      await removeDurably(disk, parent);
+    }
+    await removeJournal(place, journal);
+    return undefined;
+  }
+  await checkPossible(place, journal, pending);
+  // A process that was killed may not have synced its last rename.
+  await syncParents(place, journal.renames);
+  await complete(place, journal, pending);
+  return journal.kind;
+}
+
+async function pendingRenames(place: DataPlace, journal: StoredJournal): Promise<Rename[]> {
+  const { disk, paths } = place;
+  const { kind, renames, wal } = journal;
+  // Files that were lost with their disk need not be set aside.
+  const skipsLost = (kind === "move" || kind === "rejoin") && wal === paths.wal;
+  const pending: Rename[] = [];
+  for (const rename of renames) {
+    const source = pathOf(place, rename.from);
+    if (skipsLost && !(await disk.exists(source))) continue;
+    // A start creates and locks the WAL directory first, which can bring back a vacant `member`.
+    const hasLeft = renames.some(({ to }) => to === rename.from) || (await isVacant(disk, source));
+    const isDone = hasLeft && (await disk.exists(pathOf(place, rename.to)));
+    if (!isDone || pending.length > 0) pending.push(rename);
+  }
+  return pending;
+}
+
+/** Throws before anything is changed, if a rename would fail or overwrite something. */
+async function checkPossible(
+  place: DataPlace,
+  { kind, wal }: StoredJournal,
+  pending: readonly Rename[],
+): Promise<void> {
+  const { disk, paths } = place;
+  const freed = new Set<string>();
+  for (const { from, to } of pending) {
+    const [source, target] = [pathOf(place, from), pathOf(place, to)];
+    if (!(await disk.exists(source))) {
+      const before = wal === undefined ? "" : ` It was ${wal}`;
+      throw stuck(paths, kind, `${source} is missing (is --wal-dir the same as before?${before})`);
+    }
+    if (!freed.has(target) && !(await isVacant(disk, target))) {
+      const reason = `${source} or ${target} was created since, probably by a start of etcd`;
+      throw stuck(paths, kind, reason);
+    }
+    freed.add(source);
+  }
+}
+
+async function complete(
+  place: DataPlace,
+  journal: Journal,
+  pending: readonly Rename[],
+): Promise<void> {
+  const { disk, paths } = place;
+  await beginRenames(disk, paths.root);
+  for (const rename of pending) {
+    const target = pathOf(place, rename.to);
+    const parent = parentOf(target);
+    if (parent !== parentOf(pathOf(place, rename.from))) {
+      await disk.makeDirectory(parent, 0o700);
+      await disk.syncDirectory(parentOf(parent));
+    }
+    assert(await isVacant(disk, target), "a rename overwrites no data");
+    await removeDurably(disk, target);
+    await disk.rename(pathOf(place, rename.from), target);
+    await syncParents(place, [rename]);
+  }
+  await removeJournal(place, journal);
+}
+
+async function removeJournal(place: DataPlace, { kind, scratch = [] }: Journal): Promise<void> {
+  const { disk, paths } = place;
+  for (const path of scratch) await removeDurably(disk, pathOf(place, path));
+  // After a rejoin, etcd stays locked out until the new `member` directory has its guard.
+  if (kind !== "rejoin") await endRenames(disk, paths.root);
+  await removeDurably(disk, journalPath(place));
+}
+
+async function syncParents(place: DataPlace, renames: readonly Rename[]): Promise<void> {
+  const ends = renames.flatMap(({ from, to }) => [to, from]);
+  for (const parent of new Set(ends.map((path) => parentOf(pathOf(place, path))))) {
+    if (await place.disk.exists(parent)) await place.disk.syncDirectory(parent);
+  }
+}
+
+/** Does nothing if `path` is missing. */
+export async function removeDurably(disk: Disk, path: string): Promise<void> {
+  if (!(await disk.exists(path))) return;
+  await disk.remove(path);
+  await disk.syncDirectory(parentOf(path));
+}
+
+export function pathOf({ paths }: DataPlace, path: JournalPath): string {
+  const directory = path.startsWith("<wal>") ? paths.wal : paths.root;
+  return directory.replace(/\/+$/, "") + path.slice(path.indexOf(">") + 1);
+}
+
+function journalPath({ paths }: DataPlace): string {
+  return `${paths.root}/${JOURNAL_FILE}`;
+}
+
+export function stuck({ root }: DataDirectory, what: string, reason: string): DataDirectoryError {
+  return new DataDirectoryError(
+    `cannot finish the interrupted ${what} of ${root}: ${reason}; nothing was deleted, see ` +
+      '"Interrupted renames" in docs/design/storage.md',
+  );
+}

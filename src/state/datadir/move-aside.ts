@@ -1,0 +1,142 @@
+/**
+ * Moves all of a member's data aside, in one journal. A separate WAL is moved file by file, because
+ * its directory holds a lock and may be a mount point.
+ *
+ *   <data>/member.quarantine-<label>        after a move or a rejoin
+ *   <wal>/<file>.quarantine-<label>
+ *   <data>/before-disaster-<label>/member   after a recovery
+ *   <wal>.before-disaster-<label>/<file>    or inside <wal>
+ */
+import { parentOf } from "#base";
+import { REJOIN_NOTE } from "./data-directory.ts";
+import {
+  type DataPlace,
+  finishJournal,
+  type JournalPath,
+  pathOf,
+  type Rename,
+  runJournal,
+} from "./journal.ts";
+import { isOutsideWal, isVacant } from "./vacancy.ts";
+import { WRITE_CHECK_FILE } from "./write-check.ts";
+
+export const QUARANTINE_MARK = ".quarantine-";
+
+/** Leaves no member. A rejoin leaves rejoin.json in place, and a move takes it along. */
+interface Quarantine {
+  readonly kind: "move" | "rejoin";
+  readonly label: string;
+}
+
+/** Installs the member that the caller has built, durably, at `recoveryPaths`. */
+export interface RecoveryMove {
+  readonly kind: "recovery";
+  readonly label: string;
+  /** Where the new and the old WAL lie, relative to a WAL directory outside `member`. */
+  readonly wal: "beside" | "inside" | undefined;
+}
+
+export interface RecoveryPaths<Path = string> {
+  /** A data directory with the new member. */
+  readonly draft: Path;
+  readonly kept: Path;
+  readonly wal: { readonly draft: Path; readonly kept: Path } | undefined;
+}
+
+/** No member may be running. Returns the directory that holds the old data now. */
+export async function moveMemberAside(
+  place: DataPlace,
+  move: Quarantine | RecoveryMove,
+): Promise<string> {
+  // An earlier call may have failed with a disk error.
+  await finishJournal(place);
+  return move.kind === "recovery" ? replace(place, move) : quarantine(place, move);
+}
+
+export function recoveryPaths(place: DataPlace, move: RecoveryMove): RecoveryPaths {
+  const { draft, kept, wal } = recoveryLayout(move);
+  return {
+    draft: pathOf(place, draft),
+    kept: pathOf(place, kept),
+    wal: wal && { draft: pathOf(place, wal.draft), kept: pathOf(place, wal.kept) },
+  };
+}
+
+export function recoveryLayout({ label, wal }: RecoveryMove): RecoveryPaths<JournalPath> {
+  const prefix = wal === "inside" ? "<wal>/" : "<wal>.";
+  return {
+    draft: "<data>/disaster.draft",
+    kept: `<data>/before-disaster-${label}`,
+    wal: wal && { draft: `${prefix}disaster`, kept: `${prefix}before-disaster-${label}` },
+  };
+}
+
+async function quarantine(place: DataPlace, { kind, label }: Quarantine): Promise<string> {
+  const { disk, paths } = place;
+  const member = `${paths.root}/member`;
+  let suffix = QUARANTINE_MARK + label;
+  const isMoved = (await disk.exists(member + suffix)) && (await isVacant(disk, member));
+  const own = [...(isMoved ? [] : ["member"]), ...(kind === "move" ? [REJOIN_NOTE] : [])];
+  const sources = await existing(place, [
+    ...own.map((name): JournalPath => `<data>/${name}`),
+    ...(await separateWalFiles(place)).map((name): JournalPath => `<wal>/${name}`),
+  ]);
+  const targetOf = (source: JournalPath): JournalPath => `${source}${suffix}`;
+  // The label's time is in seconds, so two moves can have the same.
+  while ((await existing(place, sources.map(targetOf))).length > 0) suffix += "+";
+  await runJournal(place, { kind, renames: sources.map((from) => ({ from, to: targetOf(from) })) });
+  return member + suffix;
+}
+
+async function replace(place: DataPlace, move: RecoveryMove): Promise<string> {
+  const { disk, paths } = place;
+  const { draft, kept, wal } = recoveryLayout(move);
+  // If rejoin.json stayed, the next start would move the recovered data aside.
+  const isRejoining = await disk.exists(`${paths.root}/${REJOIN_NOTE}`);
+  const renames = between("<data>", kept, isRejoining ? ["member", REJOIN_NOTE] : ["member"]);
+  if (wal !== undefined) {
+    renames.push(...between("<wal>", wal.kept, await separateWalFiles(place)));
+    renames.push(...between(wal.draft, "<wal>", await disk.list(pathOf(place, wal.draft))));
+  }
+  renames.push(...between(draft, "<data>", ["member"]));
+  const scratch = wal === undefined ? [draft] : [draft, wal.draft];
+  await runJournal(place, { kind: "recovery", renames, scratch });
+  return pathOf(place, kept);
+}
+
+/** The renames that take `names` from one directory to another. */
+export function between(from: JournalPath, to: JournalPath, names: readonly string[]): Rename[] {
+  return names.map((name) => ({ from: `${from}/${name}`, to: `${to}/${name}` }));
+}
+
+/** The names of the WAL's files, unless they move with `member`. */
+export async function separateWalFiles(place: DataPlace): Promise<string[]> {
+  const { disk, paths } = place;
+  if (!(await disk.exists(paths.wal)) || (await isWalInMember(place))) return [];
+  const stays = (name: string): boolean =>
+    isOutsideWal(name) ||
+    name.includes(QUARANTINE_MARK) ||
+    [WRITE_CHECK_FILE, "disaster"].includes(name);
+  const names = (await disk.list(paths.wal)).filter((name) => !stays(name));
+  const isShared = await isSame(place, paths.wal, paths.root);
+  return isShared ? names.filter((name) => name.includes(".wal")) : names;
+}
+
+async function isWalInMember(place: DataPlace): Promise<boolean> {
+  const { root, wal } = place.paths;
+  for (let path = wal; path !== parentOf(path) && !path.endsWith(".."); path = parentOf(path)) {
+    if (await isSame(place, path, `${root}/member`)) return true;
+  }
+  return false;
+}
+
+/** The flags may spell one directory in two ways. */
+async function isSame({ disk }: DataPlace, a: string, b: string): Promise<boolean> {
+  return ((await disk.identify?.(a)) ?? a) === ((await disk.identify?.(b)) ?? b);
+}
+
+async function existing(place: DataPlace, all: readonly JournalPath[]): Promise<JournalPath[]> {
+  const found: JournalPath[] = [];
+  for (const path of all) if (await place.disk.exists(pathOf(place, path))) found.push(path);
+  return found;
+}
