@@ -35,12 +35,13 @@ const DNS_LATE_MS_MAX = 8_000;
 /** Delays each disk call, so that a crash can come between any two calls. */
 function delayed(disk: Disk, wait: () => Promise<void>): Disk {
   return new Proxy(disk, {
-    get:
-      (target, name) =>
-      async (...parts: unknown[]): Promise<unknown> => {
+    get: (target, name) => {
+      if (!(name in target)) return undefined;
+      return async (...parts: unknown[]): Promise<unknown> => {
         await wait();
         return Reflect.apply(Reflect.get(target, name), target, parts);
-      },
+      };
+    },
   });
 }
 
