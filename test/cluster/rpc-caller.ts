@@ -69,6 +69,7 @@ export class RpcCaller {
     const { methods } = openRpc({
       ...cluster.settings,
       member,
+      clock: process,
       timers: process,
       logger,
       txnOpsMax: 128,

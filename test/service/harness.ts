@@ -152,6 +152,7 @@ export class Service {
     this.rpc = openRpc({
       trustsCertificates: true,
       member: this.member,
+      clock: this.time,
       timers: this.time,
       logger: SILENT,
       txnOpsMax: this.#options.txnOpsMax ?? 128,

@@ -28,7 +28,12 @@ const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
 /** The handlers check the caller against the current users and roles, after a ReadIndex round. */
-const POLICY = { ...ROOT_ONLY, caller: "handler", inQuarantine: "served if cluster-wide" } as const;
+const POLICY = {
+  ...ROOT_ONLY,
+  caller: "handler",
+  isSentOn: true,
+  inQuarantine: "served if cluster-wide",
+} as const;
 
 export const AUTH: Service = {
   name: "etcdserverpb.Auth",

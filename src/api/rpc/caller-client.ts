@@ -3,6 +3,7 @@
  * those. They go through the method table with the client's metadata and peer, so they are
  * validated and authorized exactly as if the client had made them.
  */
+import { isReadOnlyTxn } from "#apply";
 import { assert, type Key } from "#base";
 import { Code, EtcdError } from "#errors";
 import {
@@ -39,10 +40,16 @@ export interface WatchedRange {
 }
 
 /** A step of a client's call. It does not count toward the client's request rate. */
-export class InternalCall extends LocalCall {}
+export class InternalCall extends LocalCall {
+  /** If this step is refused, the client may repeat its whole call. */
+  isRepeatable = false;
+}
 
 /** Every method rejects with an EtcdError that has the text that the client would have got. */
 export class CallerClient {
+  /** When the client may repeat its call, so that a step of it may be sent on (failover.ts). */
+  repeatable: "always" | "until it writes" | "never" = "until it writes";
+  #hasWritten = false;
   readonly #methods: MethodTable;
   readonly #call: ServerStream;
   #watch: LocalCall | undefined;
@@ -67,19 +74,23 @@ export class CallerClient {
 
   async txn(request: TxnRequest): Promise<TxnResponse> {
     meterTxn(this.#call, request);
-    return decodeTxnResponse(await this.#unary("KV/Txn", marshal(encodeTxnRequest, request)));
+    const bytes = marshal(encodeTxnRequest, request);
+    const answer = isReadOnlyTxn(request)
+      ? this.#unary("KV/Txn", bytes)
+      : this.#write("KV/Txn", bytes);
+    return decodeTxnResponse(await answer);
   }
 
   /** Resolves to the store's revision afterwards. */
   async delete(key: Key): Promise<number> {
     this.#call.meter?.keys(key, "");
     const request = marshal(encodeDeleteRangeRequest, { ...emptyDeleteRangeRequest(), key });
-    return decodeDeleteRangeResponse(await this.#unary("KV/DeleteRange", request)).revision;
+    return decodeDeleteRangeResponse(await this.#write("KV/DeleteRange", request)).revision;
   }
 
   async grantLease(ttlSeconds: number): Promise<bigint> {
     const request = marshal(encodeLeaseGrantRequest, { ttlSeconds, id: 0n });
-    return decodeLeaseGrantResponse(await this.#unary("Lease/LeaseGrant", request)).id;
+    return decodeLeaseGrantResponse(await this.#write("Lease/LeaseGrant", request)).id;
   }
 
   /**
@@ -121,6 +132,12 @@ export class CallerClient {
     await promise.finally(() => watch.cancel());
   }
 
+  #write(name: string, request: Buffer): Promise<Buffer> {
+    const answer = this.#unary(name, request);
+    this.#hasWritten = true;
+    return answer;
+  }
+
   #unary(name: string, request: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const onMessage = (response: Buffer): boolean => {
@@ -142,6 +159,8 @@ export class CallerClient {
     const caller = { peer, deadlineMs, metadata: this.#call.metadataAll() };
     const call = new InternalCall({ path, method }, caller, receiver);
     call.identity = this.#call.identity;
+    const { repeatable } = this;
+    call.isRepeatable = repeatable === "always" || (repeatable !== "never" && !this.#hasWritten);
     call.start();
     return call;
   }

@@ -61,6 +61,7 @@ export const CLUSTER: Service = {
     MemberList: {
       ...POLICY,
       caller: "user",
+      isSentOn: (bytes) => decodeMessage(MemberListRequestSchema, bytes).linearizable,
       handle: memberList,
       audit: denials(),
       gateway: ["cluster/member/list"],

@@ -131,6 +131,8 @@ async function contend(
 ): Promise<void> {
   const keptBytes = contender.name.length + (contender.value?.length ?? 0);
   if (holdOpen(context, call, 2 * keptBytes) === undefined) return;
+  // A retry with the same lease adopts the key, and so keeps its place.
+  if (contender.lease !== 0n) client.repeatable = "always";
   const queue = new WaitQueue(client, contender.name);
   const lease = await leaseOrDefault(client, contender.lease);
   let place = await queue.join(lease, contender.value);
@@ -141,7 +143,9 @@ async function contend(
       if (turn.kind === "first") return call.respond(granted(place, turn.revision, lease));
       if (!turn.wasShared) break;
     } catch (error) {
-      await withdraw(context, place.key, queue.withdrawal(place));
+      const txn = queue.withdrawal(place);
+      if (failedWith(error, errors.NoConnection)) withdrawLater(context, place.key, txn);
+      else await withdraw(context, place.key, txn);
       throw error;
     }
     // Another call with the same lease may have deleted the shared key, so join the queue again.
@@ -177,6 +181,11 @@ async function withdraw(
   logger.warn("could not delete a waiter's key; it stays until its lease ends", fields);
 }
 
+/** Leaves a waiter that was sent on the time to adopt its key, even if it returns to this member. */
+function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
+  context.failover.afterRecovery(() => void withdraw(context, key, txn));
+}
+
 async function proclaim(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ProclaimRequestSchema, bytes);
   if (request.leader === undefined) throw errors.MissingLeaderKey;
@@ -209,6 +218,7 @@ async function leader(session: Session, bytes: Buffer): Promise<void> {
 /** Sends the current leader, then each new value and each new leader. */
 async function observe(session: Session, bytes: Buffer): Promise<void> {
   const { call, client } = session;
+  client.repeatable = "never";
   const queue = new WaitQueue(client, decodeMessage(LeaderRequestSchema, bytes).name);
   while (!call.isOver) {
     const { kv, revision } = await queue.first();

@@ -9,14 +9,16 @@ import { Code, EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
-import type { Logger, Timers } from "#io";
+import type { Clock, Logger, Timers } from "#io";
 import type { ClientMemory } from "#scheduler";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
+import type { Failover } from "./failover.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
 
 export interface RpcOptions {
   readonly member: Member;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly txnOpsMax: number;
@@ -36,6 +38,7 @@ export interface RpcOptions {
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
   readonly access: Access;
+  readonly failover: Failover;
   readonly rangeBuffers: RangeBuffers;
 }
 

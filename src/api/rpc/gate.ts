@@ -49,6 +49,9 @@ export class Gate {
   /** Like `unary`, for a new stream. An admitted one is tracked, so that it can be ended later. */
   stream(call: ServerStream, policy: Policy, request = NO_REQUEST): EtcdError | undefined {
     const refusal = this.#refusalOf(policy, request);
+    // Clients give up a stream after a learner's own error, and reopen it after Unavailable.
+    const isEarly = this.#options.member.serving.obstacle === "catching up";
+    if (isEarly && policy.duration === "endless") return errors.NoConnection;
     if (refusal !== undefined) return refusal;
     const isLeaderless = this.#options.member.leader === 0n && this.#grace === undefined;
     if (isLeaderless && wantsLeader(call)) return errors.NoLeader;

@@ -41,13 +41,19 @@ import { ROOT_ONLY } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { range, rangeStream } from "./range.ts";
 import type { Service } from "./service.ts";
-import { type Read, serveRead } from "./turns.ts";
+import { isSerializable, type Read, serveRead } from "./turns.ts";
 import { checkDeleteRange, checkPut, checkTxn } from "./validate.ts";
 
 /** Space for a response's header and counts. */
 const HEADER_BYTES_MAX = 128;
 
-const POLICY = { ...ROOT_ONLY, caller: "handler", isRateLimited: true, isScheduled: true } as const;
+const POLICY = {
+  ...ROOT_ONLY,
+  caller: "handler",
+  isSentOn: true,
+  isRateLimited: true,
+  isScheduled: true,
+} as const;
 const RANGE_AUDIT = denials((bytes) => keysOf({ kind: "range", range: decodeRangeRequest(bytes) }));
 
 export const KV: Service = {
@@ -56,6 +62,7 @@ export const KV: Service = {
     Range: {
       ...POLICY,
       isServedByLearner: (bytes) => decodeRangeRequest(bytes).serializable,
+      isSentOn: (bytes) => !decodeRangeRequest(bytes).serializable,
       handle: range,
       audit: RANGE_AUDIT,
       gateway: ["kv/range"],
@@ -76,12 +83,14 @@ export const KV: Service = {
     },
     Txn: {
       ...POLICY,
+      isSentOn: (bytes) => !isSerializable(decodeTxnRequest(bytes)),
       handle: txn,
       audit: denials((bytes) => keysOf({ kind: "txn", txn: decodeTxnRequest(bytes) })),
       gateway: ["kv/txn"],
     },
     Compact: {
       ...ROOT_ONLY,
+      isSentOn: true,
       handle: compact,
       audit: denials((bytes) => ({ compactRevision: decodeCompactionRequest(bytes).revision })),
       gateway: ["kv/compaction"],
@@ -89,6 +98,8 @@ export const KV: Service = {
     RangeStream: {
       ...POLICY,
       kind: "server_stream",
+      // etcd's Go client does not retry it.
+      isSentOn: false,
       handle: rangeStream,
       audit: RANGE_AUDIT,
       gateway: [],

@@ -36,11 +36,14 @@ import type { Service } from "./service.ts";
  * when it is read, and a follower forwards only a few hundred per second.
  */
 const KEEP_ALIVES_PENDING_MAX = 32;
+/** Heartbeats for which a renewal waits at a member that cannot serve, before its stream moves. */
+const RENEWAL_CHECKS_MAX = 3;
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
 
 const POLICY = {
   ...ROOT_ONLY,
   caller: "user",
+  isSentOn: true,
   isRateLimited: true,
   isScheduled: true,
   audit: denials(),
@@ -62,7 +65,12 @@ export const LEASE: Service = {
       handle: timeToLive,
       gateway: ["lease/timetolive", "kv/lease/timetolive"],
     },
-    LeaseLeases: { ...POLICY, handle: leases, gateway: ["lease/leases", "kv/lease/leases"] },
+    LeaseLeases: {
+      ...POLICY,
+      isSentOn: false,
+      handle: leases,
+      gateway: ["lease/leases", "kv/lease/leases"],
+    },
     LeaseKeepAlive: {
       ...ENDLESS_STREAM,
       handle: keepAlive,
@@ -120,11 +128,15 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   let isHalfClosed = false;
   /** Set while the client is not reading its responses. */
   let isFull = false;
+  /** Checks since the last answer. The leader answers renewals even if this member's disk hangs. */
+  let checks = 0;
+  context.failover.moveWhen(call, () => pending > 0 && ++checks >= RENEWAL_CHECKS_MAX);
   const resumeIfReady = () => {
     if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();
   };
   const settled = () => {
     pending -= 1;
+    checks = 0;
     resumeIfReady();
     if (isHalfClosed && pending === 0) call.end();
   };

@@ -19,6 +19,11 @@ export interface Policy {
    */
   readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
   /**
+   * A member that cannot serve sends the call to another. Not for what it can answer alone, nor for
+   * a method that has an effect before its last proposal or linearizable read.
+   */
+  readonly isSentOn: boolean | ((request: Buffer) => boolean);
+  /**
    * Counts toward its user's request rate. Not for a method that keeps or releases what a client
    * holds, nor for administration.
    */
@@ -42,6 +47,7 @@ export const ROOT_ONLY = {
   caller: "root",
   isServedByLearner: false,
   inQuarantine: "refused",
+  isSentOn: false,
   isRateLimited: false,
   isScheduled: false,
   duration: "short",
@@ -56,6 +62,7 @@ export const ENDLESS_STREAM = {
   caller: "handler",
   isServedByLearner: false,
   inQuarantine: "refused",
+  isSentOn: false,
   isRateLimited: false,
   isScheduled: false,
   duration: "endless",

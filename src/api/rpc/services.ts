@@ -9,6 +9,7 @@ import { INCARNATION_FIELD, type Method, type ServerStream } from "#grpc";
 import { Access } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
+import { Failover } from "./failover.ts";
 import { Gate } from "./gate.ts";
 import { RangeBuffers } from "./range-buffers.ts";
 import { CLUSTER } from "./cluster.ts";
@@ -33,13 +34,12 @@ import type { Declaration, Service } from "./service.ts";
 import { runInTurn } from "./turns.ts";
 import { watchService } from "./watch.ts";
 
-/** How often open streams and health watchers are checked for a change in quarantine. */
-const QUARANTINE_CHECK_MS = 1_000;
-
 export interface Rpc {
   readonly methods: ServedMethods;
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
+  /** How many calls and streams were sent to other members. */
+  sentOn(): number;
   /** Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). */
   drain(): void;
 }
@@ -47,22 +47,27 @@ export interface Rpc {
 /** `more` are services from outside this module. They get the same guards. */
 export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc {
   const access = new Access(options.member.auth, options.trustsCertificates);
+  const { member } = options;
+  const methods = new Map<string, ServedMethod>();
+  const failover = new Failover(options, methods);
   const context: RpcContext = {
     ...options,
+    failover,
     access,
     writer: new ByteWriter(64 * 1024),
     rangeBuffers: new RangeBuffers(),
   };
   const health = new HealthService(
-    () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,
+    () => member.serving.lastingObstacle === undefined || isClusterCorrupt(member),
   );
   const versions = new ClientVersions();
   const gate = new Gate(options);
-  const quarantineCheck = options.timers.every(QUARANTINE_CHECK_MS, () => {
+  // It outlives `drain`, since calls that wait at a stop are sent on too.
+  member.serving.onCheck(() => {
+    if (!isClusterCorrupt(member)) failover.check();
     gate.checkQuarantine();
     health.refresh();
   });
-  const methods = new Map<string, ServedMethod>();
   const services = [
     KV,
     watchService(context),
@@ -87,12 +92,18 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   return {
     methods,
     clientRequests: versions.counts,
+    sentOn: () => failover.count,
     drain: () => {
-      quarantineCheck.cancel();
+      failover.close();
       gate.close();
       health.stop();
     },
   };
+}
+
+/** Under a cluster-wide alarm, no other member serves either. */
+function isClusterCorrupt(member: RpcOptions["member"]): boolean {
+  return quarantineErrorOf(member) === errors.Corrupt;
 }
 
 /** Lets the audit log see how each call of `method` ends. */
@@ -131,7 +142,7 @@ function afterPreparing(
 }
 
 function guarded(context: RpcContext, { versions, gate }: Guards, method: Declaration): Method {
-  const { access } = context;
+  const { access, failover, member } = context;
   const { caller, isRateLimited, isScheduled } = method;
   if (method.kind !== "stream") {
     const { kind, handle } = method;
@@ -143,22 +154,30 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Declar
       if (!isScheduled) return handle(context, call, request);
       runInTurn(context, call, request.length, () => handle(context, call, request));
     };
+    const enter = (call: ServerStream, request: Buffer): void => {
+      try {
+        call.identity = access.identityOf(call);
+        const refusal = isUnary
+          ? gate.unary(call, method, request)
+          : gate.stream(call, method, request);
+        // A client that requires a leader has asked to be told, as on etcd.
+        const isFinal = refusal === errors.NoLeader || isClusterCorrupt(member);
+        if (!isFinal && failover.takes(call, method, request, enter)) return;
+        if (refusal !== undefined) return failCall(call, refusal);
+        addIncarnation(context, call);
+        const preparing = access.prepare(call);
+        if (preparing === undefined) admit(call, request);
+        else afterPreparing(context, call, preparing, () => admit(call, request));
+      } catch (error) {
+        failThrown(context, call, error);
+      }
+    };
     return {
       kind,
       handle: (call, request) => {
-        try {
-          call.identity = access.identityOf(call);
-          const refusal =
-            versions.note(call, !isUnary) ??
-            (isUnary ? gate.unary(call, method, request) : gate.stream(call, method, request));
-          if (refusal !== undefined) return failCall(call, refusal);
-          addIncarnation(context, call);
-          const preparing = access.prepare(call);
-          if (preparing === undefined) admit(call, request);
-          else afterPreparing(context, call, preparing, () => admit(call, request));
-        } catch (error) {
-          failThrown(context, call, error);
-        }
+        const refusal = versions.note(call, !isUnary);
+        if (refusal === undefined) enter(call, request);
+        else failCall(call, refusal);
       },
     };
   }

@@ -53,7 +53,7 @@ export function serveRead<Request extends RangeRequest | TxnRequest>(
   else context.member.readIndex(new CallJob(context, call, start), call);
 }
 
-function isSerializable(request: RangeRequest | TxnRequest): boolean {
+export function isSerializable(request: RangeRequest | TxnRequest): boolean {
   if (!("compare" in request)) return request.serializable;
   return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
 }
@@ -152,7 +152,9 @@ function runStep(context: RpcContext, call: ServerCall, step: () => void): void 
   try {
     const quarantine = quarantineErrorOf(context.member);
     if (quarantine === undefined) step();
-    else failCall(call, quarantine);
+    else if (quarantine === errors.Corrupt || !context.failover.takesBack(call)) {
+      failCall(call, quarantine);
+    }
   } catch (error) {
     failThrown(context, call, error);
   }

@@ -14,6 +14,7 @@ import {
   type WatchCreateRequest,
   type WatchId,
 } from "#wire";
+import { InternalCall } from "./caller-client.ts";
 import { failCall, headerOf, quarantineErrorOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { countEvents } from "./metering.ts";
@@ -75,11 +76,21 @@ class WatchCall implements WatchSink {
       if (!this.#isInFragments) call.resumeMessages();
       this.#stream.ready();
     };
+    this.#context.failover.moveWhen(call, () => this.#gainsByMoving());
     const unsubscribe = this.#context.member.auth.onChange(() => this.#cancelDenied());
     call.atEnd(() => {
       unsubscribe();
       this.#stream.close();
     });
+  }
+
+  /** Reopening is costly, so watches sit out an election. A replica's outlast its leader. */
+  #gainsByMoving(): boolean {
+    const { serving, replica } = this.#context.member;
+    const obstacle = serving.lastingObstacle;
+    if (obstacle === undefined || (obstacle === "cut off" && replica.isServing)) return false;
+    // A waiter for a lock reads the queue again, and resumes from no revision.
+    return this.#call instanceof InternalCall || this.#stream.isResumable;
   }
 
   #onMessage(bytes: Buffer): void {

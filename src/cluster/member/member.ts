@@ -20,6 +20,7 @@ import type {
   MemberMaintenance,
   Waiter,
 } from "./core/common/types.ts";
+import type { MemberServing } from "./core/replication/serving.ts";
 import type { Services } from "./features/all.ts";
 
 export interface MemberStatus {
@@ -83,6 +84,7 @@ export interface MemberDiagnostics {
 
 export interface CoreMember extends MemberInfo, MemberDiagnostics {
   readonly scheduler: Scheduler;
+  readonly serving: MemberServing;
   readonly negotiation: MemberNegotiation;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;

@@ -27,6 +27,7 @@ import type { Feature, Ports } from "./core/feature.ts";
 import type { MemberEnvironment, MemberOwner, RecoveredMember } from "./core/inputs.ts";
 import type { AppliedLog } from "./core/log/applied-log.ts";
 import { coreMetrics } from "./core/metrics.ts";
+import type { MemberServing } from "./core/replication/serving.ts";
 import { Runner } from "./core/runner.ts";
 import type { Maintenance } from "./core/snapshot/maintenance.ts";
 import { openFeatures, type Services, servicesOf } from "./features/all.ts";
@@ -54,6 +55,7 @@ class RunningMember implements CoreMember {
   readonly clusterId: bigint;
   readonly name: string;
   readonly scheduler: Scheduler;
+  readonly serving: MemberServing;
   readonly negotiation: MemberNegotiation;
   readonly kv: MemberKv;
   readonly cluster: MemberCluster;
@@ -76,6 +78,7 @@ class RunningMember implements CoreMember {
     this.name = attributes.name;
     this.scheduler = core.scheduler;
     this.negotiation = core.negotiation;
+    this.serving = core.serving;
     this.kv = core.reads;
     this.cluster = core.cluster;
     this.maintenance = core.maintenance;

@@ -76,6 +76,7 @@ export class Delivery {
     assert(first.revision >= watch.nextRevision, "watch: events must be sent once, in order");
     assert(stream.fragmented === undefined, "watch: events must not come between fragments");
     watch.wasActive = true;
+    watch.resumeRevision = first.revision + 1;
     watch.isProgressDue = false;
     watch.nextRevision = revision + 1;
     if (stream.sentRevision < revision) stream.sentRevision = revision;

@@ -242,6 +242,7 @@ class Hub implements WatchHub, StreamHost {
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;
     this.#progressRequests.delete(stream);
     stream.progressTarget = 0;
+    stream.progressRevision = revision;
     this.#progress(stream, -1, revision);
     return true;
   }
@@ -275,6 +276,7 @@ class Hub implements WatchHub, StreamHost {
     // A watch that starts at a future revision has no progress to report yet.
     if (watch.nextRevision > revision + 1) return;
     watch.isProgressDue = false;
+    watch.resumeRevision = revision;
     this.#progress(stream, watch.id, revision);
   }
 }

@@ -53,6 +53,8 @@ export class HubStream implements WatchStream, WatchOwner {
   sentRevision = 0;
   /** A progress request waits until all is sent up to this revision; 0 = none waits. */
   progressTarget = 0;
+  /** The revision of the last response to a progress request. */
+  progressRevision = 0;
   nextProgressMs = 0;
   #fragmented: FragmentedResponse | undefined = undefined;
   readonly #host: StreamHost;
@@ -95,6 +97,12 @@ export class HubStream implements WatchStream, WatchOwner {
     return this.#watches.size;
   }
 
+  get isResumable(): boolean {
+    const { compactRevision } = this.#host;
+    if (this.progressRevision >= compactRevision) return true;
+    return [...this.#watches.values()].every((watch) => watch.resumeRevision >= compactRevision);
+  }
+
   watches(): Iterable<Watch> {
     return this.#watches.values();
   }
@@ -111,6 +119,7 @@ export class HubStream implements WatchStream, WatchOwner {
     const wanted = request.startRevision === 0 ? current + 1 : request.startRevision;
     const start = this.#host.nextChange(shape, wanted);
     const watch = this.#add(request, shape, start);
+    watch.resumeRevision = request.startRevision || current;
     this.sentRevision = Math.max(this.sentRevision, current);
     if (start > current) watch.group.addSynced(watch);
     else this.addBehind(watch);

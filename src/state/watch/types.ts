@@ -60,6 +60,8 @@ export interface WatchStream {
   ready(): void;
   /** Drops the watches; no sink method is called after it. */
   close(): void;
+  /** No watch would find its revision compacted if the client opened it again. */
+  readonly isResumable: boolean;
   readonly watchCount: number;
 }
 

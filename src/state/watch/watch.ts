@@ -95,6 +95,8 @@ export class Watch {
    * It may lag behind the store as long as nothing in between concerns this watch.
    */
   nextRevision: number;
+  /** The client would resume from here or later, going by what this watch has been sent. */
+  resumeRevision = 0;
   /** Position in `group.synced`; -1 while the watch is behind. */
   syncedPosition = -1;
   /** Position in `stream.behind`; -1 while the watch is synced. */

@@ -31,6 +31,7 @@ import { Proposer } from "./replication/proposer.ts";
 import type { RaftStatus } from "./replication/raft-status.ts";
 import { ReadBarrier } from "./replication/read-barrier.ts";
 import type { Distance } from "./replication/round-trips.ts";
+import { Serving } from "./replication/serving.ts";
 import { Maintenance } from "./snapshot/maintenance.ts";
 import { Snapshots } from "./snapshot/snapshots.ts";
 import { StateRef } from "./store/state-ref.ts";
@@ -76,6 +77,7 @@ interface Membership extends Replication {
 
 export interface Core extends Membership {
   readonly barrier: ReadBarrier;
+  readonly serving: Serving;
   readonly obsoleteEntries: ObsoleteEntries;
   readonly snapshots: Snapshots;
   readonly maintenance: Maintenance;
@@ -113,9 +115,16 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     watch,
     reads,
     barrier: new ReadBarrier(parts),
+    serving: new Serving({ ...parts, isCatchingUp: () => isCatchingUp(parts) }),
     obsoleteEntries: new ObsoleteEntries({ ...parts, durable }),
     maintenance: new Maintenance({ ...parts, snapshots }),
   };
+}
+
+/** A learner that an operator added answers as etcd's does. A replica serves once it is current. */
+function isCatchingUp({ id, raft, repair, replicas, state }: Membership): boolean {
+  if (raft.progressOf(id)?.isLearner !== true || replicas.includesSelf) return false;
+  return repair.awaitsPromotion || state.current.machine.stored.fleet.text !== undefined;
 }
 
 function openBase(environment: MemberEnvironment, { recovered, owner }: MemberInputs): Base {

@@ -104,6 +104,7 @@ export class Runner {
       if (repair.rollbackEvidence !== undefined) return;
       // No peer replicates to this member any more, so waiting requests could only time out.
       lifecycle.beginClose();
+      this.#core.serving.stopping();
       driver.refuseAll();
       owner.onRemoved();
     };
@@ -111,7 +112,7 @@ export class Runner {
   }
 
   #readyEvents(): ReadyEvents {
-    const { state, raft, cluster, snapshots, lifecycle, repair, stateRepair } = this.#core;
+    const { state, raft, cluster, snapshots, lifecycle, repair, stateRepair, serving } = this.#core;
     const answered = this.#features.flatMap(({ followerAnswered }) => followerAnswered ?? []);
     return {
       leadershipChanged: () => {
@@ -119,10 +120,12 @@ export class Runner {
         if (!raft.isLeader && lessor.isPrimary) lessor.demote();
         for (const feature of this.#features) feature.leaderChanged?.();
         cluster.leaderChanged();
+        serving.leaderChanged();
       },
       evidence: (evidence) => repair.evidence(evidence),
       followerAnswered: (message) => {
         stateRepair.consistency.reported(message.from, message.digest);
+        serving.followerAnswered(message.from);
         for (const listener of answered) listener(message);
       },
       installSnapshot: (snapshot) => snapshots.install(snapshot, this.loop),
@@ -153,8 +156,9 @@ export class Runner {
   /* Timers */
 
   #onHeartbeat(): void {
-    const { driver, elections, repair } = this.#core;
+    const { driver, elections, repair, serving } = this.#core;
     for (const feature of this.#features) feature.heartbeat?.();
+    serving.heartbeat();
     driver.tick(repair.detector.mayCampaign);
     elections.tick();
   }
@@ -198,6 +202,7 @@ export class Runner {
     const { lifecycle, cluster, recovered } = core;
     if (!lifecycle.hasFailed && !cluster.isRemoved) await cluster.tryTransferLeadership();
     lifecycle.beginClose();
+    core.serving.stopping();
     cluster.versions.close();
     const stopped = this.#stopRaft();
     const parts = [core.repair, ...this.#features];

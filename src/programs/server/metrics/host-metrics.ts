@@ -108,6 +108,11 @@ export function transportMetrics(stats: ServerStats): MetricSource[] {
 
 export function requestMetrics(rpc: Rpc): MetricSource[] {
   return [
+    counter(
+      "holdfast_server_calls_sent_on_total",
+      "Calls and streams that this member sent to others, because it could not serve.",
+      () => rpc.sentOn(),
+    ),
     {
       name: "etcd_server_client_requests_total",
       help: "Client requests by type and API version.",

@@ -78,6 +78,7 @@ function startGrpc(
     clientMemory: ports.memories.calls,
     audit,
     trustsCertificates: flags["client-cert-auth"],
+    clock: systemClock,
     member,
     timers: systemTimers,
     logger: logger.child("rpc"),

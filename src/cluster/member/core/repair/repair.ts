@@ -56,6 +56,11 @@ export class Repair {
     return this.#options.stateRepair.isQuarantined || this.rollbackEvidence !== undefined;
   }
 
+  /** This member has replaced itself, and is a learner until it has caught up. */
+  get awaitsPromotion(): boolean {
+    return this.#rollback.awaitsPromotion;
+  }
+
   /** The evidence of a disk rollback; undefined when there is none. */
   get rollbackEvidence(): string | undefined {
     return this.#rollback.quarantine;

@@ -60,6 +60,8 @@ export interface ProposalBatch {
 export class Proposals {
   /** Proposals that were refused or dropped because too many were waiting. */
   shed = 0;
+  /** Proposals whose entries were applied. */
+  claimed = 0;
   readonly #memberPrefix: number;
   readonly #queuedBytesMax: number;
   readonly #forwardedBytesMax: number;
@@ -194,6 +196,7 @@ export class Proposals {
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
     if (proposal.data !== data && !isEntryOf(proposal.data, data)) return undefined;
+    this.claimed += 1;
     this.#close(proposal);
     return proposal;
   }
@@ -212,6 +215,14 @@ export class Proposals {
       if (queued.atMs <= deadlineMs) this.#forwardedBytes -= queued.data.length;
       return queued.atMs > deadlineMs;
     });
+  }
+
+  /** Fails the chosen clients' proposals that Raft has not seen. They never take effect. */
+  withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
+    for (const proposal of this.#open.select(({ term }) => term === 0)) {
+      const { requester } = proposal;
+      if (requester !== undefined && isChosen(requester)) this.refuse(proposal, error);
+    }
   }
 
   /** Fails the proposals submitted before `term`, whose outcome is unknown. */

@@ -2,13 +2,17 @@
 import type { Progress, RawNode, Role } from "#raft";
 
 export class RaftStatus {
-  /* The Ready loop sets these three. */
+  /* The Ready loop sets these four. */
   /** A configuration change waits for its commit index to be durable before it is applied. */
   isChangeWaiting = false;
   /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
   /** The last term in which some member campaigned because the leader asked it to. */
   transferTerm = 0;
+  /** Heartbeats and appends that a current leader has sent. */
+  leaderMessages = 0;
+  /** Set by `Serving`. Proposals stay queued meanwhile, so that the next leader can have them. */
+  isCutOff = false;
   readonly #node: RawNode;
   readonly #storage: { readonly applied: number };
 

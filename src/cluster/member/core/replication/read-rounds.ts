@@ -68,6 +68,9 @@ export class ReadRounds {
   /** etcd_server_read_indexes_failed_total, etcd_server_slow_read_indexes_total. */
   failed = 0;
   slow = 0;
+  /** Rounds that were confirmed, and parts of large entries that were applied. */
+  confirmations = 0;
+  slices = 0;
 
   constructor(options: ReadRoundsOptions) {
     this.#options = options;
@@ -87,6 +90,11 @@ export class ReadRounds {
     return this.#rounds.length > 0 || this.isWaiting;
   }
 
+  /** A confirmed round waits for its index to be applied. */
+  get awaitsApply(): boolean {
+    return this.#confirmed.length > 0;
+  }
+
   add(waiter: Waiter<void>, nowMs: number, isProbe = false, requester?: Requester): void {
     if (this.#size >= READS_WAITING_MAX) this.#shed();
     if (this.#size >= READS_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
@@ -96,17 +104,33 @@ export class ReadRounds {
 
   /** Refuses reads of the clients that have the most. It takes a scan, so it frees many places. */
   #shed(): void {
-    const holders = [...this.#confirmed, ...this.#rounds];
     const byClient = new FairQueue<Read>(1, () => 1);
-    for (const read of [...holders.flatMap(({ reads }) => reads), ...this.#waiting]) {
+    for (const read of this.#all()) {
       if (read.requester !== undefined) byClient.push(read.requester, Lane.SMALL, read);
     }
     const shed = new Set<Read>();
     while (byClient.size > 0 && shed.size < READS_SHED) shed.add(byClient.popHeaviest() as Read);
-    for (const holder of holders) holder.reads = holder.reads.filter((read) => !shed.has(read));
-    this.#waiting = this.#waiting.filter((read) => !shed.has(read));
-    this.#size -= shed.size;
-    for (const { waiter } of shed) waiter.refused(errors.TooManyRequests);
+    this.#refuse(shed, errors.TooManyRequests);
+  }
+
+  /** Fails the chosen clients' reads. */
+  withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
+    const reads = this.#all().filter(({ requester }) => requester && isChosen(requester));
+    if (reads.length > 0) this.#refuse(new Set(reads), error);
+  }
+
+  #all(): Read[] {
+    const inRounds = [...this.#confirmed, ...this.#rounds].flatMap(({ reads }) => reads);
+    return [...inRounds, ...this.#waiting];
+  }
+
+  #refuse(reads: ReadonlySet<Read>, error: EtcdError): void {
+    for (const holder of [...this.#confirmed, ...this.#rounds]) {
+      holder.reads = holder.reads.filter((read) => !reads.has(read));
+    }
+    this.#waiting = this.#waiting.filter((read) => !reads.has(read));
+    this.#size -= reads.size;
+    for (const { waiter } of reads) waiter.refused(error);
   }
 
   /** Queues a follower's MsgReadIndex. Over the limit it is dropped, and the follower retries. */
@@ -139,6 +163,7 @@ export class ReadRounds {
   }
 
   #end(round: Round, index: number): void {
+    this.confirmations += 1;
     for (const asked of round.forwarded) this.#options.send(this.#answerTo(asked, index));
     if (index <= this.#options.applied()) return this.#answer(round.reads);
     this.#confirmed.push({ index, reads: round.reads });
@@ -171,6 +196,7 @@ export class ReadRounds {
    * round is already confirmed: the leader has a quorum, and this member is making progress.
    */
   sliceApplied(): void {
+    this.slices += 1;
     const indexMax = this.#options.applied() + PROBE_LAG_ENTRIES_MAX;
     while (this.#probedRounds < this.#confirmed.length) {
       const next = this.#confirmed[this.#probedRounds] as Confirmed;
@@ -234,11 +260,7 @@ export class ReadRounds {
   }
 
   refuseAll(error: EtcdError): void {
-    const reads = [
-      ...this.#confirmed.flatMap((confirmed) => confirmed.reads),
-      ...this.#rounds.flatMap((round) => round.reads),
-      ...this.#waiting,
-    ];
+    const reads = this.#all();
     this.#confirmed = [];
     this.#probedRounds = 0;
     this.#rounds = [];

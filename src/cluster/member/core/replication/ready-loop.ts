@@ -145,6 +145,7 @@ export class ReadyLoop {
     if (message.to !== this.#options.id) return "notForMe";
     if (this.#isStopped) return "taken";
     if (!this.#options.detector.takes(message)) return "taken";
+    if (isFromLeader(message.type) && message.term >= status.term) status.leaderMessages += 1;
     // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === status.term && status.isLeader) {
@@ -239,7 +240,7 @@ export class ReadyLoop {
       return;
     }
     status.heldSinceMs = undefined;
-    if (status.leader !== NONE && proposals.isWaiting) this.#propose();
+    if (status.leader !== NONE && !status.isCutOff && proposals.isWaiting) this.#propose();
   }
 
   #isBusy(): boolean {
@@ -387,6 +388,10 @@ export class ReadyLoop {
     this.#idleWaiters = [];
     for (const resolve of waiters) resolve();
   }
+}
+
+function isFromLeader(type: number): boolean {
+  return type === MessageType.APP || type === MessageType.HEARTBEAT;
 }
 
 export function isAnswerToLeader(type: number): boolean {
