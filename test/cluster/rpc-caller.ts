@@ -1,6 +1,6 @@
 /** Unary gRPC calls to the members of a simulated cluster, through the shipped handlers. */
 import { Code } from "#errors";
-import { LocalCall, type MethodTable, wholeMessages } from "#grpc";
+import { type CallOrigin, LocalCall, type MethodTable, wholeMessages } from "#grpc";
 import type { Logger } from "#io";
 import { openRpc } from "#rpc";
 import type { Cluster } from "./harness.ts";
@@ -26,7 +26,13 @@ export class RpcCaller {
    * One attempt, canceled after `timeoutMs`. A paused member gets the request and the cancellation
    * when it resumes, in that order, as it would from a socket.
    */
-  call(node: ClusterNode, path: string, request: Buffer, timeoutMs: number): Promise<RpcOutcome> {
+  call(
+    node: ClusterNode,
+    path: string,
+    request: Buffer,
+    timeoutMs: number,
+    origin: Partial<CallOrigin> = {},
+  ): Promise<RpcOutcome> {
     const { process } = node;
     const method = this.methodsOf(node).get(path);
     if (method === undefined) throw new Error(`there is no method ${path}`);
@@ -43,7 +49,11 @@ export class RpcCaller {
       const onStatus = (code: Code, error: string): void => {
         if (code !== Code.OK) end({ error });
       };
-      const call = new LocalCall({ path, method }, CALLER, wholeMessages(onMessage, onStatus));
+      const call = new LocalCall(
+        { path, method },
+        { ...CALLER, ...origin },
+        wholeMessages(onMessage, onStatus),
+      );
       const timer = this.#cluster.time.after(timeoutMs, () => {
         end({ error: "no response in time" });
         process.enter(() => call.cancel());

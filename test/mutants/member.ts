@@ -31,6 +31,26 @@ export const MEMBER: readonly Mutant[] = [
     },
   },
   {
+    name: "submitted-write-sent-on",
+    story: "A member that cannot serve invites the retry of a write that a leader may have.",
+    patches: [
+      {
+        file: "src/cluster/member/core/replication/proposals.ts",
+        search: "this.#open.select(({ term }) => term === 0)",
+        replace: "this.#open.select()",
+      },
+    ],
+    trial: { kind: "test", file: "test/cluster/failover.test.ts", name: "random faults" },
+  },
+  {
+    name: "retries-not-paced",
+    story: "A member that cannot serve refuses at once, so its client runs out of attempts.",
+    patches: [
+      { file: "src/api/rpc/failover.ts", search: "HOLD_SHARE = 0.25", replace: "HOLD_SHARE = 0" },
+    ],
+    trial: { kind: "test", file: "test/cluster/failover.test.ts", name: "without a quorum" },
+  },
+  {
     name: "read-before-applied",
     story: "A linearizable read does not wait until its read index is applied.",
     patches: [

@@ -181,7 +181,7 @@ async function withdraw(
   logger.warn("could not delete a waiter's key; it stays until its lease ends", fields);
 }
 
-/** Leaves a waiter that was sent on the time to adopt its key, even if it returns to this member. */
+/** Leaves a waiter that was sent on the time to adopt its key, even if it returns here. */
 function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
   context.failover.afterRecovery(() => void withdraw(context, key, txn));
 }

@@ -78,7 +78,7 @@ export class Failover {
     if (isUnderRepair(obstacle) && inQuarantine === "served") return false;
     if (!(typeof isSentOn === "boolean" ? isSentOn : isSentOn(request))) return false;
     const ageMs = this.#ages.note(call, request, clock.monotonicMs());
-    // Without a deadline, equal requests look like one, so age does not show that a client is stuck.
+    // Without a deadline, equal requests look like one, so their age proves nothing.
     const isStuck =
       Number.isFinite(call.deadlineMs) && ageMs >= EXPLAIN_ELECTION_TIMEOUTS * electionTimeoutMs;
     if (isStuck && hasOwnError(obstacle)) return false;

@@ -236,3 +236,42 @@ test("Gate: a promoted learner serves all calls (FR-25)", async () => {
   rpc.member.isLearner = false;
   assert.equal((await rpc.call("Cluster/MemberList", EMPTY)).code, 0);
 });
+
+const RETRIES = ["client-api-version", "3.7"];
+const SENT_ON = { code: 14, message: "there is no connection available" };
+
+test("Gate: a learner that will be promoted → any client's watch ends so that it is reopened", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.isLearner = true;
+  rpc.member.stall = "catching up";
+  const watch = rpc.stream("Watch/Watch");
+  await rpc.settle();
+  assert.deepEqual(watch.end, SENT_ON);
+});
+
+test("Gate: a cut-off member sends on only what needs the cluster, and keeps `no leader`", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.stall = "cut off";
+  rpc.member.lead(0n);
+  const textOf = async (path: string, request: Buffer, metadata = RETRIES) =>
+    (await rpc.call(path, request, metadata)).message;
+  assert.equal(await textOf("KV/Range", range(false)), SENT_ON.message);
+  assert.equal(await textOf("KV/Put", EMPTY, [...RETRIES, ...WANTS_LEADER]), NO_LEADER.message);
+  assert.equal(await textOf("KV/Range", range(true)), "");
+  assert.equal(await textOf("Maintenance/Status", EMPTY), "");
+  assert.equal(await textOf("Cluster/MemberList", EMPTY), "");
+  assert.equal(rpc.services.sentOn(), 1);
+});
+
+test("Gate: a write keeps returning to a quarantined member → it is sent on, and then told why", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.isQuarantined = true;
+  const texts: string[] = [];
+  for (const timeoutMs of [5_000, 4_700, 4_400]) {
+    const options = { metadata: RETRIES, timeoutMs };
+    rpc.client.unary("/etcdserverpb.KV/Put", EMPTY, (_, text) => texts.push(text), options);
+    await rpc.settle();
+    await rpc.pass(300);
+  }
+  assert.deepEqual(texts, [SENT_ON.message, SENT_ON.message, QUARANTINED.message]);
+});

@@ -11,7 +11,7 @@ import type { Lifecycle } from "../common/lifecycle.ts";
 import { electionTicksOf, type MemberSettings, requestTimeoutMsOf } from "../common/settings.ts";
 import type { Driver } from "./driver.ts";
 import type { RaftStatus } from "./raft-status.ts";
-import { type Stall, StallJudge, type Waits } from "./stall-judge.ts";
+import { type Stall, StallChecker, type Waits } from "./stall-checker.ts";
 
 export type Obstacle = Stall | "stopping" | "halted" | "quarantined" | "catching up";
 
@@ -62,7 +62,7 @@ class Results {
 
 export class Serving implements MemberServing {
   readonly #options: ServingOptions;
-  readonly #judge: StallJudge;
+  readonly #checker: StallChecker;
   readonly #electionTicks: number;
   readonly #listeners = new Set<() => void>();
   readonly #contacts = new Results();
@@ -79,11 +79,11 @@ export class Serving implements MemberServing {
     const { settings } = options;
     this.#options = options;
     this.#electionTicks = electionTicksOf(settings);
-    this.#judge = new StallJudge(requestTimeoutMsOf(settings) / settings.heartbeatMs);
+    this.#checker = new StallChecker(requestTimeoutMsOf(settings) / settings.heartbeatMs);
   }
 
   get obstacle(): Obstacle | undefined {
-    return this.#condition ?? this.#judge.stall;
+    return this.#condition ?? this.#checker.stall;
   }
 
   get lastingObstacle(): Obstacle | undefined {
@@ -99,7 +99,7 @@ export class Serving implements MemberServing {
   }
 
   get #lastingStall(): Stall | undefined {
-    const { stall, stalledTicks } = this.#judge;
+    const { stall, stalledTicks } = this.#checker;
     return stalledTicks >= LASTING_ELECTION_TIMEOUTS * this.#electionTicks ? stall : undefined;
   }
 
@@ -123,8 +123,8 @@ export class Serving implements MemberServing {
     this.#answered.clear();
     if (raft.leader === NONE) return;
     raft.isCutOff = false;
-    this.#judge.leaderElected();
-    if (this.#judge.stall !== undefined) this.#probe();
+    this.#checker.leaderElected();
+    if (this.#checker.stall !== undefined) this.#probe();
   }
 
   heartbeat(): void {
@@ -132,8 +132,8 @@ export class Serving implements MemberServing {
     // The clients of an only member have nowhere else to go.
     if (driver.node.raft.tracker.ids.length === 1) return this.#recovered();
     const waits = this.#waits();
-    this.#judge.tick(waits, this.#patienceTicks);
-    const { stall } = this.#judge;
+    this.#checker.tick(waits, this.#patienceTicks);
+    const { stall } = this.#checker;
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
@@ -189,7 +189,7 @@ export class Serving implements MemberServing {
 
   #recovered(): void {
     this.#options.raft.isCutOff = false;
-    this.#judge.recovered();
+    this.#checker.recovered();
     this.#announce();
   }
 

@@ -17,7 +17,7 @@ export type Waits = Readonly<Record<Stall, boolean>>;
 const STALLS: readonly Stall[] = ["cut off", "reads unconfirmed", "not applying"];
 const SLOW_MARGIN = 1.5;
 
-export class StallJudge {
+export class StallChecker {
   stall: Stall | undefined;
   /** During a stall: the heartbeats since the wait began that led to it. Otherwise 0. */
   stalledTicks = 0;
