@@ -168,6 +168,7 @@ export const LINE_COLUMNS_MAX = 100;
 export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
+  "src/programs/server/agent/serve-disaster.ts": "the suites under test/fleet/ start it",
   "src/programs/server/agent/process-host.ts": "the suites under test/fleet/ start it",
   "src/programs/server/agent/fleet-service.ts": "test/service/method-policy.test.ts calls it",
   "src/programs/server/health/host-reporter.ts":

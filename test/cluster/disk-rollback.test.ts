@@ -438,7 +438,7 @@ test("disk rollback: --rollback-protection=strict, one of five is down, and the 
   await cluster.close();
 });
 
-test("disk rollback: the operator accepts the loss, then the old leader returns → it reports where its log diverges, and is replaced", async () => {
+test("disk rollback: the operator accepts the loss, then the old leader returns → it reports its writes, and is replaced once those are given up too", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);
@@ -452,8 +452,12 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   await cluster.untilLeader();
   await cluster.put("new", "history");
   await cluster.settled(leader.start());
-  const reason = /log diverges at index \d+: local term 2, leader's term 3/;
+  const reason = /log diverges: it holds \d+ writes that the others lack, and they held 1 write/;
   await cluster.until(() => reason.test(leader.member?.rollbackEvidence ?? ""), "the divergence");
+  await cluster.run(10_000);
+  assert.equal(leader.id, id, "consent on another member does not extend to this one's writes");
+  await cluster.settled(leader.stop());
+  await cluster.settled(leader.start({ acceptsRollback: true }));
   await recovered(cluster, leader, id);
   await cluster.untilApplied();
   await cluster.sameHash();

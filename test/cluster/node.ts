@@ -1,5 +1,6 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
 import type { Backend } from "#backend";
+import { inspectHoldings, pathsOf } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { assert, Prng } from "#base";
 import { systemDigests } from "#host";
@@ -452,6 +453,15 @@ export class ClusterNode {
   openStore(): Backend {
     assert(!this.isRunning && this.#serving !== undefined, "a stopped member with a store");
     return new MemoryBackend({ storage: this.#serving });
+  }
+
+  /** The writes on the disk of the stopped member. */
+  readHoldings(disk: Disk): ReturnType<typeof inspectHoldings> {
+    return inspectHoldings({ disk, paths: pathsOf(DATA) }, async (directory) => {
+      const storage = this.#storages[(await storageIn(disk, `${directory}/${STORAGE_FILE}`)) ?? -1];
+      if (storage === undefined) throw Object.assign(new Error("no store"), { code: "ENOENT" });
+      return new MemoryBackend({ storage });
+    });
   }
 
   /** Corrupts the newest records of the store, and returns how many. */

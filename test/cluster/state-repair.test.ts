@@ -54,6 +54,17 @@ async function divergenceOn(node: ClusterNode, wrong: ClusterNode): Promise<void
   }
 }
 
+test("state repair: the write that names a span is left out → the member is repaired, and is no fork", async () => {
+  const cluster = await Cluster.start({ seed: 901, size: 3 });
+  const workload = new Workload(cluster);
+  await cluster.untilLeader();
+  const wrong = cluster.followers()[0] as ClusterNode;
+  wrong.misapply("leftOut");
+  await writes(cluster, workload, { count: 3, prefix: "first", but: wrong });
+  await cluster.until(() => wrong.running.repairEvents.at(-1)?.kind === "healed", "the repair");
+  await goesOn(cluster, workload);
+});
+
 for (const part of ["follower", "leader"] as const) {
   for (const [name, mistake] of Object.entries(NAMES)) {
     test(`state repair: on the ${part} ${name} → it is quarantined within a second and gets a peer's store; writes continue`, async () => {

@@ -52,6 +52,7 @@ export function callerOf({ handler, urls }: Endpoint): PeerCaller {
     peerUrls: urls,
     incarnation: handler.incarnation,
     origin: handler.origin,
+    ...(handler.lineage !== undefined && { lineage: handler.lineage }),
   };
 }
 

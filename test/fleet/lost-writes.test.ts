@@ -4,6 +4,8 @@ import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { test } from "node:test";
 import { connect } from "#client";
+import { prove } from "../fixtures/proof.ts";
+import { Operator, quoted } from "../harness/operator.ts";
 import { commandsUnder } from "../harness/pages.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { Shell } from "../harness/shell.ts";
@@ -70,8 +72,18 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
   await now.put("/app/report", "new");
   await now.delete("/app/expired");
   await now.delete("/app/dropped");
+  [plain, split].forEach(start);
+  await prove(new Operator([{ address: survivor.url }]), "history-fork", {
+    says: /h1 .* with 4 writes that the other side lacks, and h2, h3 .* with 5 writes/,
+    async remedy(text) {
+      assert.deepEqual(globSync(`${fleet.directory}/*/member.quarantine-*`), []);
+      const kept = await shell.run(
+        `${quoted(text, "holdfast disaster")} ${survivor.directory} --yes`,
+      );
+      assert.match(kept.stdout, /h2 is at revision \d+, with 5 writes that h1 lacks/, kept.stderr);
+    },
+  });
   for (const host of [plain, split]) {
-    start(host);
     const isAside = (): boolean => globSync(`${host.directory}/member.quarantine-*`).length > 0;
     await poll(`${host.name} moves its data aside`, isAside, WAIT_MS);
   }

@@ -15,8 +15,15 @@ import {
   readPeers,
   Replay,
 } from "#datadir";
-import { type Agent, checkDisaster, recordAfterDisaster, survivorZones } from "#fleet";
+import {
+  type Agent,
+  checkDisaster,
+  type DisasterPlan,
+  recordAfterDisaster,
+  survivorZones,
+} from "#fleet";
 import { systemDigests } from "#host";
+import { permitByConsent, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
 import { createWal, readWal } from "#wal";
 import { encodeStateDigest, RECORDS } from "#wire";
@@ -32,10 +39,15 @@ export function mayRecover(agent: Agent, node: ClusterNode): boolean {
 
 export function recover(agent: Agent, node: ClusterNode): Promise<void> {
   const zones = survivorZones(agent.hosts());
-  return agent.withMemberStopped(() => rebuild(node, zones));
+  const { plan } = checkDisaster(agent.hosts(), node.process.wallMs());
+  return agent.withMemberStopped(() => rebuild(node, plan, zones));
 }
 
-async function rebuild(node: ClusterNode, zones: readonly string[]): Promise<void> {
+async function rebuild(
+  node: ClusterNode,
+  plan: DisasterPlan,
+  zones: readonly string[],
+): Promise<void> {
   const { disk, peerUrls, clientUrls } = node;
   const old = await readPeers(disk, pathsOf(DATA));
   assert(old !== undefined, "a survivor knows its cluster");
@@ -66,6 +78,12 @@ async function rebuild(node: ClusterNode, zones: readonly string[]): Promise<voi
   bumpRevision(backend, replay.revision + REVISION_BUMP);
   const point = { index: backend.applied.index + LOG_GAP, term: backend.applied.term + LOG_GAP };
   backend.setApplied(point);
+  const { waived } = permitByConsent(replay.lineage, plan.shown);
+  writeLineage(
+    backend,
+    withDecision(replay.lineage, { seed: incarnation, index: point.index, waived }),
+    point,
+  );
   backend.put("meta", META_DIGEST, encodeStateDigest({ index: point.index, a: 1, b: 1 }));
   await backend.commit();
 

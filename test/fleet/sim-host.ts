@@ -98,13 +98,16 @@ export class SimulatedHost {
       },
       host: {
         startMember: (start) => this.#startMember(start, process),
+        readHoldings: () => this.node.readHoldings(disk),
         standBy: async () => undefined,
         findBackups: () => ({ backups: "none" }),
         restart: () => void this.#restart(agent, process).catch(fail),
         fail,
       },
       transport: {
-        report: (url) => this.#call(url, (other) => other.report(this.node.peerUrls[0])),
+        report: (url, withLineage) =>
+          this.#call(url, (other) => other.report(this.node.peerUrls[0], withLineage)),
+        choose: (url, choice) => this.#call(url, (other) => other.choose(choice)),
         peek: (url) => this.#call(url, (other) => other.report()),
         status: (url) => this.#call(url, (other) => other.localStatus()),
         command: (url, command: FleetCommand) =>

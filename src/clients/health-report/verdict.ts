@@ -12,7 +12,11 @@ export interface Assessment extends Pictured {
 }
 
 /** Members of different clusters each pass /health while they have a leader. */
-const SPLITS: ReadonlySet<string> = new Set(["incarnation-conflict", "different-clusters"]);
+const SPLITS: ReadonlySet<string> = new Set([
+  "history-fork",
+  "incarnation-conflict",
+  "different-clusters",
+]);
 
 export function assess(poll: ClusterPoll, minor: number): Assessment {
   const found = assessPicture(poll.picture);

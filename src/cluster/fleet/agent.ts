@@ -1,15 +1,20 @@
 /**
- * One host of a fleet. It polls the other hosts, starts and stops its own member as host/decide.ts
- * says, and manages the cluster while that member leads. All I/O is injected.
+ * One host of a fleet. It polls the other hosts, starts and stops its own member as
+ * host/next-step.ts says, and manages the cluster while that member leads. All I/O is injected.
  */
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { KnownStandby } from "#health";
-import type { Timer } from "#io";
+import { sleep, type Timer, waitAtMost } from "#io";
+import { type Holdings, type Permit, permitWithoutData } from "#lineage";
 import type { Finding } from "#runbook";
-import { fleetFindings } from "./findings.ts";
+import { type Choice, choiceOf, isOtherSideRunning } from "./choice.ts";
+import type { DisasterPlan } from "./disaster-check.ts";
+import { fleetFindings, forkFindings } from "./findings.ts";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
+import { areInStep, lineageFields, withoutForks } from "./host/forks.ts";
 import { Neighbors } from "./host/neighbors.ts";
+import { type HostStep, nextStep } from "./host/next-step.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
 import {
   hasAddress,
@@ -42,6 +47,15 @@ const REPORT_TIMEOUTS = 3;
 const ASIDE_REPORTED_MAX = 8;
 /** A host remembers at most this many of its own former peer URLs. */
 const OWN_URLS_MAX = 8;
+/** After a choice, the other side gets this many election timeouts to stop. */
+const STOP_TIMEOUTS = 10;
+/** Steps after which the next one follows at once. */
+const PARTIAL_STEPS: readonly HostStep["kind"][] = [
+  "inspect",
+  "leave",
+  "set-replaced",
+  "stop-removed",
+];
 
 interface Running {
   readonly hosted: HostedMember;
@@ -62,6 +76,9 @@ export class Agent {
   /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
+  /** The writes of the stopped member. Undefined until they have been read. */
+  #holdings: Holdings | undefined;
+  #isRemoved = false;
   #isOpening = false;
   #originalAt: string | undefined;
   #setAside: readonly string[] = [];
@@ -86,7 +103,7 @@ export class Agent {
       peerUrls: settings.peerUrls,
       isAlwaysTls: settings.secretUse === "only",
       validMs,
-      fetch: (url) => transport.report(url),
+      fetch: (url, withLineage) => transport.report(url, withLineage),
       peek: (url) => transport.peek(url),
       clock,
       logger,
@@ -121,7 +138,7 @@ export class Agent {
   }
 
   /** `from` is the caller's peer URL. */
-  report(from?: string): HostReport {
+  report(from?: string, withLineage = true): HostReport {
     if (from !== undefined) this.#neighbors.learn(from);
     const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
     const others = this.#neighbors.reports();
@@ -143,6 +160,10 @@ export class Agent {
       stored: local === undefined ? this.#stored : undefined,
       ...(this.#isOpening && { isOpening: true }),
       member: local?.report(others),
+      ...(this.#hasData &&
+        lineageFields(withLineage ? (local?.holdings ?? this.#holdings) : undefined)),
+      ...(this.#state.replacedBy && { replacedBy: this.#state.replacedBy }),
+      ...(this.#isRemoved && { isRemoved: true }),
       pledge: this.#state.pledge?.ticket,
       ...(isUndecided ? this.#options.host.findBackups() : { backups: "none" }),
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
@@ -171,10 +192,23 @@ export class Agent {
     return [this.report(), ...this.#neighbors.reports()];
   }
 
+  /** Like `hosts`, but first fetches what is missing to compare their data. */
+  async freshHosts(): Promise<ObserverInput["hosts"]> {
+    const { timers, settings } = this.#options;
+    const [self, ...others] = this.hosts();
+    if (others.some((other) => other.omitsLineage === true && !areInStep(self, other)))
+      await this.#poll();
+    // A follower would otherwise take its own cluster's last backup for another history's.
+    const caughtUp = self.member?.leader && this.#running?.local.barrier();
+    await waitAtMost(timers, settings.electionTimeoutMs, Promise.allSettled([caughtUp]));
+    return this.hosts();
+  }
+
   /** The fleet's status as this host sees it. */
   localStatus(): FleetStatus {
     const input = this.#observerInput();
-    const { hosts, local } = input;
+    const { local } = input;
+    const hosts = this.hosts();
     const view = this.#observer.view(input);
     if (view === undefined) return statusWithoutMembers(hosts[0], hosts);
     const next = view.leader === undefined ? NO_LEADER : plan(view, this.#options.settings.size);
@@ -182,10 +216,12 @@ export class Agent {
     return statusOf(view, next, hosts, lagOf);
   }
 
-  /** For `holdfast health`. Only the leader reports them, so that each is shown once. */
+  /** For `holdfast health`. Only the leader reports most of them, so that each is shown once. */
   findings(): Finding[] {
-    if (this.#running?.local.leaderTerm === undefined) return [];
-    return fleetFindings(this.localStatus(), this.hosts(), this.#warnings.texts);
+    const hosts = this.hosts();
+    const forks = forkFindings(hosts);
+    if (this.#running?.local.leaderTerm === undefined) return forks;
+    return [...forks, ...fleetFindings(this.localStatus(), hosts, this.#warnings.texts)];
   }
 
   /** The hosts without a member whose health counts: those that stand by, or did and are gone. */
@@ -224,17 +260,44 @@ export class Agent {
     throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
   }
 
-  /** Stops the member, runs `work` on its data, and starts it. An unchanged copy stays stopped. */
+  /** Carries out a plan of `holdfast disaster` on a cluster that has a leader. */
+  async keep(plan: DisasterPlan): Promise<void> {
+    const choice = choiceOf(this.report(), plan);
+    const url = this.#leaderUrl();
+    await (url === undefined ? this.choose(choice) : this.#options.transport.choose(url, choice));
+    await this.#running?.local.barrier();
+  }
+
+  /** On the leader only. */
+  async choose(choice: Choice): Promise<void> {
+    if (this.#running?.local.leaderTerm === undefined) throw errors.NotLeader;
+    await this.#running.manager.choose(choice);
+  }
+
+  /**
+   * Resolves when the members that this cluster has replaced have stopped, or have had the time.
+   */
+  async untilOthersStop(): Promise<void> {
+    const { timers, settings } = this.#options;
+    for (let waited = 0; waited < STOP_TIMEOUTS && isOtherSideRunning(this.hosts()); waited += 1)
+      await sleep(timers, settings.electionTimeoutMs);
+  }
+
+  /**
+   * Stops the member, runs `work` on its data, and starts it. A held member stays so if it fails.
+   */
   withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#exclusively(async () => {
+      let mayRun = this.#running !== undefined;
       await this.#stopMember();
       try {
         const result = await work();
         this.#originalAt = undefined;
+        mayRun = true;
+        await this.#save({ replacedBy: undefined });
         return result;
       } finally {
-        if (this.#originalAt === undefined)
-          await this.#startMember({ kind: "resume" }).catch(this.#fail);
+        if (mayRun) await this.#startMember({ kind: "resume" }).catch(this.#fail);
       }
     });
   }
@@ -244,7 +307,8 @@ export class Agent {
   }
 
   #observerInput(): ObserverInput {
-    return { local: this.#running?.local, hosts: this.hosts() };
+    const [self, ...others] = this.hosts();
+    return { local: this.#running?.local, hosts: [self, ...withoutForks(self, others)] };
   }
 
   #cluster(): ClusterRef | undefined {
@@ -256,7 +320,7 @@ export class Agent {
 
   /** The peer URL of the leader's agent. Undefined if this host leads or none responds. */
   #leaderUrl(): string | undefined {
-    const hosts = this.hosts();
+    const { hosts } = this.#observerInput();
     const [self] = hosts;
     const own = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
     const known = own.find(
@@ -267,9 +331,13 @@ export class Agent {
   }
 
   async #poll(): Promise<void> {
-    const members = this.report().member?.members ?? [];
+    const self = this.report(undefined, false);
+    const members = self.member?.members ?? [];
     const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
-    await this.#neighbors.poll([...this.#listed(), ...urls.filter((url) => this.mayContact(url))]);
+    await this.#neighbors.poll(
+      [...this.#listed(), ...urls.filter((url) => this.mayContact(url))],
+      (other) => self.hasData && !areInStep(self, other),
+    );
   }
 
   #listed(): string[] {
@@ -297,8 +365,8 @@ export class Agent {
     void this.#poll();
     const input = this.#observerInput();
     this.#observer.tick(input);
-    this.#warnings.update(input.hosts, this.#options.clock.monotonicMs());
-    this.#running?.local.followAddresses(this.#neighbors.reports());
+    this.#warnings.update(this.hosts(), this.#options.clock.monotonicMs());
+    this.#running?.local.followAddresses(input.hosts.slice(1));
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
   }
@@ -320,23 +388,36 @@ export class Agent {
 
   async #act(): Promise<void> {
     if (this.#isClosed) return;
-    if (this.#running?.end === "removed") await this.#leave("removed");
+    if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
     await this.#remember();
     const originalAt = await this.#findOriginal();
     // --join may only just have led to the original. Its report must come before any decision.
     if (originalAt === undefined && this.#originalAt !== undefined) await this.#poll();
     this.#originalAt = originalAt;
-    const [self, ...others] = this.hosts();
-    this.#holders = holdersAfter(this.#holders, [self, ...others]);
-    const { pledge, memberUrls } = this.#state;
-    const decision = decideHost(self, others, pledge, memberUrls, this.#holders);
-    this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
-    await this.#execute(decision);
+    let step: HostStep;
+    do {
+      step = this.#nextStep();
+      this.#setNote(step.kind === "wait" ? step.reason : undefined);
+      await this.#execute(step);
+    } while (PARTIAL_STEPS.includes(step.kind) && !this.#isClosed);
     if (this.#running === undefined) await this.#options.host.standBy();
   }
 
-  async #execute(decision: HostDecision): Promise<void> {
+  #nextStep(): HostStep {
+    const [self, ...others] = this.hosts();
+    this.#holders = holdersAfter(this.#holders, [self, ...others]);
+    const { pledge, memberUrls } = this.#state;
+    const step = nextStep(self, others, (side) =>
+      decideHost(self, side, pledge, memberUrls, this.#holders),
+    );
+    // A quarantined member is removed as part of its own repair, and then stops by itself.
+    return step.kind === "stop-removed" && this.#running?.local.isQuarantined
+      ? { kind: "none" }
+      : step;
+  }
+
+  async #execute(decision: HostStep): Promise<void> {
     const { host, logger } = this.#options;
     switch (decision.kind) {
       case "none":
@@ -350,19 +431,26 @@ export class Agent {
       case "suspend":
         logger.warn("stopping the member", { reason: decision.reason });
         return this.#stopMember();
-      case "give-up-copy":
-        return this.#leave("copy");
+      case "stop-removed":
+        await this.#stopMember();
+        this.#isRemoved = true;
+        return;
+      case "set-replaced":
+        await this.#stopMember();
+        return this.#save({ replacedBy: decision.by });
+      case "inspect":
+        this.#holdings = await host.readHoldings();
+        return;
+      case "leave":
+        return this.#leave(decision.reason, decision.permit);
       case "pledge":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
         // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
         assert(!this.#state.pledge || !decision.pledge, "second pledge before the first has ended");
         this.#ticket = this.#random();
         return this.#save({ pledge: decision.pledge });
-      case "retire":
-        // A quarantined member is removed as part of its own repair, and then stops by itself.
-        return this.#running?.local.isQuarantined ? undefined : this.#leave("removed");
       case "enter":
-        if (this.#hasData) await this.#leave("disaster");
+        assert(!this.#hasData, "a host with data enters another cluster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
         this.#originalAt = undefined;
         return this.#save({
@@ -391,6 +479,8 @@ export class Agent {
       assert(this.#state.pledge === undefined, "bootstrap by a host that has pledged");
     }
     this.#hasData = true;
+    this.#holdings = undefined;
+    this.#isRemoved = false;
     this.#ticket = this.#random();
     let hosted: HostedMember;
     this.#isOpening = true;
@@ -399,7 +489,7 @@ export class Agent {
     } catch (error) {
       if (error instanceof RestoreWithdrawn) return this.#readDirectory();
       if (!(error instanceof NothingToResume)) throw error;
-      return this.#leave("unfinished");
+      return this.#leave("unfinished", permitWithoutData());
     } finally {
       this.#isOpening = false;
     }
@@ -428,16 +518,19 @@ export class Agent {
     this.#running = undefined;
     if (running === undefined) return;
     await running.hosted.close();
+    this.#holdings = running.hosted.member.fleet.writes.all();
     this.#stored = await this.#storage.storedMember();
   }
 
-  async #leave(reason: string): Promise<void> {
+  async #leave(reason: string, permit: Permit): Promise<void> {
     const { clock, logger } = this.#options;
     const incarnation = this.#cluster()?.incarnation;
-    await this.#stopMember();
-    const directory = await this.#storage.setAside(reason, incarnation, clock.wallMs());
+    assert(this.#running === undefined, "data is given up only after its member has stopped");
+    const directory = await this.#storage.setAside(reason, incarnation, clock.wallMs(), permit);
     logger.warn("moved this host's former member data aside", { reason, directory });
     await this.#readDirectory();
+    this.#isRemoved = false;
+    await this.#save({ replacedBy: undefined });
   }
 
   async #readDirectory(): Promise<void> {

@@ -1,16 +1,34 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
 import { quorumSize } from "#base";
+import { coverage, isMissingWrites, type Lineage, standing } from "#lineage";
+import {
+  type BackupSide,
+  isUnreplaced,
+  newerBackups,
+  type OtherSides,
+  otherSides,
+  revisionOf,
+} from "./disaster-sides.ts";
 import { succeeds } from "./host/decide.ts";
+import {
+  areRelated,
+  areTwins,
+  hasOwnWrites,
+  holdingsIn,
+  stakeOf,
+  withoutForks,
+} from "./host/forks.ts";
 import { isTakenForCopy } from "./host/unconfirmed.ts";
-import { hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
-import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./report.ts";
+import { type ClusterRef, hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
+import { type HostReport, isLeader, type MemberReport, namesOf } from "./report.ts";
 
 export const CUT_LINK_WARNING =
   "Stop the lost voters and their clients first: a cut link looks the same from here, and they would\n" +
   "go on accepting writes that the new cluster never gets.";
 
 const TAKEOVER_WARNING =
-  "When they reach the new cluster, they move their data aside and join it, even if they have a quorum.";
+  "When they reach the new cluster, they stop and join it. One with writes that it lacks keeps its data\n" +
+  "until you run this command again.";
 
 export const BACKUP_HINT =
   "If `holdfast utl backup list` shows a later time, restore that backup instead.";
@@ -20,69 +38,193 @@ const APART_NOTE =
   "hosts at the old addresses. If it is to replace them, move their data directories aside before they\n" +
   "start again, and their backups out of the backup location.";
 
+const NEWER_BACKUPS_NOTE =
+  "To keep the writes in those newer backups, restore them instead (docs/operating/restore.md).";
+
+export interface DisasterPlan {
+  /**
+   * "keep" leaves a cluster that has a leader running, and only gives up the other side's writes.
+   */
+  readonly kind: "recover" | "keep";
+  /** The other sides' data that the text describes. Nothing else is given up. */
+  readonly shown: readonly Lineage[];
+  /** Further clusters whose hosts are to join this one. */
+  readonly replaces: readonly ClusterRef[];
+  /** The highest revision on any host of the cluster and in any backup. */
+  readonly revisionSeen: number;
+  readonly isCopy: boolean;
+  /** Another side has a leader, and may take more writes before it stops. */
+  readonly isContested: boolean;
+}
+
 export interface DisasterCheck {
   readonly text: string;
   /** Why this host must not recover the cluster now; undefined if it may. */
   readonly refusal?: string | undefined;
+  /** What happens if the operator agrees. Undefined with a refusal. */
+  readonly plan?: DisasterPlan;
 }
 
-/** `hosts` holds the reports of all hosts that respond, this host's first. */
+type Hosts = readonly [HostReport, ...HostReport[]];
+
+const HAS_LEADER = "the cluster has a leader, so nothing has to be recovered";
+
+/**
+ * `hosts` holds the reports of all hosts that respond, this host's first. `backups` is what its
+ * backup location holds, or why that cannot be read.
+ */
 export function checkDisaster(
-  hosts: readonly [HostReport, ...HostReport[]],
+  hosts: Hosts,
   wallMs: number,
+  backups: readonly BackupSide[] | string = [],
 ): DisasterCheck {
+  const [self, ...others] = hosts;
+  const related = others.filter((other) => areRelated(self, other));
+  const hasLeader = self.member?.leader !== undefined;
+  const isCopy = !hasLeader && isTakenForCopy(self);
+  const saved = typeof backups === "string" ? [] : backups;
+  // Backups without a lineage cannot be waived.
+  const newer = newerBackups(self, saved).filter(({ lineage }) => !hasLeader || lineage);
+  // A twin has no write to waive, and gives way only to a new incarnation.
+  const twins = related.filter(
+    (other) => areTwins(self, other) && hasOwnWrites(self, other) && !hasOwnWrites(other, self),
+  );
+  const rivals = related.filter((other) => {
+    if (hasLeader)
+      return hasOwnWrites(other, self) || isUnreplaced(other, self) || twins.includes(other);
+    return !isCopy || isOtherCopy(other, self);
+  });
+  const refusal = hasLeader ? undefined : refusalOf(hosts);
+  if (refusal !== undefined) return { text: "", refusal };
+  if (hasLeader && rivals.length + newer.length === 0) return { text: "", refusal: HAS_LEADER };
+  const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
+  const plan: DisasterPlan = {
+    kind: hasLeader && twins.length === 0 ? "keep" : "recover",
+    // A copy does not replace its original, so it gives up none of its backups.
+    shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
+    replaces: sides.replaces,
+    revisionSeen: Math.max(0, ...related.map(revisionOf), ...saved.map(({ revision }) => revision)),
+    isCopy,
+    isContested: rivals.some(({ member }) => member?.leader !== undefined),
+  };
+  const lines = [
+    ...situationText(hosts, wallMs, plan, sides),
+    ...(newer.length > 0 && self.originalAt === undefined ? [NEWER_BACKUPS_NOTE] : []),
+    ...(typeof backups === "string"
+      ? [`WARNING: the backup location cannot be read (${backups}), and may hold newer data.`]
+      : []),
+  ];
+  return { text: `${lines.join("\n")}\n`, plan };
+}
+
+function isOtherCopy({ unconfirmed = [], member }: HostReport, self: HostReport): boolean {
+  return (
+    isSameCluster(member?.record?.copiedFrom, self.cluster) ||
+    (unconfirmed.length > 0 && member?.leader === undefined)
+  );
+}
+
+/** The hosts of this host's cluster that Raft could bring together with it, this one first. */
+function peersOf([self, ...others]: Hosts): HostReport[] {
+  const isApart = (other: HostReport): boolean =>
+    other.member?.leader !== undefined && hasOwnWrites(self, other);
+  const own = withoutForks(self, others).filter(({ cluster }) =>
+    isSameCluster(cluster, self.cluster),
+  );
+  const isLeaderApart = own.filter(isLeader).every(isApart);
+  return [self, ...own.filter((other) => !(isLeaderApart && isApart(other)))];
+}
+
+function lostVoters(own: MemberReport, peers: readonly HostReport[]): MemberReport["members"] {
+  const isThere = (id: string): boolean =>
+    peers.some(({ member }) => member?.id === id && member.hasLostData !== true);
+  return votersOf(own).filter(({ id }) => !isThere(id));
+}
+
+function votersOf({ members }: MemberReport): MemberReport["members"] {
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
+/** The host keeps its member stopped until an operator chooses. */
+function isHeld({ member, lineage, isOpening }: HostReport): boolean {
+  return member === undefined && lineage !== undefined && isOpening !== true;
+}
+
+/** For a host whose member has no leader. */
+function refusalOf(hosts: Hosts): string | undefined {
   const [self] = hosts;
   const own = self.member;
-  const peers = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
-  const refuse = (refusal: string): DisasterCheck => ({ text: "", refusal });
-  const leader = leaderAmong(peers);
-  if (leader !== undefined || own?.leader !== undefined) {
-    return refuse("the cluster has a leader, so nothing has to be recovered");
-  }
-  const recovered = hosts.filter((host) => succeeds(host, self.cluster));
-  if (recovered.length > 0) {
-    return refuse(
-      `the cluster is already recovered on ${namesOf(recovered)}; this host will join it`,
-    );
-  }
-  if (self.originalAt !== undefined) {
-    if (!self.hasData) return refuse(`${self.name} has no data; run this on a copy that has`);
-    return { text: copyText(self) };
-  }
-  const survivors = peers.filter(({ member }) => member !== undefined);
-  if (own === undefined || own.applied === 0 || isIncomplete(own)) {
-    const others = survivors.filter((host) => host !== self && !isIncomplete(host.member));
+  const peers = peersOf(hosts);
+  if (peers.some(isLeader)) return HAS_LEADER;
+  const recovered = hosts.filter(
+    (host) => succeeds(host, self.cluster) && coverage(host.lineage, stakeOf(self)) !== "lacks",
+  );
+  if (recovered.length > 0)
+    return `the cluster is already recovered on ${namesOf(recovered)}; this host will join it`;
+  if (self.originalAt !== undefined)
+    return self.hasData ? undefined : `${self.name} has no data; run this on a copy that has`;
+  const able = peers.filter((host) =>
+    isHeld(host) ? host === self || !isTakenForCopy(host) : !isIncomplete(host.member),
+  );
+  if (!able.includes(self) || own?.applied === 0) {
+    const others = able.filter((host) => host !== self);
     const advice = others.length > 0 ? `run this on one of ${namesOf(others)}` : "restore a backup";
     const lack =
       (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
-    return refuse(`${self.name} ${lack}; ${advice}`);
+    return `${self.name} ${lack}; ${advice}`;
   }
-  const voters = own.members.filter(({ isLearner }) => !isLearner);
-  const intact = survivors.filter(({ member }) => member?.hasLostData !== true);
-  const lost = voters.filter(({ id }) => !intact.some(({ member }) => member?.id === id));
-  const quorum = quorumSize(voters.length);
-  if (voters.length - lost.length >= quorum) {
-    return refuse(
-      "a majority of the voters is running; wait for the election, and check their logs",
-    );
-  }
-  const ahead = survivors.filter(
-    ({ member }) => member !== undefined && !isIncomplete(member) && isAhead(member, own),
-  );
-  if (ahead.length > 0)
-    return refuse(
-      `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; run this there`,
-    );
-  const isMajorityLost = lost.length >= quorum;
-  const loss = isMajorityLost
-    ? `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and may\n` +
-      "have acknowledged writes that never reached this host. Their number is unknown."
-    : "No acknowledged write is missing: the lost voters could not commit by themselves.";
-  const lines = [
+  const voters = own === undefined ? 0 : votersOf(own).length;
+  if (own !== undefined && voters - lostVoters(own, peers).length >= quorumSize(voters))
+    return "a majority of the voters is running; wait for the election, and check their logs";
+  const ahead = able.filter((host) => isAhead(host, self));
+  if (ahead.length === 0) return undefined;
+  return `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; run this there`;
+}
+
+function situationText(
+  hosts: Hosts,
+  wallMs: number,
+  plan: DisasterPlan,
+  { lines }: OtherSides,
+): string[] {
+  const [self] = hosts;
+  const own = self.member;
+  const loss =
+    lines.length === 0 ? [] : [`Keeping the data of ${self.name} gives up these writes:`, ...lines];
+  if (self.originalAt !== undefined) return [copyText(self), ...loss];
+  if (own !== undefined && own.leader === undefined && !plan.isContested)
+    return quorumLossText(hosts, own, wallMs, loss);
+  return [
+    `Cluster ${self.cluster?.id} has more than one history. ${self.name} is at revision ${revisionOf(self)}.`,
+    ...loss,
+    plan.isCopy
+      ? APART_NOTE
+      : "The hosts of the other side stop, move their data aside and join this one. Restart their clients.",
+  ];
+}
+
+/** `loss` describes the writes that are known to be given up. */
+function quorumLossText(
+  hosts: Hosts,
+  own: MemberReport,
+  wallMs: number,
+  loss: readonly string[],
+): string[] {
+  const [self] = hosts;
+  const peers = peersOf(hosts);
+  const [voters, lost] = [votersOf(own), lostVoters(own, peers)];
+  const isMajorityLost = lost.length >= quorumSize(voters.length);
+  const isNewest = loss.length === 0;
+  const unknownLoss =
+    `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and may\n` +
+    "have acknowledged writes that never reached this host. Their number is unknown.";
+  const noLoss =
+    "No acknowledged write is missing: the lost voters could not commit by themselves.";
+  return [
     `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are lost (${namesOf(lost)}).`,
-    `${self.name} has the newest data: revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
-    ...survivors.flatMap((host) => lastHeardText(host, wallMs)).sort(),
-    loss,
+    `${self.name} has ${isNewest ? "the newest data: " : ""}revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
+    ...peers.flatMap((host) => lastHeardText(host, wallMs)).sort(),
+    ...(isMajorityLost ? [unknownLoss] : isNewest ? [noLoss] : []),
     ...(own.unfit === undefined
       ? []
       : [`WARNING: ${self.name} will refuse writes, because ${own.unfit}.`]),
@@ -91,15 +233,15 @@ export function checkDisaster(
     ...(isMajorityLost ? [CUT_LINK_WARNING] : []),
     ...(isTakenForCopy(self) ? [APART_NOTE] : isMajorityLost ? [TAKEOVER_WARNING] : []),
     ...(hasVoterZones(own.record) && isMajorityLost ? [BACKUP_HINT] : []),
+    ...loss,
   ];
-  return { text: `${lines.join("\n")}\n` };
 }
 
 function copyText({ name, cluster, originalAt }: HostReport): string {
   return (
     `${name} has a copy of the data of cluster ${cluster?.id}, which was found at ${originalAt}.\n` +
     "The copy becomes a separate cluster, which the other copies join. The original is not changed.\n" +
-    "If both have the same --backup-location, change that of the copies first.\n"
+    "If both have the same --backup-location, change that of the copies first."
   );
 }
 
@@ -131,8 +273,16 @@ function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
   ];
 }
 
-function isAhead(a: MemberReport, b: MemberReport): boolean {
-  // Rolled-back voters may have elected a leader, so a later term does not prove newer data.
-  if (a.hasLostData === true || b.hasLostData === true) return a.revision > b.revision;
-  return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
+function isAhead(host: HostReport, than: HostReport): boolean {
+  const order = standing(holdingsIn(host), holdingsIn(than));
+  if (order !== "level") return order === "ahead";
+  const [a, b] = [host.member, than.member];
+  // Raft's order says which entries may have been acknowledged, unless a disk was rolled back.
+  if (a !== undefined && b !== undefined && a.hasLostData !== true && b.hasLostData !== true)
+    return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
+  const logOf = (one: HostReport) => ({
+    lineage: holdingsIn(one).logged,
+    revision: revisionOf(one),
+  });
+  return isMissingWrites(logOf(than), logOf(host)) && !isMissingWrites(logOf(host), logOf(than));
 }

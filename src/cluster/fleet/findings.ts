@@ -1,6 +1,8 @@
 /** What `holdfast health` says about the fleet, as its leader sees it. Pure. */
+import { forkSides } from "#lineage";
 import { diagnose, type Finding } from "#runbook";
-import type { HostReport } from "./report.ts";
+import { hasOwnWrites, stakeOf } from "./host/forks.ts";
+import { type HostReport, isLeader } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
 /** `conflicts` are the texts about cloned hosts and hosts of other clusters. */
@@ -20,4 +22,25 @@ export function fleetFindings(
   if (left.length === 0) return found;
   const facts = { name, reason: restart.reason ?? "", hosts: left.map((run) => run.name) };
   return [...found, diagnose("fleet-restart-stopped", facts)];
+}
+
+/**
+ * A leader reports the hosts with writes that it lacks. A member without a leader reports the
+ * leaders that lack writes of its own, since it may be the only endpoint that an operator asks.
+ */
+export function forkFindings([self, ...others]: readonly [HostReport, ...HostReport[]]): Finding[] {
+  const lacks = (leader: HostReport, host: HostReport): boolean =>
+    isLeader(leader) && leader.member?.isServing === true && hasOwnWrites(host, leader);
+  const [own, ...apart] = [
+    self,
+    ...others.filter((other) =>
+      self.member?.leader === undefined ? lacks(other, self) : lacks(self, other),
+    ),
+  ].flatMap((host) => {
+    const lineage = stakeOf(host);
+    return lineage === undefined ? [] : [{ name: host.name, lineage }];
+  });
+  if (own === undefined || apart.length === 0) return [];
+  const place = { runner: "process", isFleet: true } as const;
+  return [diagnose("history-fork", { name: "", place, ...forkSides(own, apart) })];
 }

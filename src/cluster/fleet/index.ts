@@ -5,10 +5,11 @@ export {
   checkDisaster,
   CUT_LINK_WARNING,
   type DisasterCheck,
+  type DisasterPlan,
   survivorZones,
 } from "./disaster-check.ts";
+export type { BackupSide } from "./disaster-sides.ts";
 export { usedMachineId } from "./host/storage.ts";
-export { isTakenForCopy } from "./host/unconfirmed.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
 export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
 export {

@@ -1,5 +1,6 @@
 /** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
 import { formatId } from "#datadir";
+import type { Holdings } from "#lineage";
 import { promised } from "#member";
 import { NONE } from "#raft";
 import { AlarmType } from "#wire";
@@ -58,6 +59,14 @@ export class LocalMember {
     return this.#member.fleet.logPosition().committed;
   }
 
+  /** With a leader, the rest of the log is about to be applied, and is not read. */
+  get holdings(): Holdings {
+    const { leader, fleet } = this.#member;
+    if (leader === NONE || fleet.hasLostData()) return fleet.writes.recent();
+    const { applied } = fleet.writes;
+    return { committed: applied, logged: applied };
+  }
+
   get storeBytes(): number {
     return this.#member.fleet.storeBytes();
   }
@@ -100,7 +109,7 @@ export class LocalMember {
     const { leader, raftTerm, currentRevision, incarnation, clusterVersion, fleet } = this.#member;
     const { applied, lastTerm, lastIndex } = fleet.logPosition();
     const { lagMs, unfitness } = this.#member.replica;
-    const ids = others.flatMap(({ member }) => member?.id ?? []);
+    const ids = others.flatMap(({ member, stored }) => member?.id ?? stored?.memberId ?? []);
     return {
       id: this.id,
       // A member that lost data has left Raft, and only remembers who led then.
@@ -161,11 +170,11 @@ export class LocalMember {
   }
 
   /** Leader only. Resolves when the record, and so every earlier entry, is applied here. */
-  async commit(record: FleetRecord): Promise<void> {
+  async commit(record: FleetRecord, waived?: string): Promise<void> {
     const { name = "", clientUrls = [] } = this.#rows().find(({ id }) => id === this.id) ?? {};
     const attributes = { name, clientUrls: [...clientUrls] };
-    const json = JSON.stringify(record);
-    await promised((waiter) => this.#member.fleet.commitRecord(json, attributes, waiter));
+    const content = { fleet: JSON.stringify(record), ...(waived !== undefined && { waived }) };
+    await promised((waiter) => this.#member.fleet.commitRecord(content, attributes, waiter));
   }
 
   prepareRemoval(id: string): Promise<void> {

@@ -1,9 +1,10 @@
 /** The agents' calls to each other, on the peer URLs and therefore under peer TLS. */
 import { errorText, scaledTimeoutMs } from "#base";
-import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "#io";
+import type { HttpClient, HttpHeaders, HttpStreamHandler, HttpStreamRequest } from "#io";
 import { readAll } from "#peer";
 import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
+import { CHOICE } from "./choice.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
 import { HOST_REPORT, type HostReport } from "./report.ts";
@@ -11,7 +12,9 @@ import type { FleetStatus } from "./status.ts";
 
 /** The caller's peer URL. A browser cannot send this header to another origin. */
 const FROM = "x-holdfast-agent";
-const BODY_BYTES_MAX = 256 * 1024;
+/** Asks for the lineage in a report. Releases before 0.6.0 ignore it. */
+const WITH_LINEAGE = "x-holdfast-with-lineage";
+const BODY_BYTES_MAX = 512 * 1024;
 const COMMAND_TIMEOUT_MS = 5_000;
 const REFUSED = 422;
 
@@ -29,8 +32,15 @@ async function answer(agent: Agent, request: HttpStreamRequest): Promise<[number
     const body = await readAll(request.body, BODY_BYTES_MAX, COMMAND_TIMEOUT_MS);
     const from = request.headers[FROM];
     if (from === undefined) return [400, "this path is for agents; use the client URL"];
-    if (request.path === "/fleet/report") return [200, agent.report(from)];
+    if (request.path === "/fleet/report")
+      return [200, agent.report(from, WITH_LINEAGE in request.headers)];
     if (request.path === "/fleet/status") return [200, agent.localStatus()];
+    if (request.path === "/fleet/choice") {
+      const choice = parseAs(CHOICE, body.toString());
+      if (choice === undefined) return [REFUSED, "the leader cannot read this choice"];
+      await agent.choose(choice);
+      return [200, "chosen"];
+    }
     if (request.path !== "/fleet/command") return [404, "not found"];
     const command = parseAs(FLEET_COMMAND, body.toString());
     if (command === undefined) return [REFUSED, "the leader does not know this command"];
@@ -45,13 +55,18 @@ export function httpTransport(
   { peerUrls: [from = ""], electionTimeoutMs }: AgentSettings,
 ): FleetTransport {
   const commandMs = scaledTimeoutMs(COMMAND_TIMEOUT_MS, electionTimeoutMs);
-  const call = async (url: string, target: string, body?: Buffer, as = from): Promise<string> => {
+  const call = async (
+    url: string,
+    target: string,
+    body?: Buffer,
+    more: HttpHeaders = {},
+  ): Promise<string> => {
     const timeoutMs = body === undefined ? electionTimeoutMs : commandMs;
     const response = await http.request({
       method: body === undefined ? "GET" : "POST",
       url,
       target,
-      headers: { [FROM]: as },
+      headers: { [FROM]: from, ...more },
       ...(body && { body }),
       connectTimeoutMs: electionTimeoutMs,
       answerTimeoutMs: timeoutMs,
@@ -62,16 +77,26 @@ export function httpTransport(
     if (response.status === 404 || body === undefined) throw new NotAnAgent(response.status);
     throw new Error(`status ${response.status}: ${json.trim().slice(0, 200)}`);
   };
-  const reportAt = async (url: string, as: string): Promise<HostReport> => {
-    const report = parseAs(HOST_REPORT, await call(url, "/fleet/report", undefined, as));
+  const reportAt = async (url: string, headers: HttpHeaders): Promise<HostReport> => {
+    const report = parseAs(HOST_REPORT, await call(url, "/fleet/report", undefined, headers));
     if (report === undefined) throw new Error("the response is not an agent's report");
     return report;
   };
   return {
-    report: (url) => reportAt(url, from),
+    report: (url, withLineage) => reportAt(url, withLineage ? { [WITH_LINEAGE]: "true" } : {}),
     // An agent of any release ignores a caller that gives the agent's own URL.
-    peek: (url) => reportAt(url, url),
+    peek: (url) => reportAt(url, { [FROM]: url }),
     status: async (url) => JSON.parse(await call(url, "/fleet/status")) as FleetStatus,
+    choose: async (url, choice) => {
+      await call(url, "/fleet/choice", Buffer.from(JSON.stringify(choice))).catch(
+        (error: unknown) => {
+          if (!(error instanceof NotAnAgent)) throw error;
+          throw new FleetRefusal(
+            `the leader at ${url} runs a release before 0.6.0; upgrade it, or move the leadership here`,
+          );
+        },
+      );
+    },
     command: async (url, command) => {
       const json = await call(url, "/fleet/command", Buffer.from(JSON.stringify(command)));
       return String(JSON.parse(json));

@@ -1,6 +1,8 @@
 /** What an agent needs from its process. server/agent/ and the simulator implement it. */
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
+import type { Holdings } from "#lineage";
 import type { RaftMember, StartMode } from "#member";
+import type { Choice } from "./choice.ts";
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
@@ -78,6 +80,8 @@ export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest
 export interface MemberHost {
   /** Rejects with NothingToResume, RestoreWithdrawn, or with a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
+  /** Which writes the stopped member holds. They are unknown if its files are corrupt. */
+  readHoldings(): Promise<Holdings>;
   /** No member runs for now. May be called repeatedly. */
   standBy(): Promise<void>;
   /** What is known now. It does not wait for the backup location. */
@@ -102,11 +106,12 @@ export class NotAnAgent extends Error {
 
 /** Calls to the agent at a peer URL. Each has a time limit. */
 export interface FleetTransport {
-  report(url: string): Promise<HostReport>;
+  report(url: string, withLineage: boolean): Promise<HostReport>;
   /** Like `report`, but the agent there does not learn of this host. */
   peek(url: string): Promise<HostReport>;
   status(url: string): Promise<FleetStatus>;
   command(url: string, command: FleetCommand): Promise<string>;
+  choose(url: string, choice: Choice): Promise<void>;
 }
 
 /** A URL or a name that --join lists, directly or through SRV records. */

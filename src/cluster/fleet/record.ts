@@ -155,6 +155,8 @@ interface Recovery {
   readonly incarnation: string;
   readonly at: string;
   readonly isCopy?: boolean | undefined;
+  /** Other clusters whose data the operator has given up. */
+  readonly replaces?: readonly ClusterRef[] | undefined;
   /** The recovered member's ID in the lost cluster. */
   readonly memberId: string;
   /** The zones of the hosts that respond, the recovered one first. Empty without an agent. */
@@ -171,11 +173,11 @@ export function voterZonesAfter(
   return [...new Set([own, ...zones])].sort();
 }
 
-/** `lineage` ends with the cluster that was recovered. */
-export function settled(lineage: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
+/** `chain` ends with the cluster that was recovered. */
+export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
   const origin = isCopy
-    ? { predecessors: [], copiedFrom: lineage.at(-1) }
-    : { predecessors: [...lineage] };
+    ? { predecessors: [], copiedFrom: chain.at(-1) }
+    : { predecessors: [...chain] };
   return { ...origin, unsettled: undefined };
 }
 
@@ -189,7 +191,7 @@ export function recordAfterDisaster(
   recovery: Recovery,
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
-  const lineage = [...(before.unsettled ?? before.predecessors), lost].slice(-PREDECESSORS_MAX);
+  const chain = [...(before.unsettled ?? before.predecessors), lost].slice(-PREDECESSORS_MAX);
   const { isCopy } = recovery;
   const changes = {
     incarnation: recovery.incarnation,
@@ -199,9 +201,17 @@ export function recordAfterDisaster(
     drained: [],
     invited: undefined,
     restart: undefined,
-    ...(isCopy === undefined ? { predecessors: [], unsettled: lineage } : settled(lineage, isCopy)),
+    ...(isCopy === undefined ? { predecessors: [], unsettled: chain } : settled(chain, isCopy)),
   };
   const origin = isCopy === true ? "created from a copy of" : "recovered from the loss of";
   const event = { at: recovery.at, text: `${origin} cluster ${lost.id}` };
-  return JSON.stringify(amend(before, changes, event));
+  return JSON.stringify(replacing(amend(before, changes, event), recovery.replaces ?? []));
+}
+
+/** Makes the hosts of `clusters` join this record's cluster. */
+export function replacing(record: FleetRecord, clusters: readonly ClusterRef[]): FleetRecord {
+  return {
+    ...record,
+    predecessors: [...record.predecessors, ...clusters].slice(-PREDECESSORS_MAX),
+  };
 }

@@ -103,6 +103,16 @@ export const HOST_REPORT = object({
   isOpening: boolean.optional(),
   /** The state of the host's member. Undefined unless that member is running. */
   member: MEMBER_REPORT.optional(),
+  /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */
+  lineage: LINEAGE.optional(),
+  /** Without a leader: the writes of its whole log, if those are more. */
+  logged: LINEAGE.optional(),
+  /** The host has a lineage, but the caller did not ask for it, or it has not been read yet. */
+  omitsLineage: boolean.optional(),
+  /** The member is stopped, because an operator has chosen the data of that cluster. */
+  replacedBy: CLUSTER_REF.optional(),
+  /** The member is stopped, because its cluster has removed it. */
+  isRemoved: boolean.optional(),
   /** The host's --bootstrap-expect; 0 if it takes no part in a bootstrap. */
   bootstrapExpect: count,
   /** This host's bootstrap vote: the ticket of the candidate that may create the cluster. */

@@ -184,7 +184,9 @@ function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStat
       const unfit = "it could not run a member; `holdfast health` says why";
       return { ...known, role: "waiting", health: "healthy", note: unfit };
     }
-    return { ...known, role: host.hasData ? "waiting" : "standby", health: "healthy" };
+    if (host.hasData)
+      return { ...known, role: "waiting", health: "healthy", ...(note && { note }) };
+    return { ...known, role: "standby", health: "healthy" };
   }
   if (cluster === undefined) {
     return {
@@ -194,6 +196,7 @@ function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStat
       note: `it belongs to cluster ${host.cluster.id}`,
     };
   }
+  if (host.replacedBy !== undefined) return { ...known, role: "waiting", health: "healthy", note };
   const foreign = `it belongs to cluster ${host.cluster.id}; stop it and move its data directory aside to let it join this one`;
   return { ...known, role: "foreign", health: "healthy", note: foreign };
 }

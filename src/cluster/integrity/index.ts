@@ -11,6 +11,7 @@ export {
   type RepairEventRow,
   EventLog,
 } from "./event-log.ts";
+export { ForkFilter, type History, parseHistory } from "./fork-filter.ts";
 export { IncarnationFilter } from "./incarnation-filter.ts";
 export { Scrubber } from "./scrubber.ts";
 export {

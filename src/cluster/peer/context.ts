@@ -54,7 +54,9 @@ export function makeContext(options: PeerOptions): Context {
 
 /** Headers sent with every request to a peer. */
 export function requestHeaders(context: Identity): Record<string, string> {
+  const { lineage } = context.handler;
   return {
+    ...(lineage !== undefined && { [HEADER.lineage]: lineage }),
     [HEADER.from]: formatId(context.handler.id),
     [HEADER.peerUrls]: context.peerUrls.join(","),
     ...commonHeaders(context),

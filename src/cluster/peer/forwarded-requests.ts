@@ -56,6 +56,7 @@ interface Answer {
 
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
+export const HISTORY_TARGET = "/holdfast/history";
 export const REPLACE_TARGET = "/holdfast/members/replace";
 export const PREPARE_REMOVAL_TARGET = "/holdfast/members/prepare-removal";
 export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
@@ -139,6 +140,11 @@ export class ForwardedRequests {
       compactRevision: numberOf(parsed["compact_revision"]),
       hashRevision: numberOf(parsed["hash_revision"]),
     };
+  }
+
+  async history(): Promise<string | undefined> {
+    const answer = await this.#request({ method: "GET", target: HISTORY_TARGET });
+    return answer.status === 404 ? undefined : expected(answer).toString("utf8");
   }
 
   /** Holdfast only: etcd has no such route. */

@@ -216,6 +216,10 @@ class Network implements PeerNetwork {
     return this.#requestsTo(id).promote(learnerId, token);
   }
 
+  async history(id: bigint): Promise<string | undefined> {
+    return this.#requestsTo(id).history();
+  }
+
   async replace(id: bigint, lost: LostMember): Promise<readonly PeerMember[]> {
     return this.#requestsTo(id).replace(lost);
   }

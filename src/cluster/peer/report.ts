@@ -14,6 +14,7 @@ export function reportHeaders(report: PeerReport): HttpHeaders {
     ...(tokenIds !== undefined && { [HEADER.tokenIds]: tokenIds.join(",") }),
     ...(keptMinorVersion !== undefined && { [HEADER.keptMinorVersion]: `3.${keptMinorVersion}` }),
     ...(parent !== undefined && { [HEADER.parent]: parent }),
+    ...(report.lineage !== undefined && { [HEADER.lineage]: report.lineage }),
   };
 }
 
@@ -49,6 +50,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
     replacing: listOf(headers[HEADER.replacing]).map(parseId),
     ...(headers[HEADER.parent] !== undefined && { parent: headers[HEADER.parent] }),
     ...originOf(headers),
+    ...lineageOf(headers),
     ...additionsOf(headers),
   };
 }
@@ -75,7 +77,17 @@ export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
   const id = parseId(headers[HEADER.from]);
   if (id === 0n) return undefined;
   const peerUrls = listOf(headers[HEADER.peerUrls]);
-  return { id, peerUrls, incarnation: incarnationOf(headers), ...originOf(headers) };
+  return {
+    id,
+    peerUrls,
+    incarnation: incarnationOf(headers),
+    ...originOf(headers),
+    ...lineageOf(headers),
+  };
+}
+
+function lineageOf({ [HEADER.lineage]: lineage }: HttpHeaders): Pick<PeerCaller, "lineage"> {
+  return lineage === undefined ? {} : { lineage };
 }
 
 function incarnationOf(headers: HttpHeaders): string | undefined {

@@ -26,6 +26,7 @@ import type { Peer } from "./peer.ts";
 import type { ProcessVerdict } from "./process-check.ts";
 import {
   PREPARE_REMOVAL_TARGET,
+  HISTORY_TARGET,
   REMOVAL_BLOCKERS_TARGET,
   REPLACE_TARGET,
 } from "./forwarded-requests.ts";
@@ -78,6 +79,7 @@ export class Router {
       ["/raft/snapshot", (request, response) => this.#snapshot(request, response)],
       ["/raft/snapshot/offset", (request, response) => snapshots.offset(request, response)],
       ["/members", (request, response) => this.#members(request, response)],
+      [HISTORY_TARGET, (request, response) => this.#history(request, response)],
       [REPLACE_TARGET, (request, response) => this.#replace(request, response)],
       [REMOVAL_BLOCKERS_TARGET, (request, response) => this.#removalBlockers(request, response)],
       [PREPARE_REMOVAL_TARGET, (request, response) => this.#prepareRemoval(request, response)],
@@ -127,7 +129,7 @@ export class Router {
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
   }
 
-  /** Rejects members from before a restore or recovery, before they can be told of a removal. */
+  /** Rejects members of another history, before they can be told of a removal. */
   #checkIncarnation({ headers }: HttpStreamRequest): void {
     const { handler } = this.#context;
     const caller = callerOf(headers);
@@ -135,6 +137,12 @@ export class Router {
     const [local, remote] = [handler, caller].map(
       ({ incarnation, origin }) => incarnation ?? `none yet (${origin} cluster)`,
     );
+    if (local === remote) {
+      throw new Refused(
+        412,
+        "forked history: this member lacks your writes; see `holdfast health`",
+      );
+    }
     const text = `incarnation mismatch: local ${local}, remote ${remote}`;
     throw new Refused(412, text);
   }
@@ -220,6 +228,12 @@ export class Router {
     const report = this.#context.handler.report();
     const headers = this.#headers({ ...JSON_TYPE, ...reportHeaders(report) });
     response.send(200, headers, `${encodeMembers(report.members)}\n`);
+  }
+
+  #history(request: HttpStreamRequest, response: HttpStreamResponse): void {
+    allow(request, "GET");
+    this.#checkSender(request);
+    response.send(200, this.#headers(JSON_TYPE), this.#context.handler.history?.());
   }
 
   async #promote(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {

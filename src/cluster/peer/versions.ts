@@ -34,6 +34,7 @@ export const HEADER = {
   duplicate: "x-holdfast-duplicate",
   /** The ID that changes with each restore of the sender's cluster; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
+  lineage: "x-holdfast-lineage",
   /** Whether the sender's cluster began empty or from a snapshot (`ClusterOrigin`). */
   origin: "x-holdfast-origin",
   /** Headers of the response to /members (report.ts). */

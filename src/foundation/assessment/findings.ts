@@ -162,7 +162,7 @@ export function withoutLaterSteps(findings: readonly Finding[]): Finding[] {
   const next = TRANSITION_STEPS.find(isFound);
   const later = [
     ...TRANSITION_STEPS.filter((step) => step !== next),
-    ...(isFound("incarnation-conflict") ? TAKES_SIDES : []),
+    ...(["history-fork", "incarnation-conflict"].some(isFound) ? TAKES_SIDES : []),
   ];
   return findings.filter(({ state }) => !later.includes(state));
 }

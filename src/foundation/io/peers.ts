@@ -105,6 +105,8 @@ export interface PeerReport {
   readonly keptMinorVersion?: number | undefined;
   /** The incarnation that the cluster was recovered or restored from. Since 0.5.0. */
   readonly parent?: string | undefined;
+  /** As JSON, the end of the member's lineage (#lineage). Since 0.6.0. */
+  readonly lineage?: string | undefined;
 }
 
 /** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */
@@ -116,6 +118,8 @@ export interface PeerCaller {
   readonly peerUrls: readonly string[];
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
+  /** As in `PeerReport`. */
+  readonly lineage?: string | undefined;
 }
 
 export interface PeerVersions {
@@ -193,6 +197,8 @@ export interface PeerNetwork {
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
   promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
+  /** The `history` of member `id`. Undefined for etcd, and before Holdfast 0.6. */
+  history?(id: bigint): Promise<string | undefined>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
   /** Asks the leader `id` which members must be removed before `member` to keep a quorum. */
@@ -226,7 +232,11 @@ export interface PeerHandler {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** False if the caller must be refused, because its cluster was bootstrapped separately. */
+  /** As in `PeerReport`. */
+  readonly lineage?: string | undefined;
+  /** As JSON, the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
+  history?(): string;
+  /** False if the caller must be refused, because its data is of another history. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
   /** Takes over the message and its buffers. */

@@ -1,5 +1,5 @@
 export { type Finding, findingText, parseFindings } from "./finding.ts";
-export type { IncarnationSide } from "./member-states.ts";
+export { type ForkSide, type IncarnationSide, writesText } from "./member-states.ts";
 export { type Place, RUNNERS } from "./place.ts";
 export { diagnose, failing, STATE_NAMES, type StateName } from "./states.ts";
 export type { History } from "./row.ts";

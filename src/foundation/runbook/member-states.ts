@@ -75,6 +75,31 @@ function choices(sides: readonly [IncarnationSide, IncarnationSide], isFleet: bo
   return both.slice(0, second.isEmpty && !first.isEmpty ? 1 : 2).join("; ");
 }
 
+/** One of two histories of a cluster. */
+export interface ForkSide {
+  readonly hosts: readonly string[];
+  readonly revision: number;
+  /** How many of its writes the other side lacks. */
+  readonly writes: number;
+}
+
+export function writesText(count: number): string {
+  return count === 1 ? "1 write" : `${count || "no"} writes`;
+}
+
+function forkText({ hosts, revision, writes }: ForkSide): string {
+  return `${list(hosts)} (revision ${revision}) with ${writesText(writes)} that the other side lacks`;
+}
+
+const CHOOSE_IN_FLEET =
+  "run `holdfast disaster` on a host of the side to keep, and then restart the other side's " +
+  "clients; its hosts move their data aside, where `holdfast utl diff` finds the writes";
+
+/** In a fleet, one command resolves every fork. */
+function choose({ place }: Facts, withoutAgents: string): string {
+  return place?.isFleet === true ? CHOOSE_IN_FLEET : withoutAgents;
+}
+
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
 export const MEMBER_STATES = {
@@ -91,6 +116,16 @@ export const MEMBER_STATES = {
         : `${choices([a, b], false)} (their data is moved aside, not deleted)${flagsAt(facts.place)}`,
     );
   },
+  "history-fork": (facts: Facts<{ ours: ForkSide; theirs: ForkSide }>) =>
+    error(
+      `the cluster has two histories: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
+      "they do not replicate to each other, and each side may hold the only copy of acknowledged writes",
+      choose(
+        facts,
+        "stop the members of the side to give up, and move their data directories aside; if the " +
+          "side to keep has no leader, run `holdfast disaster` on it; then add them back empty",
+      ),
+    ),
   stranded: ({ name, incarnation, place }: Facts<{ incarnation: string }>) =>
     error(
       `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
@@ -121,26 +156,36 @@ export const MEMBER_STATES = {
         `${facts.revision}, and the other members have no leader`,
       "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
         "writes that the other lacks",
-      "start any stopped members, and copy the data directories; to keep an intact member's data, " +
-        "stop the others and restart it once with --force-new-cluster; to keep the writes since " +
-        "the rollback, restart each member that reports one once with --accept-rollback",
+      choose(
+        facts,
+        "start any stopped members, and copy the data directories; to keep an intact member's data, " +
+          "stop the others and restart it once with --force-new-cluster; to keep the writes since " +
+          "the rollback, restart each member that reports one once with --accept-rollback, and then " +
+          "the intact one",
+      ),
     ),
   diverged: ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
         `it holds revision ${facts.revision}, and other members were probably rolled back`,
       "it may hold the only copy of acknowledged writes, and the others go on without them",
-      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
-        `--force-new-cluster; to keep theirs, restart ${name} once with --accept-rollback`,
+      choose(
+        { name, ...facts },
+        `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+          `--force-new-cluster; to keep theirs, restart ${name} once with --accept-rollback`,
+      ),
     ),
   "diverged-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
     error(
       `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +
         `revision ${facts.revision}, and the other members have no leader`,
       "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
-      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
-        "--force-new-cluster; to keep theirs, restart those that report a rollback once with " +
-        "--accept-rollback",
+      choose(
+        { name, ...facts },
+        `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+          "--force-new-cluster; to keep theirs, restart those that report a rollback once with " +
+          `--accept-rollback, and then ${name}`,
+      ),
     ),
   empty: (_: Facts) =>
     warning("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),

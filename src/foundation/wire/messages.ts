@@ -351,6 +351,8 @@ export interface Message {
   disconnected: readonly bigint[] | undefined;
   /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
+  /** As JSON, which writes the sender holds (integrity/fork-filter.ts). */
+  history: string | undefined;
 }
 
 /** mvccpb.Event; `kv` of a DELETE holds only key and modRevision. */

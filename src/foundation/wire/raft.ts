@@ -275,6 +275,8 @@ const UNREAD_TAG = 2004 << 3;
 const INCARNATION_TAG = (2005 << 3) | 2;
 /** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */
 const DISCONNECTED_TAG = (2006 << 3) | 2;
+/** Field 2010 of raftpb.Message, a string that etcd and Holdfast up to 0.5 skip. */
+const HISTORY_TAG = (2010 << 3) | 2;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -296,6 +298,7 @@ export function emptyRaftMessage(): Message {
     isUnread: false,
     disconnected: undefined,
     incarnation: undefined,
+    history: undefined,
   };
 }
 
@@ -346,6 +349,10 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   if (message.incarnation !== undefined) {
     writer.uint(INCARNATION_TAG);
     writer.utf8(message.incarnation);
+  }
+  if (message.history !== undefined) {
+    writer.uint(HISTORY_TAG);
+    writer.utf8(message.history);
   }
   if (message.disconnected !== undefined) {
     writer.uint(DISCONNECTED_TAG);
@@ -413,6 +420,14 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
     case 104: // Field 13
       message.vote = reader.bigUint();
       return;
+    default:
+      readAddedField(reader, tag, message);
+  }
+}
+
+/** The fields that Holdfast adds to raftpb.Message. */
+function readAddedField(reader: ByteReader, tag: number, message: Message): void {
+  switch (tag) {
     case STATE_DIGEST_TAG:
       message.digest = readStateDigest(reader);
       return;
@@ -421,6 +436,9 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
       return;
     case INCARNATION_TAG:
       message.incarnation = reader.utf8();
+      return;
+    case HISTORY_TAG:
+      message.history = reader.utf8();
       return;
     case DISCONNECTED_TAG: {
       const ids: bigint[] = [];

@@ -5,7 +5,7 @@
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import type { DisasterCheck } from "#fleet";
+import type { DisasterCheck, DisasterPlan } from "#fleet";
 import { errorText } from "#base";
 import { withSocketPath } from "#host";
 
@@ -13,11 +13,21 @@ import { withSocketPath } from "#host";
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
 
 const SOCKET = "agent.sock";
+const BUSY: DisasterCheck = { text: "", refusal: "a recovery is already running" };
+const OUTDATED: DisasterCheck = {
+  text: "",
+  refusal: "what was shown is no longer current, and nothing was changed; run the command again",
+};
 
 export interface AgentHandlers {
-  check(): DisasterCheck;
-  /** Runs the recovery. Resolves with the summary text once the recovered member serves. */
-  recover(): Promise<string>;
+  check(): Promise<DisasterCheck>;
+  /** Resolves with the summary text once the cluster serves. */
+  carryOut(plan: DisasterPlan): Promise<string>;
+}
+
+export interface AgentReply extends Pick<DisasterCheck, "refusal" | "text"> {
+  /** What the operator is asked. Its `id` confirms exactly what the text shows. Since 0.6.0. */
+  readonly offer?: Pick<DisasterPlan, "isContested" | "kind"> & { readonly id: number };
 }
 
 /** The caller holds the directory's lock. */
@@ -26,13 +36,29 @@ export async function serveAgentSocket(
   handlers: AgentHandlers,
 ): Promise<{ close(): void }> {
   let isRecovering = false;
-  const answer = async (request: string): Promise<DisasterCheck> => {
-    if (isRecovering) return { text: "", refusal: "a recovery is already running" };
-    const check = handlers.check();
-    if (request !== "recover" || check.refusal !== undefined) return check;
+  let offered: { readonly id: number; readonly plan: DisasterPlan } | undefined;
+  const answer = async (request: string): Promise<AgentReply> => {
+    const { plan, ...reply } = isRecovering ? BUSY : await handlers.check();
+    if (isRecovering) return BUSY;
+    if (plan === undefined) return reply;
+    // The command of an earlier release gives no ID.
+    const [verb, id = offered?.id] = request.split(" ");
+    if (verb !== "recover") {
+      offered = { id: (offered?.id ?? 0) + 1, plan };
+      return {
+        ...reply,
+        offer: { id: offered.id, kind: plan.kind, isContested: plan.isContested },
+      };
+    }
+    if (offered?.id !== Number(id) || offered.plan.kind !== plan.kind) return OUTDATED;
     isRecovering = true;
     try {
-      return { text: await handlers.recover() };
+      return {
+        text: await handlers.carryOut({
+          ...offered.plan,
+          revisionSeen: Math.max(offered.plan.revisionSeen, plan.revisionSeen),
+        }),
+      };
     } finally {
       isRecovering = false;
     }
@@ -68,15 +94,15 @@ function refusalOf(error: unknown): DisasterCheck {
 /** Undefined if no agent runs on the directory. */
 export async function askAgent(
   directory: string,
-  request: "check" | "recover",
-): Promise<DisasterCheck | undefined> {
+  request: "check" | "recover" | `recover ${number}`,
+): Promise<AgentReply | undefined> {
   if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
   const socket = await withSocketPath(directory, SOCKET, dial);
   if (socket === undefined) return undefined;
   socket.write(`${request}\n`);
   const reply = await text(socket);
   if (reply === "") throw new Error("the agent stopped before it answered; start it and try again");
-  return JSON.parse(reply) as DisasterCheck;
+  return JSON.parse(reply) as AgentReply;
 }
 
 function dial(path: string): Promise<Socket | undefined> {

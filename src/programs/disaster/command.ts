@@ -20,6 +20,7 @@ import {
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
 import { type DirectoryLock, explainFileError, hostDisk } from "#host";
+import { permitByConsent } from "#lineage";
 import { compareHashes } from "./compare-hashes.ts";
 import { recover } from "./recover.ts";
 import { quote, rejoinText, restartAgentText } from "./rejoin.ts";
@@ -244,7 +245,8 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   const { chosen } = verdict;
   if (chosen === undefined || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
-  await recover(chosen, { disk: hostDisk, onStep: progressPrinter(io) });
+  const permit = permitByConsent(chosen.holdings.logged, []);
+  await recover(chosen, { disk: hostDisk, permit, onStep: progressPrinter(io) });
   return printRecovered(await readSurvivor(chosen), io);
 }
 

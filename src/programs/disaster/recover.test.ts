@@ -15,6 +15,7 @@ import {
 } from "#datadir";
 import { hostDisk } from "#host";
 import type { Disk } from "#io";
+import { permitWithoutData } from "#lineage";
 import {
   makeMember,
   type MemberOptions,
@@ -41,7 +42,7 @@ async function intact(place: Place): Promise<IntactSurvivor> {
 async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
   const paths = pathsOf(place.directory, place.walDirectory);
   if ((await finishInterrupted({ disk, paths })) === "recovery") return;
-  await recover(await intact(place), { disk, onStep: () => {} });
+  await recover(await intact(place), { disk, permit: permitWithoutData(), onStep: () => {} });
 }
 
 /** Asserts that `place` has all that the fixture wrote, and is a single-member cluster. */
@@ -141,14 +142,19 @@ test("recover: after an interrupted snapshot install, uses the store that matche
 test("recover: the file that records an unfinished rejoin is moved aside, so the next start keeps the recovered data", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
-  await writeRejoin(hostDisk, place.directory, {
-    stage: "moving",
-    label: "20261121T162200Z-time-travel",
-    clusterId: 1n,
-    oldId: 1n,
-    id: 9n,
-    members: [],
-  });
+  await writeRejoin(
+    hostDisk,
+    place.directory,
+    {
+      stage: "moving",
+      label: "20261121T162200Z-time-travel",
+      clusterId: 1n,
+      oldId: 1n,
+      id: 9n,
+      members: [],
+    },
+    permitWithoutData(),
+  );
   const before = await intact(place);
   assert.equal(before.repair.isRejoining, true);
   assert.match(
@@ -192,7 +198,10 @@ test("recover: a disk error while building the new member directory changes noth
       return await hostDisk.open(path, mode);
     },
   };
-  await assert.rejects(recover(found, { disk: refusing, onStep: () => {} }), /no space left/);
+  await assert.rejects(
+    recover(found, { disk: refusing, permit: permitWithoutData(), onStep: () => {} }),
+    /no space left/,
+  );
   assert.deepEqual(readdirSync(place.directory).sort(), ["member"]);
   assert.deepEqual((await intact(place)).store, found.store);
 });

@@ -14,7 +14,7 @@
 import { lstatSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { closing } from "#base";
-import { recordAfterDisaster } from "#fleet";
+import { type DisasterPlan, recordAfterDisaster } from "#fleet";
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
 import {
   CLUSTER_ANCESTRY,
@@ -43,6 +43,7 @@ import {
   writeAncestors,
 } from "#datadir";
 import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
+import { type Permit, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
 import { createWal, readWal, SEGMENT_BYTES } from "#wal";
@@ -63,6 +64,11 @@ const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 export interface RecoverOptions {
   readonly disk: Disk;
+  /** From `permitToBegin`, for the writes of the survivor's whole log. */
+  readonly permit: Permit;
+  /** The highest revision on other hosts and in backups. The new cluster's are all higher. */
+  readonly revisionSeen?: number;
+  readonly replaces?: DisasterPlan["replaces"];
   /**
    * The data is a copy, and its cluster runs elsewhere. The new cluster does not replace that.
    * Undefined without an agent, which then decides it at its next start.
@@ -94,7 +100,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     if (made !== undefined) giveOwner(member, made);
   }
   onStep("installing the recovered data");
-  await moveMemberAside(place, move);
+  await moveMemberAside(place, move, options.permit);
 }
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
@@ -191,10 +197,13 @@ async function makeSingleMemberCluster(
   writeMembership(backend, [record]);
   backend.delete("local", CHECKPOINT_KEY);
   recordSuccession(backend, log, { clusterId, incarnation }, options);
-  bumpRevision(backend, replay.revision + REVISION_BUMP);
+  const revision = Math.max(replay.revision, options.revisionSeen ?? 0) + REVISION_BUMP;
+  bumpRevision(backend, revision);
   // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };
   backend.setApplied(point);
+  const decision = { seed: incarnation, index: point.index, waived: options.permit.waived };
+  writeLineage(backend, withDecision({ ...replay.lineage, revision }, decision), point);
   // All future members copy this store, so the state digest may start from any value.
   const lanes = systemEntropy.bytes(8);
   const digest = { index: point.index, a: lanes.readInt32LE(0), b: lanes.readInt32LE(4) };
@@ -229,7 +238,7 @@ function recordSuccession(
   backend: Backend,
   log: IntactSurvivor["log"],
   { clusterId, incarnation }: { readonly clusterId: bigint; readonly incarnation: string },
-  { isCopy, zones = [] }: RecoverOptions,
+  { isCopy, replaces, zones = [] }: RecoverOptions,
 ): void {
   const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
   const lost = {
@@ -245,6 +254,7 @@ function recordSuccession(
         incarnation,
         at,
         isCopy,
+        replaces,
         memberId: formatId(log.memberId),
         zones,
       }),

@@ -14,6 +14,7 @@ import {
   type DataDirectory,
   findDataDirectory,
   formatId,
+  holdingsOf,
   bootEpochPaths,
   readWatermarks,
   readBootEpoch,
@@ -32,6 +33,7 @@ import {
   lockMemberDirectories,
   systemTimers,
 } from "#host";
+import { type Holdings, LineageRecorder, UNKNOWN_HOLDINGS } from "#lineage";
 import { openStore } from "#mvcc";
 import { listSegments, readWal, walExists, WalReader } from "#wal";
 import { AlarmAction, type AlarmRequest, AlarmType, type Entry, RECORDS } from "#wire";
@@ -94,6 +96,8 @@ export interface Survivor extends Place {
   readonly isUnfinished: boolean;
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
+  /** Which writes it has. Unknown if its store or WAL cannot be read. */
+  readonly holdings: Holdings;
   readonly repair: RepairFacts;
   /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
@@ -163,6 +167,7 @@ function unread(place: Place, ...faults: string[]): Survivor {
     isUnfinished: false,
     log: undefined,
     store: undefined,
+    holdings: UNKNOWN_HOLDINGS,
     repair: NOTHING_KNOWN,
     members: [],
     replicas: [],
@@ -186,6 +191,8 @@ class Inspection {
   #currentAtMs: number | undefined;
   #store: StoreFacts | undefined;
   #log: LogFacts | undefined;
+  #recorder: LineageRecorder | undefined;
+  #holdings = UNKNOWN_HOLDINGS;
   #repair = NOTHING_KNOWN;
   #storeDirectory: string | undefined;
 
@@ -223,6 +230,7 @@ class Inspection {
       faults: this.#faults,
       log: this.#log,
       store: this.#store,
+      holdings: this.#holdings,
       repair: this.#repair,
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
       divergent: [...this.#divergent],
@@ -262,6 +270,7 @@ class Inspection {
       const outcome = await store.hashKv(0);
       const alarms = openAlarms(backend);
       for (const id of alarms.scoped) this.#divergent.add(id);
+      this.#recorder = LineageRecorder.open(backend, store.currentRevision);
       this.#store = {
         applied: backend.applied,
         revision: store.currentRevision,
@@ -298,9 +307,13 @@ class Inspection {
       this.#store === undefined
         ? new WalReader({ disk: hostDisk, directory: wal }, segments, end, 0)
         : await readWal(hostDisk, wal, this.#store.applied, 0);
-    for await (const batch of reader.batches()) {
-      for (const entry of batch) this.#followMembers(entry);
-    }
+    const entries: Entry[] = [];
+    for await (const batch of reader.batches()) for (const entry of batch) entries.push(entry);
+    for (const entry of entries) this.#followMembers(entry);
+    const recorder = this.#store && this.#recorder;
+    this.#holdings = recorder
+      ? holdingsOf(recorder, entries, reader.hardState.commit)
+      : UNKNOWN_HOLDINGS;
     if (reader.metadata === undefined)
       throw new Error(`the WAL in ${wal} has no member and cluster ID`);
     const files = segments.map(({ path }) => statSync(path));

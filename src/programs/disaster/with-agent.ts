@@ -1,10 +1,17 @@
 /** Both sides of `holdfast disaster` when a fleet agent is running: the command and the agent. */
+import type { DisasterPlan } from "#fleet";
 import { hostDisk } from "#host";
-import { askAgent } from "./agent-socket.ts";
-import { recover, type RecoverOptions } from "./recover.ts";
+import { permitByConsent } from "#lineage";
+import { type AgentReply, askAgent } from "./agent-socket.ts";
+import { recover } from "./recover.ts";
 import { recoveredText } from "./report.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { isIntact, assessSurvivors } from "./verdict.ts";
+
+const SERVICE_IS_BACK =
+  "The service is back. New hosts join by themselves. So do returning ones, which keep their old data\n" +
+  "aside, unless they have writes that this host lacks, or this host has another address than before.\n" +
+  '"holdfast health" shows them.\n';
 
 export interface Dialog {
   stdout(text: string): void;
@@ -20,33 +27,51 @@ export async function recoverThroughAgent(
   const check = await askAgent(directory, "check");
   if (check === undefined) return undefined;
   if (check.refusal !== undefined) throw new Error(check.refusal);
-  dialog.stdout(`${check.text}\n`);
-  if (!(await dialog.confirm("Rebuild the cluster from this host's data?"))) {
+  if (!(await confirm(directory, check, dialog))) return false;
+  if (check.offer?.isContested !== true) return true;
+  // The other side has stopped now. The first answer does not cover its writes until then.
+  const rest = await askAgent(directory, "check");
+  if (rest?.offer?.kind !== "keep") return true;
+  dialog.stdout("\nThe other side took more writes before it stopped.\n");
+  return confirm(directory, rest, dialog);
+}
+
+/** Shows the offer, and has the agent carry it out if the operator agrees. */
+async function confirm(
+  directory: string,
+  { text, offer }: AgentReply,
+  dialog: Dialog,
+): Promise<boolean> {
+  const isKept = offer?.kind === "keep";
+  dialog.stdout(`${text}\n`);
+  const question = isKept
+    ? "Keep this host's data, and give up those writes?"
+    : "Rebuild the cluster from this host's data?";
+  if (!(await dialog.confirm(question))) {
     dialog.stdout("Nothing was changed. To recover without being asked, add --yes.\n");
     return false;
   }
-  const result = await askAgent(directory, "recover");
+  const result = await askAgent(directory, offer === undefined ? "recover" : `recover ${offer.id}`);
   if (result === undefined || result.refusal !== undefined) {
     throw new Error(result?.refusal ?? "the agent has stopped; start it and try again");
   }
-  dialog.stdout(
-    `${result.text}\nThe service is back. New hosts join by themselves. So do returning ones, which keep their\n` +
-      'old data aside, unless this host has another address than before. "holdfast ctl fleet status" shows them.\n',
-  );
+  dialog.stdout(isKept ? result.text : `${result.text}\n${SERVICE_IS_BACK}`);
   return true;
 }
 
 /** Recovers the member, which its agent has stopped and locked. Returns the summary text. */
 export async function recoverStopped(
   place: Place,
-  fleet: Pick<RecoverOptions, "isCopy" | "zones">,
+  plan: DisasterPlan,
+  zones: readonly string[],
 ): Promise<string> {
   const survivor = await readSurvivor(place);
   const { chosen, refusals } = assessSurvivors([survivor], undefined);
-  if (chosen === undefined || refusals.length > 0) {
+  if (chosen === undefined) {
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }
-  await recover(chosen, { disk: hostDisk, ...fleet, onStep: () => undefined });
+  const permit = permitByConsent(chosen.holdings.logged, plan.shown);
+  await recover(chosen, { ...plan, disk: hostDisk, permit, zones, onStep: () => undefined });
   const recovered = await readSurvivor(place);
   if (isIntact(recovered)) return recoveredText(recovered);
   throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);

@@ -96,7 +96,7 @@ export interface Machine {
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin">;
   /** Which writes the store holds. Whoever commits the backend calls `save` first. */
-  readonly lineage: Pick<LineageRecorder, "copy" | "current" | "save">;
+  readonly lineage: Pick<LineageRecorder, "copy" | "current" | "record" | "save">;
   /** The state of each stored feature. Only entries may change it. */
   readonly stored: States;
   /** The members as of the applied index, sorted by id. */

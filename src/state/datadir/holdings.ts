@@ -1,9 +1,11 @@
 /** Reads which writes a member holds, in its store and in the rest of its WAL. */
-import type { Backend } from "#backend";
+import { type Backend, isStoreDamage } from "#backend";
+import { closing, codeOf } from "#base";
 import type { Disk } from "#io";
-import { type Lineage, LineageRecorder } from "#lineage";
-import { readWal, walExists } from "#wal";
+import { type Holdings, type Lineage, LineageRecorder, UNKNOWN_HOLDINGS } from "#lineage";
+import { readWal, WalCorrupt, walExists } from "#wal";
 import type { Entry } from "#wire";
+import type { DataPlace } from "./journal.ts";
 import { requestOf } from "./replay.ts";
 
 export interface KnownHoldings {
@@ -32,11 +34,30 @@ export async function readHoldings(
   disk: Disk,
   walDirectory: string,
   store: Pick<Backend, "applied" | "get">,
+  revision?: number,
 ): Promise<KnownHoldings> {
-  const applied = LineageRecorder.open(store);
+  const applied = LineageRecorder.open(store, revision);
   if (!(await walExists(disk, walDirectory))) return holdingsOf(applied, [], 0);
   const reader = await readWal(disk, walDirectory, store.applied);
   const entries: Entry[] = [];
   for await (const batch of reader.batches()) for (const entry of batch) entries.push(entry);
   return holdingsOf(applied, entries, reader.hardState.commit);
+}
+
+/** As `readHoldings`, but opens the store, and returns as much as corrupt files allow. */
+export async function inspectHoldings(
+  { disk, paths }: DataPlace,
+  openReadOnly: (directory: string) => Promise<Backend>,
+): Promise<Holdings> {
+  try {
+    return await closing(openReadOnly(paths.store), (store) =>
+      readHoldings(disk, paths.wal, store).catch((error: unknown) => {
+        if (!(error instanceof WalCorrupt)) throw error;
+        return holdingsOf(LineageRecorder.open(store), [], 0);
+      }),
+    );
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT" && !isStoreDamage(error)) throw error;
+    return UNKNOWN_HOLDINGS;
+  }
 }

@@ -85,4 +85,4 @@ export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
 export { FILE_COPY_WARNING, isEtcdGuard } from "./etcd-guard.ts";
-export { holdingsOf, readHoldings } from "./holdings.ts";
+export { holdingsOf, inspectHoldings, type KnownHoldings, readHoldings } from "./holdings.ts";

@@ -6,6 +6,7 @@ import { Prng } from "#base";
 import { systemClock as clock, systemTimers } from "#host";
 import type { Disk, SnapshotFormat } from "#io";
 import { SimulatedDisk } from "#fakes";
+import { permitWithoutData } from "#lineage";
 import { createWal, readSnapshots, readWal, resumeWal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
 import { openDataDirectory, pathsOf } from "./data-directory.ts";
@@ -81,7 +82,7 @@ async function install(disk: Disk, format: SnapshotFormat): Promise<void> {
   const confState = { ...emptyConfState(), voters: [1n] };
   await wal.installSnapshot({ ...NEW, confState }, { term: 3, vote: 0n, commit: NEW.index });
   await wal.close();
-  await installStore({ disk, paths: PATHS });
+  await installStore({ disk, paths: PATHS }, { permit: permitWithoutData() });
 }
 
 async function start(disk: Disk): Promise<"installed" | "unchanged"> {

@@ -11,6 +11,7 @@
 import { closing, codeOf, parentOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
+import type { Permit } from "#lineage";
 import { readSnapshots, walExists } from "#wal";
 import { importedPoint } from "./import-store.ts";
 import { type DataPlace, removeDurably } from "./journal.ts";
@@ -20,20 +21,24 @@ import { keepStore } from "./set-aside.ts";
  * Swaps the new store in. Requires that the import is complete, that its snapshot record is durable
  * in the WAL, and that no backend is open in `paths.store` or `paths.incoming`.
  */
-export async function installStore(
-  place: DataPlace,
-  options: {
-    /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
-    readonly keepsReplaced?: boolean;
-  } = {},
-): Promise<void> {
+export function installStore(place: DataPlace, { keepsReplaced }: Installation): Promise<void> {
+  return swap(place, keepsReplaced);
+}
+
+interface Installation {
+  readonly permit: Permit;
+  /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
+  readonly keepsReplaced?: boolean;
+}
+
+async function swap(place: DataPlace, keepsReplaced = false): Promise<void> {
   const { disk, paths } = place;
   await removeDurably(disk, paths.replaced);
   if (await disk.exists(paths.store)) {
     await disk.rename(paths.store, paths.replaced);
     await disk.syncDirectory(parentOf(paths.store));
   }
-  await putInPlace(place, options.keepsReplaced);
+  await putInPlace(place, keepsReplaced);
 }
 
 /** Whether the member continues with its previous store or with the newly installed one. */
@@ -67,7 +72,7 @@ export async function finishInstall(options: FinishOptions): Promise<InstallOutc
   }
   if (!isIncoming) return "unchanged";
   if (await isRecorded(options)) {
-    await installStore(options);
+    await swap(options);
     return "installed";
   }
   await removeDurably(disk, paths.incoming);

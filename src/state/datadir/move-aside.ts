@@ -8,6 +8,7 @@
  *   <wal>.before-disaster-<label>/<file>    or inside <wal>
  */
 import { parentOf } from "#base";
+import type { Permit } from "#lineage";
 import { REJOIN_NOTE } from "./data-directory.ts";
 import {
   type DataPlace,
@@ -44,7 +45,16 @@ export interface RecoveryPaths<Path = string> {
 }
 
 /** No member may be running. Returns the directory that holds the old data now. */
-export async function moveMemberAside(
+export function moveMemberAside(
+  place: DataPlace,
+  move: Quarantine | RecoveryMove,
+  _permit: Permit,
+): Promise<string> {
+  return resumeMove(place, move);
+}
+
+/** For a move that an earlier run has decided and recorded. It is not exported from this module. */
+export async function resumeMove(
   place: DataPlace,
   move: Quarantine | RecoveryMove,
 ): Promise<string> {

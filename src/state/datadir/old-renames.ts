@@ -18,7 +18,7 @@ import {
 } from "./journal.ts";
 import {
   between,
-  moveMemberAside,
+  resumeMove,
   QUARANTINE_MARK,
   recoveryLayout,
   separateWalFiles,
@@ -51,7 +51,7 @@ export async function finishOldMove(place: DataPlace): Promise<Finished> {
     ? await isVacant(disk, `${root}/member`)
     : await disk.exists(`${root}/${REJOIN_NOTE}${suffix}`);
   if (isHalfDone) {
-    await moveMemberAside(place, { kind: "move", label: suffix.slice(QUARANTINE_MARK.length) });
+    await resumeMove(place, { kind: "move", label: suffix.slice(QUARANTINE_MARK.length) });
   }
   await removeDurably(disk, `${root}/agent.moving`);
   return isHalfDone ? "move" : undefined;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import type { Disk } from "#io";
+import { permitWithoutData } from "#lineage";
 import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
 import { openDataDirectory } from "./data-directory.ts";
 import { asideLabel, type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
@@ -39,7 +40,7 @@ test("resumeRejoin: moves no data if there is no rejoin.json", async () => {
 test("resumeRejoin: after a crash at any step, the old data is moved aside once and the new ID is kept", async () => {
   for (let crashAt = 0; crashAt < 30; crashAt += 1) {
     const disk = await newDisk();
-    await writeRejoin(disk, "/d", rejoin("20261121T162200Z-time-travel"));
+    await writeRejoin(disk, "/d", rejoin("20261121T162200Z-time-travel"), permitWithoutData());
     const prng = new Prng(crashAt);
     disk.interruptNext(crashAt, () => disk.crash(prng));
     await resumeRejoin(disk.session(), "/d", "/w").catch(() => undefined);
@@ -68,7 +69,7 @@ test("resumeRejoin: a crash at any step up to the new directory → etcd is refu
   for (let crashAt = 0, isDone = false; !isDone; crashAt += 1) {
     const disk = await newDisk();
     await openDataDirectory(disk, "/d", "/w");
-    await writeRejoin(disk, "/d", rejoin("20261121T162200Z-time-travel"));
+    await writeRejoin(disk, "/d", rejoin("20261121T162200Z-time-travel"), permitWithoutData());
     disk.interruptNext(crashAt, () => disk.crash(new Prng(crashAt)));
     isDone = await start(disk.session()).catch(() => false);
     disk.cancelInterruption();
@@ -83,7 +84,7 @@ test("resumeRejoin: keeps the three newest copies of old data", async () => {
   const disk = await newDisk();
   for (let day = 1; day <= 5; day += 1) {
     await disk.makeDirectory("/d/member");
-    await writeRejoin(disk, "/d", rejoin(`2026112${day}T162200Z-time-travel`));
+    await writeRejoin(disk, "/d", rejoin(`2026112${day}T162200Z-time-travel`), permitWithoutData());
     await resumeRejoin(disk, "/d", undefined);
   }
   const kept = (await disk.list("/d")).filter((name) => name.startsWith("member"));
@@ -95,7 +96,7 @@ test("resumeRejoin: the clock was set back → keeps the data that it has just m
   const disk = await newDisk();
   for (const day of [3, 4, 5, 1]) {
     await disk.makeDirectory("/d/member");
-    await writeRejoin(disk, "/d", rejoin(`2026112${day}T162200Z-time-travel`));
+    await writeRejoin(disk, "/d", rejoin(`2026112${day}T162200Z-time-travel`), permitWithoutData());
     await resumeRejoin(disk, "/d", undefined);
   }
   const kept = (await disk.list("/d")).filter((name) => name.startsWith("member"));
@@ -118,7 +119,7 @@ test("resumeRejoin: never deletes moved-aside data of another cluster incarnatio
   const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));
   for (const label of [oldest, ...later]) {
     await disk.makeDirectory("/d/member");
-    await writeRejoin(disk, "/d", rejoin(label));
+    await writeRejoin(disk, "/d", rejoin(label), permitWithoutData());
     await resumeRejoin(disk, "/d", "/w");
   }
   assert.ok(await disk.exists(`/d/member.quarantine-${oldest}/epoch`));
@@ -129,7 +130,7 @@ test("resumeRejoin: waived data, with a crash at any step → it and its WAL are
   for (let crashAt = 0, isDone = false; !isDone; crashAt += 1) {
     const disk = await newDisk();
     const waived = asideLabel(0, "time-travel");
-    await writeRejoin(disk, "/d", { ...rejoin(waived), isWaived: true });
+    await writeRejoin(disk, "/d", { ...rejoin(waived), isWaived: true }, permitWithoutData());
     disk.interruptNext(crashAt, () => disk.crash(new Prng(crashAt)));
     isDone = await resumeRejoin(disk.session(), "/d", "/w").then(Boolean, () => false);
     disk.cancelInterruption();
@@ -139,7 +140,7 @@ test("resumeRejoin: waived data, with a crash at any step → it and its WAL are
       const paths = await openDataDirectory(disk, "/d", "/w");
       await setLogAside(disk, paths);
       disk.place("/w/0.wal", Buffer.from("later log"));
-      await writeRejoin(disk, "/d", rejoin(label));
+      await writeRejoin(disk, "/d", rejoin(label), permitWithoutData());
       await resumeRejoin(disk, "/d", "/w");
     }
     const kept = (name: string): string[] =>

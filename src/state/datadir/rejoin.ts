@@ -11,10 +11,11 @@
  */
 import { ignoring } from "#base";
 import type { ClusterOrigin, Disk, PeerMember } from "#io";
+import type { Permit } from "#lineage";
 import { DataDirectoryError, pathsOf, REJOIN_NOTE } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
 import type { DataPlace } from "./journal.ts";
-import { moveMemberAside, QUARANTINE_MARK } from "./move-aside.ts";
+import { resumeMove, QUARANTINE_MARK } from "./move-aside.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { isVacant } from "./vacancy.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
@@ -55,7 +56,17 @@ export function asideLabel(
   return `${new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}-${reason}`;
 }
 
-export async function writeRejoin(disk: Disk, root: string, rejoin: Rejoin): Promise<void> {
+/** Makes the next start give up the member's data. */
+export function writeRejoin(
+  disk: Disk,
+  root: string,
+  rejoin: Rejoin,
+  permit: Permit,
+): Promise<void> {
+  return writeNote(disk, root, permit.losesWrites ? { ...rejoin, isWaived: true } : rejoin);
+}
+
+async function writeNote(disk: Disk, root: string, rejoin: Rejoin): Promise<void> {
   const text = JSON.stringify(rejoin, (_key, value: unknown) =>
     typeof value === "bigint" ? `0x${value.toString(16)}` : value,
   );
@@ -80,7 +91,7 @@ export async function resumeRejoin(
   if (found.isWaived === true && !(await isVacant(disk, `${root}/member`))) {
     await writeWhole(disk, `${root}/member/${WAIVED_FILE}`, Buffer.from(WAIVED_TEXT));
   }
-  await moveMemberAside(place, { kind: "rejoin", label: found.label });
+  await resumeMove(place, { kind: "rejoin", label: found.label });
   if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
     await removeOldest(place, walDirectory, found.label, isQuarantined);
   }
@@ -88,7 +99,7 @@ export async function resumeRejoin(
     name.startsWith(`member${QUARANTINE_MARK}`),
   );
   const joining: Rejoin = { ...found, stage: "joining" };
-  await writeRejoin(disk, root, joining);
+  await writeNote(disk, root, joining);
   return joining;
 }
 

@@ -1,6 +1,7 @@
 /** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
 import { parentOf } from "#base";
 import type { Disk } from "#io";
+import type { Permit } from "#lineage";
 import { type DataDirectory } from "./data-directory.ts";
 import { type Rename, runJournal } from "./journal.ts";
 import { QUARANTINE_MARK } from "./move-aside.ts";
@@ -12,7 +13,11 @@ const PREFIX = "store.damaged-";
 const LOG_MARK = ".damaged-";
 
 /** Sets the store aside, leaves an empty directory, and returns the new path. It must be closed. */
-export async function setStoreAside(disk: Disk, paths: DataDirectory): Promise<string> {
+export async function setStoreAside(
+  disk: Disk,
+  paths: DataDirectory,
+  _permit: Permit,
+): Promise<string> {
   const place = await keepStore(disk, paths, paths.store);
   await disk.makeDirectory(paths.store, 0o700);
   await disk.syncDirectory(parentOf(paths.store));
@@ -39,7 +44,11 @@ export async function keepStore(
 }
 
 /** Sets the WAL aside file by file, because its directory may be a mount point. */
-export async function setLogAside(disk: Disk, paths: DataDirectory): Promise<void> {
+export async function setLogAside(
+  disk: Disk,
+  paths: DataDirectory,
+  _permit: Permit,
+): Promise<void> {
   const { wal } = paths;
   if (!(await disk.exists(wal))) return;
   const names = (await disk.list(wal)).filter((name) => !isOutsideWal(name));

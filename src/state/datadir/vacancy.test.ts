@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedDisk } from "#fakes";
+import { permitWithoutData } from "#lineage";
 import { pathsOf } from "./data-directory.ts";
 import { resumeRejoin, writeRejoin } from "./rejoin.ts";
 import { setLogAside } from "./set-aside.ts";
@@ -32,7 +33,12 @@ test("setLogAside and resumeRejoin: leave the lock and lost+found in the WAL dir
 
   const rejoining = await volume();
   const ids = { clusterId: 1n, oldId: 2n, id: 3n };
-  await writeRejoin(rejoining, "/d", { stage: "moving", label: "x", members: [], ...ids });
+  await writeRejoin(
+    rejoining,
+    "/d",
+    { stage: "moving", label: "x", members: [], ...ids },
+    permitWithoutData(),
+  );
   await resumeRejoin(rejoining, "/d", "/w");
   assert.deepEqual(await rejoining.list("/w"), ["0.wal.quarantine-x", "lock", "lost+found"]);
 });

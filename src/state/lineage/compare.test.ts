@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chosenOver, lineageOf as of } from "../../../test/fixtures/lineage.ts";
 import { areForked, countLacking, coverage, overrules, standing } from "./compare.ts";
+import { forkSides } from "./fork-sides.ts";
 import { abridged, withDecision } from "./lineage.ts";
+import { isMissingWrites } from "./old-peers.ts";
 
 test("coverage: a store holds its own past, and lacks what came later or beside it", () => {
   const holder = of("a:5 b:9");
@@ -71,4 +73,22 @@ test("standing: only committed writes put a member ahead, and a whole log can ho
   assert.equal(standing(side("a:5"), side("a:3", "a:6")), "level");
   assert.equal(standing(side("a:3", "a:9"), side("a:3 b:5")), "behind");
   assert.equal(standing(side("a:4"), side("a:3 b:5")), "forked");
+});
+
+test("isMissingWrites: revisions count only where the lineages cannot be compared", () => {
+  const holder = { lineage: of("a:5 b:9"), revision: 10 };
+  assert.equal(isMissingWrites(holder, { lineage: of("a:6"), revision: 7 }), true);
+  assert.equal(isMissingWrites(holder, { lineage: of("a:5"), revision: 11 }), false);
+  assert.equal(isMissingWrites(holder, { lineage: undefined, revision: 11 }), true);
+});
+
+test("forkSides: the other side is described by its furthest host", () => {
+  const others = [
+    { name: "h2", lineage: of("a:6") },
+    { name: "h3", lineage: of("a:7") },
+  ];
+  assert.deepEqual(forkSides({ name: "h1", lineage: of("a:5 b:9") }, others), {
+    ours: { hosts: ["h1"], revision: 10, writes: 4 },
+    theirs: { hosts: ["h2", "h3"], revision: 8, writes: 2 },
+  });
 });

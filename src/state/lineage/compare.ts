@@ -58,7 +58,9 @@ export function areForked(a: Lineage | undefined, b: Lineage | undefined): boole
   return isWithout(a, b) && isWithout(b, a);
 }
 
-/** Whether an operator chose `winner` over `loser`, and has not answered that on the loser since. */
+/**
+ * Whether an operator chose `winner` over `loser`, and has not answered that on the loser since.
+ */
 export function overrules(winner: Lineage | undefined, loser: Lineage | undefined): boolean {
   if (winner === undefined || loser === undefined || !isWithout(winner, loser)) return false;
   const held = byName(loser.spans);
@@ -105,6 +107,8 @@ export interface Holdings {
   readonly committed: Lineage | undefined;
   readonly logged: Lineage | undefined;
 }
+
+export const UNKNOWN_HOLDINGS: Holdings = { committed: undefined, logged: undefined };
 
 /**
  * How `a` stands to `b` as the source of a recovery, which takes the whole log. "level": neither is

@@ -58,7 +58,11 @@ export function permitToBegin(
   const lacked = inSight.filter((other) => coverage(own, other) === "lacks");
   const isShown = (other: Lineage | undefined): boolean =>
     shown.some((one) => coverage(one, other) === "holds");
-  if (!lacked.every(isShown)) return undefined;
+  return lacked.every(isShown) ? permitByConsent(own, shown) : undefined;
+}
+
+/** As `permitToBegin`, where the operator was shown all that is in sight. */
+export function permitByConsent(own: Lineage | undefined, shown: readonly Lineage[]): Permit {
   const waived = own === undefined ? [] : spansToWaive(own, shown);
   return new Permit(waived.length > 0, waived);
 }

@@ -8,9 +8,12 @@ export {
   knowsPartOf,
   overrules,
   standing,
+  UNKNOWN_HOLDINGS,
 } from "./compare.ts";
+export { forkSides } from "./fork-sides.ts";
 export {
   type Permit,
+  permitByConsent,
   permitToBegin,
   permitToBeginAlone,
   permitToGiveUp,
@@ -22,6 +25,8 @@ export {
   LINEAGE,
   type Lineage,
   parseLineage,
+  SPANS,
   withDecision,
 } from "./lineage.ts";
+export { isMissingWrites, mayHaveWrittenAlone, type Progress } from "./old-peers.ts";
 export { LineageRecorder, writeLineage } from "./recorder.ts";

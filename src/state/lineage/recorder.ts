@@ -117,17 +117,20 @@ export class LineageRecorder {
     return new LineageRecorder(this.#past, this.#head());
   }
 
-  /** Call it for every entry, in order. `revision` is the store's after it, if that is known. */
+  /**
+   * Call it for every entry, in order. `revision` is the store's after it, if that is known. A
+   * second call for an entry only corrects the revision.
+   */
   record(index: number, term: number, request?: RaftRequest, revision?: number): void {
-    assert(index > this.#index, "lineage: entries must be recorded in order");
+    this.#revision = revision ?? this.#revision;
+    if (index <= this.#index) return;
     if (term !== this.#term) this.#next = "begins";
     this.#index = index;
     this.#term = term;
     if (request === undefined) return;
     const { operation } = request;
     const counts = isWrite(operation);
-    this.#revision =
-      revision ?? this.#revision + Number(counts || operation.kind === "leaseRevoke");
+    if (revision === undefined && (counts || operation.kind === "leaseRevoke")) this.#revision += 1;
     if (counts) return this.#write(request);
     if (operation.kind !== "memberAttributesSet") return;
     if (operation.waived !== undefined) this.#waive(request, operation.waived);

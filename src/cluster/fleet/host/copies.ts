@@ -2,6 +2,7 @@
  * A machine that is cloned with its data directory gives two hosts the data of one member. Decides
  * which of them runs it: the one at the address in the member list. Pure.
  */
+import { mayHaveWrittenAlone } from "#lineage";
 import { isSameCluster } from "../record.ts";
 import {
   type HostReport,
@@ -59,8 +60,10 @@ export function decideCopy(
     return isLeader(self) && isLeader(preferred) ? undefined : { kind: "suspend", reason };
   }
   const { isServing, leader, members = [] } = preferred.member ?? {};
+  const voters = members.filter((row) => !row.isLearner).length;
   const mayHaveOwnWrites =
-    sharesUrl(self.peerUrls, storedUrls) && members.filter((row) => !row.isLearner).length < 2;
+    sharesUrl(self.peerUrls, storedUrls) &&
+    mayHaveWrittenAlone(preferred.lineage, self.lineage, voters);
   const isSettled = isServing && leader !== undefined && sharesUrl(preferred.peerUrls, listedUrls);
   return isSettled && !mayHaveOwnWrites ? { kind: "give-up-copy" } : { kind: "wait", reason };
 }

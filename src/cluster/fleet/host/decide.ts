@@ -1,4 +1,4 @@
-/** What a host does next with its own member and data, given the other hosts' reports. Pure. */
+/** Proposes what a host does with its member and data. next-step.ts has the last word. Pure. */
 import { type ClusterRef, isSameCluster } from "../record.ts";
 import {
   hasSameUrls,
@@ -16,7 +16,9 @@ import { copyText, hasAddress } from "./unconfirmed.ts";
 export type HostDecision =
   | BootstrapDecision
   | CopyDecision
-  | { readonly kind: "none" | "resume" | "restart" | "retire" }
+  | { readonly kind: "none" | "resume" | "restart" }
+  /** The member was removed, and its data is to be moved aside. */
+  | { readonly kind: "retire" }
   /** A standby forgets its cluster, which no longer exists. */
   | { readonly kind: "forget" }
   /** Becomes a standby of the cluster. Any data is moved aside first. */

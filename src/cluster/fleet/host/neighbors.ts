@@ -24,7 +24,7 @@ export interface NeighborsOptions {
   readonly isAlwaysTls?: boolean;
   /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
-  readonly fetch: (url: string) => Promise<HostReport>;
+  readonly fetch: (url: string, withLineage: boolean) => Promise<HostReport>;
   /** Like `fetch`, but the host there does not learn of this one. */
   readonly peek: (url: string) => Promise<HostReport>;
   readonly clock: Clock;
@@ -51,19 +51,26 @@ export class Neighbors {
     if (this.#mayAsk(url)) this.#learned.set(url, this.#options.clock.monotonicMs());
   }
 
-  /** Asks every URL that has no request in flight. Resolves when all have responded or failed. */
-  async poll(urls: readonly string[]): Promise<void> {
+  /**
+   * Asks every URL that has no request in flight. Resolves when all have responded or failed.
+   * `needsLineage` gets the last report from a URL.
+   */
+  async poll(urls: readonly string[], needsLineage: (last: HostReport) => boolean): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [url, atMs] of this.#learned)
       if (nowMs - atMs > FORGET_MS) this.#learned.delete(url);
     const wanted = new Set([...urls, ...this.#learned.keys()].filter((url) => this.#mayAsk(url)));
     for (const url of this.#failures.keys()) if (!wanted.has(url)) this.#failures.delete(url);
     for (const url of this.#responders.keys()) if (!wanted.has(url)) this.#responders.delete(url);
+    const reports = this.reports();
     for (const url of wanted) {
       if (this.#fetching.has(url)) continue;
+      const last = reports.find(({ boot }) => boot === this.#responders.get(url)?.boot);
       this.#fetching.set(
         url,
-        this.#ask(url).finally(() => this.#fetching.delete(url)),
+        this.#ask(url, last === undefined || needsLineage(last)).finally(() =>
+          this.#fetching.delete(url),
+        ),
       );
     }
     await Promise.all(this.#fetching.values());
@@ -131,11 +138,11 @@ export class Neighbors {
     return !peerUrls.includes(url) && (isSecured || !peerUrls.every(isTls));
   }
 
-  async #ask(url: string): Promise<void> {
+  async #ask(url: string, withLineage: boolean): Promise<void> {
     const { fetch, clock, logger, boot } = this.#options;
     const askedMs = clock.monotonicMs();
     try {
-      const report = await fetch(url);
+      const report = await fetch(url, withLineage);
       this.#responders.set(url, { boot: report.boot, askedMs });
       if (report.boot === boot) return;
       if (!report.peerUrls.every((other) => this.#mayAsk(other))) {

@@ -22,8 +22,9 @@ import {
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
+import type { Permit } from "#lineage";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
-import { CLUSTER_REF } from "../record.ts";
+import { CLUSTER_REF, isSameCluster } from "../record.ts";
 import type { StoredMember } from "../report.ts";
 import { PLEDGE } from "./bootstrap.ts";
 
@@ -41,6 +42,8 @@ const HOST_STATE = object({
   unconfirmed: array(string).optional(),
   /** The unconfirmed URL at which another host was found with the data of this host's member. */
   copyOf: string.optional(),
+  /** An operator has replaced `cluster` with this one, so the member stays stopped. */
+  replacedBy: CLUSTER_REF.optional(),
   /** Absent up to 0.2.0, where the machine ID was the default host id. */
   usesMachineId: boolean.optional(),
 });
@@ -78,12 +81,13 @@ export class HostStorage {
   async open(): Promise<HostState> {
     await finishInterrupted(this.#place);
     const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
-    if (!(await this.hasData())) return state;
+    if (!(await this.hasData())) return { ...state, replacedBy: undefined };
     // Trust the member's data over agent.json: a snapshot may have been restored since.
     const known = await readPeers(this.#disk, pathsOf(this.#root));
     const cluster = known && { id: formatId(known.clusterId), incarnation: known.incarnation };
     const peerUrls = [...state.peerUrls, ...(known?.members.flatMap((row) => row.peerUrls) ?? [])];
-    return { ...state, cluster, pledge: undefined, peerUrls };
+    const replacedBy = isSameCluster(cluster, state.cluster) ? state.replacedBy : undefined;
+    return { ...state, cluster, pledge: undefined, peerUrls, replacedBy };
   }
 
   async storedMember(): Promise<StoredMember | undefined> {
@@ -107,9 +111,14 @@ export class HostStorage {
   }
 
   /** No member may be running. Returns the directory that holds the data now. */
-  setAside(reason: string, incarnation: string | undefined, wallMs: number): Promise<string> {
+  setAside(
+    reason: string,
+    incarnation: string | undefined,
+    wallMs: number,
+    permit: Permit,
+  ): Promise<string> {
     const label = asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
-    return moveMemberAside(this.#place, { kind: "move", label });
+    return moveMemberAside(this.#place, { kind: "move", label }, permit);
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */

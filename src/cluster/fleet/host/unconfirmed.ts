@@ -59,8 +59,9 @@ export function mayBeCopy(self: HostReport, others: readonly HostReport[]): bool
  * Whether a recovery on this host must leave its cluster's hosts alone. At another address than
  * its member's, it may be a copy behind a firewall, whose original runs.
  */
-export function isTakenForCopy({ originalAt, member, peerUrls }: HostReport): boolean {
-  const listed = member?.members.find(({ id }) => id === member.id)?.peerUrls ?? peerUrls;
+export function isTakenForCopy({ originalAt, member, stored, peerUrls }: HostReport): boolean {
+  const listed =
+    (member?.members.find(({ id }) => id === member.id) ?? stored)?.peerUrls ?? peerUrls;
   return originalAt !== undefined || !listed.every((url) => hasAddress(peerUrls, url));
 }
 

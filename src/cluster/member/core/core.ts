@@ -20,6 +20,7 @@ import { AppliedLog } from "./log/applied-log.ts";
 import { ConfStates } from "./log/conf-states.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
 import { ObsoleteEntries } from "./log/obsolete-entries.ts";
+import { OwnWrites } from "./log/own-writes.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
 import { LocalReads } from "./reads/local-reads.ts";
 import { WatchPump } from "./reads/watch-pump.ts";
@@ -64,6 +65,7 @@ interface Replication extends Base {
   readonly negotiation: Negotiation;
   readonly replicas: Replicas;
   readonly alarms: AlarmRaiser;
+  readonly writes: OwnWrites;
 }
 
 interface Membership extends Replication {
@@ -187,7 +189,13 @@ function openReplication(base: Base): Replication {
     onUnsupported: (error) => lifecycle.fail(error),
   });
   const replicas = new Replicas({ ...parts, negotiation });
-  return { ...parts, negotiation, replicas, alarms: new AlarmRaiser(parts) };
+  return {
+    ...parts,
+    negotiation,
+    replicas,
+    alarms: new AlarmRaiser(parts),
+    writes: new OwnWrites(parts),
+  };
 }
 
 function openMembership(replication: Replication): Membership {

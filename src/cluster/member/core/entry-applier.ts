@@ -95,6 +95,8 @@ export class EntryApplier implements Applier {
     const { consistency, state, clock } = this.#options;
     const startMs = this.timer === undefined ? 0 : clock.monotonicMs();
     consistency.entry(entry.data);
+    // First, so that a member that applies the entry wrongly is repaired, and not taken for a fork.
+    state.current.machine.lineage.record(entry.index, entry.term, request);
     const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
     if (started instanceof SlicedTask)
       return SlicedTask.start(this.#finish(entry.index, request, started, startMs));

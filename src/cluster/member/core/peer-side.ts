@@ -14,6 +14,7 @@ import type {
   SnapshotArrival,
   SnapshotFormat,
 } from "#io";
+import { abridged } from "#lineage";
 import { AlarmType, type Message, MessageType } from "#wire";
 import type { Core } from "./core.ts";
 import type { LeasePort } from "./feature.ts";
@@ -22,6 +23,10 @@ import type { ReadyLoop } from "./replication/ready-loop.ts";
 import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./common/types.ts";
 import { promised } from "./common/waiter.ts";
+
+/** How many spans fit into the header of each request, and into that of a report. */
+const REQUEST_SPANS_MAX = 4;
+const REPORT_SPANS_MAX = 32;
 
 export class PeerSide implements PeerHandler {
   readonly id: bigint;
@@ -54,6 +59,14 @@ export class PeerSide implements PeerHandler {
     return this.#core.origin();
   }
 
+  get lineage(): string {
+    return JSON.stringify(abridged(this.#core.writes.applied, REQUEST_SPANS_MAX));
+  }
+
+  history(): string {
+    return JSON.stringify(this.#core.repair.history());
+  }
+
   admits(caller: PeerCaller): boolean {
     return this.#core.repair.admits(caller);
   }
@@ -81,6 +94,7 @@ export class PeerSide implements PeerHandler {
       tokenIds: [...new Set([...tokenIds, ...(tokenId ? [tokenId] : [])])],
       keptMinorVersion,
       parent: this.#core.parent(),
+      lineage: JSON.stringify(abridged(this.#core.writes.applied, REPORT_SPANS_MAX)),
     };
   }
 
@@ -88,6 +102,7 @@ export class PeerSide implements PeerHandler {
     // Check the incarnation before removal: the same ID in another incarnation is another member.
     if (!this.#core.repair.filter.takes(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
+    if (!this.#core.repair.forks.takes(message)) return "taken";
     // A snapshot message without its data would make Raft restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
     return this.#loop.receive(message);
@@ -96,6 +111,9 @@ export class PeerSide implements PeerHandler {
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
     if (!this.#core.repair.filter.takes(arrival.message)) {
       return Promise.reject(new Error("the snapshot belongs to another incarnation"));
+    }
+    if (!this.#core.repair.forks.takes(arrival.message)) {
+      return Promise.reject(new Error("the snapshot lacks writes that this member has committed"));
     }
     return this.#core.snapshots.receive(arrival, this.#loop);
   }

@@ -19,6 +19,7 @@ import {
   writeBootEpoch,
 } from "#datadir";
 import type { Clock, Disk } from "#io";
+import { permitWithoutData } from "#lineage";
 import { createWal, WalCorrupt, walExists, type WalOptions } from "#wal";
 import { quorumSize } from "#base";
 
@@ -54,8 +55,8 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
     why: "without its WAL, this member's votes and acknowledgements are unknown",
     done: "moving store and WAL aside, and asking the leader to replace this member",
   });
-  if (await disk.exists(paths.store)) await setStoreAside(disk, paths);
-  await setLogAside(disk, paths);
+  if (await disk.exists(paths.store)) await setStoreAside(disk, paths, permitWithoutData());
+  await setLogAside(disk, paths, permitWithoutData());
   const metadata = { nodeId: known.id, clusterId: known.clusterId };
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();
 }

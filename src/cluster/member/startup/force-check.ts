@@ -1,11 +1,18 @@
 /**
- * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member that is
- * certainly ahead. Peers that do not respond may only be unreachable, so a warning names them.
+ * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member with writes
+ * that this one lacks. Peers that do not respond may only be unreachable, so a warning names them.
  */
-import { quorumSize } from "#base";
+import { assert, quorumSize } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
 import { type Clock, type Logger, type PeerMember, type PeerReport, sleep, type Timers } from "#io";
-import { bestReport, discover, type Discovery, peerUrlsOf } from "../core/cluster/discovery.ts";
+import { isMissingWrites, type Lineage, type Permit, permitToBegin } from "#lineage";
+import {
+  bestReport,
+  discover,
+  type Discovery,
+  peerUrlsOf,
+  progressOf,
+} from "../core/cluster/discovery.ts";
 
 /** Peers that could elect a leader get this many election timeouts to do so. */
 const ELECTION_TIMEOUTS = 3;
@@ -15,8 +22,8 @@ export interface ForceCheckOptions {
   /** Undefined if the data directory does not record the cluster ID. */
   readonly clusterId: bigint | undefined;
   readonly incarnation: string | undefined;
-  /** The highest revision that this member's store and WAL can reach together. */
-  readonly revisionMax: () => Promise<number>;
+  /** The writes of this member's store and WAL together. */
+  readonly own: Lineage;
   readonly knownMembers: readonly PeerMember[];
   readonly discovery: Discovery;
   readonly electionTimeoutMs: number;
@@ -26,7 +33,7 @@ export interface ForceCheckOptions {
 }
 
 /** Throws DataDirectoryError. */
-export async function checkForce(options: ForceCheckOptions): Promise<void> {
+export async function checkForce(options: ForceCheckOptions): Promise<Permit> {
   const { clusterId, knownMembers, discovery, electionTimeoutMs, clock, timers } = options;
   const deadlineMs = clock.monotonicMs() + ELECTION_TIMEOUTS * electionTimeoutMs;
   for (;;) {
@@ -37,26 +44,36 @@ export async function checkForce(options: ForceCheckOptions): Promise<void> {
     const led = reports.find(({ isLeader, leader }) => isLeader || (isLate && leader !== 0n));
     if (led !== undefined) throw refusal(led);
     if (isLate || !mayGetLeader(reports)) {
-      await refuseIfBehind(options, reports);
-      return warnOfSilentPeers(options, all);
+      const permit = permitToForce(options, reports);
+      if (permit instanceof DataDirectoryError) throw permit;
+      warnOfSilentPeers(options, all);
+      return permit;
     }
     await sleep(timers, POLL_MS);
   }
 }
 
-async function refuseIfBehind(
-  { incarnation, revisionMax }: ForceCheckOptions,
+/** `reports` are those of the cluster's running members, which have no leader. Pure. */
+export function permitToForce(
+  { incarnation, own }: Pick<ForceCheckOptions, "incarnation" | "own">,
   reports: readonly PeerReport[],
-): Promise<void> {
-  const best = bestReport(reports.filter((report) => report.incarnation === incarnation));
-  if (best?.data === undefined) return;
-  const own = await revisionMax();
-  if (best.data.revision <= own) return;
+): Permit | DataDirectoryError {
+  const peers = reports.filter((report) => report.incarnation === incarnation);
+  const self = { lineage: own, revision: own.revision };
+  const best = bestReport(peers.filter((report) => isMissingWrites(self, progressOf(report))));
+  if (best === undefined) {
+    const permit = permitToBegin(
+      own,
+      peers.map((report) => progressOf(report).lineage),
+    );
+    assert(permit !== undefined, "a member that misses no write may begin a history");
+    return permit;
+  }
   const name = best.members.find(({ id }) => id === best.id)?.name || formatId(best.id);
-  throw new DataDirectoryError(
-    `--force-new-cluster is refused: ${name} is running and holds revision ${best.data.revision}, ` +
-      `but this member has at most ${own}; use the flag on ${name} instead, or stop it first if ` +
-      "its newer writes are to be given up",
+  return new DataDirectoryError(
+    `--force-new-cluster is refused: ${name} is running and holds revision ${best.data?.revision}, ` +
+      `but this member has at most ${own.revision}, and lacks some of its writes; use the flag on ` +
+      `${name} instead, or stop it first if those writes are to be given up`,
   );
 }
 

@@ -4,12 +4,14 @@
  */
 import { forceSingle, formatId } from "#datadir";
 import type { Logger } from "#io";
+import type { Permit } from "#lineage";
 import type { Wal } from "#wal";
 import type { ConfState } from "#wire";
 import type { LocalStore } from "../core/store/local-store.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 
 export interface ForceNewClusterOptions {
+  readonly permit: Permit;
   readonly found: RaftLogFound;
   readonly local: LocalStore;
   readonly confState: ConfState;

@@ -2,17 +2,11 @@
  * `--join-incarnation`: moves a member to another incarnation (history) of its cluster. This is the
  * only way in which a member's data is set aside for that of another incarnation.
  */
+import { assert } from "#base";
 import { asideLabel, DataDirectoryError, formatId, type Rejoin } from "#datadir";
-import type { Clock, PeerMember, PeerReport } from "#io";
-import {
-  bestReport,
-  discover,
-  type Discovery,
-  joinAs,
-  peerUrlsOf,
-  rejoinNote,
-  rowAt,
-} from "../core/cluster/discovery.ts";
+import type { PeerReport } from "#io";
+import { isMissingWrites, type Lineage, type Permit, permitToGiveUp } from "#lineage";
+import { bestReport, joinAs, progressOf, rejoinNote, rowAt } from "../core/cluster/discovery.ts";
 
 export interface JoinIncarnationOptions {
   readonly name: string;
@@ -20,15 +14,18 @@ export interface JoinIncarnationOptions {
   /** The cluster incarnation ID of the data directory; undefined if it has none. */
   readonly own: string | undefined;
   readonly hasData: boolean;
-  readonly knownMembers: readonly PeerMember[];
-  readonly discovery: Discovery;
-  readonly clock: Clock;
+  /** The writes that the flag gives up. */
+  readonly lineage: Lineage;
+  readonly peerUrls: readonly string[];
+  readonly wallMs: number;
 }
 
-/** Returns the record that makes startup move the data aside. Throws DataDirectoryError. */
-export async function planJoinIncarnation(options: JoinIncarnationOptions): Promise<Rejoin> {
-  const { name, wanted, own, hasData, knownMembers, discovery, clock } = options;
-  const reports = await discover(discovery, peerUrlsOf(knownMembers));
+/** Returns the record that makes startup move the data aside. Pure. Throws DataDirectoryError. */
+export function planJoinIncarnation(
+  options: JoinIncarnationOptions,
+  reports: readonly PeerReport[],
+): { note: Rejoin; permit: Permit } {
+  const { name, wanted, own, hasData, lineage, peerUrls, wallMs } = options;
   const holders = reports.filter(({ incarnation }) => incarnation === wanted);
   const report = bestReport(holders);
   const refused = `cannot join incarnation ${wanted}, and no data was moved`;
@@ -39,11 +36,11 @@ export async function planJoinIncarnation(options: JoinIncarnationOptions): Prom
         "member of that incarnation and list it in --initial-cluster, or remove --join-incarnation",
     );
   }
-  const row = rowAt(report, discovery.peerUrls);
+  const row = rowAt(report, peerUrls);
   if (row === undefined) {
     throw new DataDirectoryError(
       `${refused}: this member is not in its member list; add it there first: ` +
-        `holdfast ctl member add ${name} --peer-urls=${discovery.peerUrls.join(",")}`,
+        `holdfast ctl member add ${name} --peer-urls=${peerUrls.join(",")}`,
     );
   }
   const join = joinAs(report, row);
@@ -59,20 +56,20 @@ export async function planJoinIncarnation(options: JoinIncarnationOptions): Prom
   }
   const mode = isVoteNeeded ? ({ ...join, recovery: "accept-loss" } as const) : join;
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";
-  return rejoinNote(mode, asideLabel(clock.wallMs(), reason));
+  const permit = permitToGiveUp(lineage, progressOf(report).lineage, lineage);
+  assert(permit !== undefined, "an operator may give up the writes that a stopped member has");
+  return { note: rejoinNote(mode, asideLabel(wallMs, reason)), permit };
 }
 
-/** The name of a learner or replica whose revision no voter among `reports` reaches. */
+/** The name of a learner or replica with writes that no voter among `reports` has. */
 export function learnerAhead(reports: readonly PeerReport[]): string | undefined {
-  const [newest] = reports
-    .map(({ id, members, data }) => ({
-      row: members.find((row) => row.id === id),
-      revision: data?.revision ?? 0,
-    }))
-    .sort(
-      (a, b) =>
-        b.revision - a.revision ||
-        Number(a.row?.isLearner === true) - Number(b.row?.isLearner === true),
-    );
-  return newest?.row?.isLearner === true ? newest.row.name || formatId(newest.row.id) : undefined;
+  const members = reports.map((report) => ({
+    ...progressOf(report),
+    row: report.members.find(({ id }) => id === report.id),
+  }));
+  const voters = members.filter(({ row }) => row?.isLearner !== true);
+  const ahead = members.filter((one) => voters.every((voter) => isMissingWrites(voter, one)));
+  const { row } =
+    ahead.find((one) => !ahead.some((other) => isMissingWrites(one, other))) ?? ahead[0] ?? {};
+  return row && (row.name || formatId(row.id));
 }

@@ -17,6 +17,7 @@ import {
   nextBootEpoch,
   openDataDirectory,
   readCurrentAt,
+  readHoldings,
   readPeers,
   readWatermarks,
   recordFormat,
@@ -33,6 +34,7 @@ import {
   DataDirectoryError,
 } from "#datadir";
 import type { PeerMember } from "#io";
+import { type Permit, permitToBegin, permitWithoutData } from "#lineage";
 import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";
@@ -47,8 +49,8 @@ import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { assembleMember, type RaftMember } from "../raft-member.ts";
 import type { BootState } from "../core/repair/rollback-recovery.ts";
 import type { MemberEnvironment, MemberOwner, RecoveredMember } from "../core/inputs.ts";
-import { rejoinNote } from "../core/cluster/discovery.ts";
-import { checkForce } from "./force-check.ts";
+import { discover, peerUrlsOf, rejoinNote } from "../core/cluster/discovery.ts";
+import { checkForce, type ForceCheckOptions } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
 import { decideStart } from "./start-decision.ts";
 
@@ -83,6 +85,8 @@ interface Opening extends OpenMemberOptions {
 
 /** An `Opening` whose store is open too. */
 interface Recovery extends Opening, OpenedStore, Pick<MemberOwner, "openStore"> {
+  /** Set once --force-new-cluster has passed its checks. */
+  readonly force?: Permit | undefined;
   readonly inbox: SnapshotInbox;
   readonly maintenancePacer: MaintenancePacer;
 }
@@ -177,22 +181,26 @@ async function prepare(recovery: Recovery): Promise<Start | typeof REJOIN | unde
   const known = await readPeers(disk, paths);
   const own = local.machine.incarnation ?? known?.incarnation;
   const knownMembers = [...local.machine.members(), ...(known?.members ?? [])];
-  // --force-new-cluster and --join-incarnation both depend on what the peers say.
-  const asking = discovery && { ...recovery, discovery, knownMembers };
-  if (asking?.forceNewCluster === true) {
-    const { electionTimeoutMs } = recovery.settings;
-    const revisionMax = () => reachableRevision(recovery);
-    const { clusterId } = known ?? {};
-    await checkForce({ ...asking, electionTimeoutMs, clusterId, incarnation: own, revisionMax });
-  }
+  const force = await forcePermit(recovery, {
+    clusterId: known?.clusterId,
+    incarnation: own,
+    knownMembers,
+  });
   const hasWal = await walExists(disk, paths.wal);
   const facts = { hasWal, appliedIndex, own, rejoin, hasPeersFile: known !== undefined };
-  const decision = decideStart({ ...facts, wanted: asking?.joinIncarnation });
+  const decision = decideStart({ ...facts, wanted: discovery && recovery.joinIncarnation });
   switch (decision.kind) {
     case "change-incarnation": {
-      assert(asking !== undefined, "only a member that can ask its peers changes its incarnation");
-      const note = await planJoinIncarnation({ ...asking, ...decision, own });
-      await writeRejoin(disk, paths.root, note);
+      assert(
+        discovery !== undefined,
+        "only a member that can ask its peers changes its incarnation",
+      );
+      const self = { name: recovery.name, own, lineage: local.machine.lineage.current };
+      const { note, permit } = planJoinIncarnation(
+        { ...self, ...decision, peerUrls: discovery.peerUrls, wallMs: recovery.clock.wallMs() },
+        await discover(discovery, peerUrlsOf(knownMembers)),
+      );
+      await writeRejoin(disk, paths.root, note, permit);
       logger.warn("moving this member's data aside to join another incarnation", {
         "old-incarnation": own,
         incarnation: decision.wanted,
@@ -209,22 +217,32 @@ async function prepare(recovery: Recovery): Promise<Start | typeof REJOIN | unde
       const boot = await beginBootEpoch(recovery, undefined);
       const hasMembers = loss === undefined && appliedIndex > 0;
       const knownPeers = hasMembers ? [] : ((await readPeers(disk, paths))?.members ?? []);
-      return recover(recovery, { boot, knownPeers, incarnation: own });
+      return recover({ ...recovery, force }, { boot, knownPeers, incarnation: own });
     }
     case "create": {
       const mode: StartMode | undefined =
         rejoin === undefined ? await recovery.startMode() : { kind: "join", ...rejoin };
-      return mode && create(recovery, mode, own);
+      return mode && create({ ...recovery, force }, mode, own);
     }
   }
 }
 
-/** An upper bound on the revision after replaying the WAL: each entry adds at most one. */
-async function reachableRevision({ disk, logger, paths, local }: Recovery): Promise<number> {
-  const { store, backend } = local;
-  if (!(await walExists(disk, paths.wal))) return store.currentRevision;
-  const from = { walDirectory: paths.wal, applied: backend.applied, catchUpEntries: 0 };
-  return store.currentRevision + (await readRaftLog({ disk, logger, ...from })).entries.length;
+/** Undefined without --force-new-cluster. Throws DataDirectoryError if that is refused. */
+async function forcePermit(
+  recovery: Recovery,
+  cluster: Pick<ForceCheckOptions, "clusterId" | "incarnation" | "knownMembers">,
+): Promise<Permit | undefined> {
+  if (!recovery.forceNewCluster) return undefined;
+  const { disk, paths, local, discovery, settings } = recovery;
+  const { logged: own } = await readHoldings(
+    disk,
+    paths.wal,
+    local.backend,
+    local.store.currentRevision,
+  );
+  if (discovery === undefined) return permitToBegin(own, []);
+  const { electionTimeoutMs } = settings;
+  return checkForce({ ...recovery, ...cluster, discovery, electionTimeoutMs, own });
 }
 
 /** Creates the WAL of a member that bootstraps a cluster or joins one. */
@@ -265,7 +283,7 @@ async function beginBootEpoch(opening: Opening, join: JoinMode | undefined): Pro
   let { rejoin } = opening;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
-    await writeRejoin(disk, paths.root, rejoin);
+    await writeRejoin(disk, paths.root, rejoin, permitWithoutData());
   }
   await writeBootEpoch(disk, at.bootEpoch, stored);
   const watermarks = await readWatermarks(disk, at.watermarks);
@@ -275,7 +293,10 @@ async function beginBootEpoch(opening: Opening, join: JoinMode | undefined): Pro
     });
   }
   const witness = await openWitness(opening);
-  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness };
+  // A flag that was left in place gives up nothing that the member has not reported since.
+  const isLeftOver = next.base > 0 && next.base === next.epoch - 1 && next.lost === undefined;
+  const acceptsLoss = acceptsRollback && !isLeftOver;
+  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss };
 }
 
 /** Opens this member's rollback-detection file in a directory that other members may share. */
@@ -319,8 +340,8 @@ async function recover(
   const isAbandoned = boot.stored.lost !== undefined && isLogEmpty;
   const confState = loss?.base?.confState ?? confStateOf(local, isAbandoned ? knownPeers : []);
   const wal = await found.resume(recovery.walOptions);
-  const log = recovery.forceNewCluster
-    ? await forceNewCluster({ found, local, confState, wal, logger })
+  const log = recovery.force
+    ? await forceNewCluster({ permit: recovery.force, found, local, confState, wal, logger })
     : found;
   if (recovery.forceNewCluster) await markForced(disk, paths);
   const applied = base.index;

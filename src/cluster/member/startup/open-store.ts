@@ -6,6 +6,7 @@ import type { Backend } from "#backend";
 import { isDamage, type EventLog } from "#integrity";
 import { type DataDirectory, DataDirectoryError, readPeers, setStoreAside } from "#datadir";
 import type { Disk } from "#io";
+import { permitWithoutData } from "#lineage";
 import {
   listSegments,
   readSnapshots,
@@ -55,7 +56,7 @@ export async function openStore(options: OpenStoreOptions): Promise<OpenedStore>
     const isWhole = await isWalComplete(disk, paths);
     // If neither the WAL nor a peer can rebuild the store, fail and leave it to an operator.
     if (!isWhole && !(await hasOthers(options, base))) throw cause;
-    const place = await setStoreAside(disk, paths);
+    const place = await setStoreAside(disk, paths, permitWithoutData());
     eventLog.note({
       kind: "damage",
       found: cause.message,

@@ -1,7 +1,9 @@
 /** Runs the agent's member in this process, or holds the client ports while the host stands by. */
+import { openStoreReadOnly } from "#backend";
 import {
   type FoundBackups,
   type Agent,
+  type BackupSide,
   clientRoutes,
   fleetMetrics,
   type HostedMember,
@@ -12,12 +14,13 @@ import {
   standbyRoutes,
   type Start,
 } from "#fleet";
-import { withLocation } from "#backup";
-import { isRestoreUnfinished } from "#datadir";
+import { readBackupHistories, withLocation } from "#backup";
+import { inspectHoldings, isRestoreUnfinished, pathsOf } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { reportRoutes } from "#health";
 import { hostDisk, systemClock, systemEntropy } from "#host";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
+import type { Holdings } from "#lineage";
 import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
@@ -191,6 +194,22 @@ export class ProcessHost implements MemberHost {
     this.#standbyHealth = undefined;
     await this.#standbyPorts?.close();
     this.#standbyPorts = undefined;
+  }
+
+  readHoldings(): Promise<Holdings> {
+    const { dataDirectory, walDirectory } = this.#options.config;
+    return inspectHoldings(
+      { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) },
+      openStoreReadOnly,
+    );
+  }
+
+  async readBackups(): Promise<readonly BackupSide[]> {
+    const { config, logger } = this.#options;
+    const location = config.flags["backup-location"];
+    return location === ""
+      ? []
+      : withLocation(location, backupAccess(config, logger), readBackupHistories);
   }
 
   findBackups(): FoundBackups {

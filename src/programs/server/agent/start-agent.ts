@@ -1,16 +1,8 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import {
-  Agent,
-  checkDisaster,
-  httpTransport,
-  isTakenForCopy,
-  survivorZones,
-  usedMachineId,
-} from "#fleet";
+import { Agent, httpTransport, usedMachineId } from "#fleet";
 import { errorText } from "#base";
 import { pathsOf, finishInterrupted } from "#datadir";
-import { recoverStopped, serveAgentSocket } from "#disaster";
 import {
   explainFileError,
   hostDisk,
@@ -32,6 +24,7 @@ import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
 import { nextAddress, SYSTEM_NETWORK } from "./own-address.ts";
 import { ProcessHost } from "./process-host.ts";
+import { serveDisaster } from "./serve-disaster.ts";
 
 const DNS_PERIOD_MS = 5_000;
 
@@ -97,7 +90,13 @@ export async function startAgent(
   await join.refresh();
   const timers = [systemTimers.every(DNS_PERIOD_MS, () => void join.refresh())];
   if (isAddressDerived) timers.push(watchAddress(config, logger, () => ended.resolve("restart")));
-  const socket = await serveDisaster(agent, host, { directory, walDirectory }, logger);
+  const socket = await serveDisaster({
+    agent,
+    place: { directory, walDirectory },
+    readBackups: () => host.readBackups(),
+    serving: () => host.serving,
+    logger,
+  });
   await agent.start();
   return {
     serving: serving.promise,
@@ -111,26 +110,6 @@ export async function startAgent(
       await lock.release();
     },
   };
-}
-
-/** Lets `holdfast disaster` on this host work through the agent. */
-function serveDisaster(
-  agent: Agent,
-  host: ProcessHost,
-  place: Parameters<typeof recoverStopped>[0],
-  logger: Logger,
-): ReturnType<typeof serveAgentSocket> {
-  return serveAgentSocket(place.directory, {
-    check: () => checkDisaster(agent.hosts(), systemClock.wallMs()),
-    recover: async () => {
-      logger.warn("recovering the cluster from this host's data, as the operator asked");
-      const isCopy = isTakenForCopy(agent.report());
-      const zones = survivorZones(agent.hosts());
-      const text = await agent.withMemberStopped(() => recoverStopped(place, { isCopy, zones }));
-      await host.serving;
-      return text;
-    },
-  });
 }
 
 function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {

@@ -1,6 +1,7 @@
 /** Finds a member's place in a running cluster by asking peers, before it is part of it. */
 import type { Rejoin } from "#datadir";
 import type { PeerMember, PeerReport, PeerSurvey } from "#io";
+import { parseLineage, type Progress } from "#lineage";
 import type { JoinMode } from "./start-mode.ts";
 
 export interface Discovery {
@@ -40,6 +41,10 @@ export function bestReport(reports: readonly PeerReport[]): PeerReport | undefin
       Number(b.incarnation !== undefined) - Number(a.incarnation !== undefined) ||
       revision(b) - revision(a),
   )[0];
+}
+
+export function progressOf({ lineage, data }: PeerReport): Progress {
+  return { lineage: parseLineage(lineage), revision: data?.revision ?? 0 };
 }
 
 export function rowAt(report: PeerReport, urls: readonly string[]): PeerMember | undefined {

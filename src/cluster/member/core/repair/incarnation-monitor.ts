@@ -9,6 +9,7 @@
 import { mayChangeData } from "#apply";
 import { errorText } from "#base";
 import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
+import { permitWithoutData } from "#lineage";
 import type { IncarnationSide } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Clock, ClusterOrigin, Disk, Logger, PeerCaller, PeerMember, PeerReport } from "#io";
@@ -80,10 +81,16 @@ export class IncarnationMonitor {
   #relistedBy: string | undefined;
   /** Since the last poll, a peer was refused because either it or we began from a backup. */
   #hasRefusedOrigin = false;
+  #isLeaving = false;
   #isDone = false;
 
   constructor(options: IncarnationMonitorOptions) {
     this.#options = options;
+  }
+
+  /** The member was found empty and is about to rejoin, so it must take no write. */
+  get isLeaving(): boolean {
+    return this.#isLeaving;
   }
 
   /** Whether a peer's HTTP request may be served. */
@@ -215,10 +222,13 @@ export class IncarnationMonitor {
     const report = this.#clusterToJoin(reports, urls);
     const row = report && rowAt(report, urls);
     if (report === undefined || row === undefined) return;
-    // A write that arrives before the member closes is not lost: the data is only moved aside.
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
     const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
-    await writeRejoin(disk, dataDirectory, note);
+    this.#isLeaving = true;
+    await writeRejoin(disk, dataDirectory, note, permitWithoutData()).catch((error: unknown) => {
+      this.#isLeaving = false;
+      throw error;
+    });
     if (this.#isDone) return;
     this.#isDone = true;
     logger.warn("this member has no data and found its cluster running; rejoining it", {

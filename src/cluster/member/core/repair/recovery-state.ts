@@ -11,8 +11,8 @@
 import { assert } from "#base";
 import type { Loss } from "#datadir";
 
-/** Why requests to be replaced fail. */
-export type Blockage = "no-quorum" | "duplicate";
+/** Why requests to be replaced fail. "uncovered": the leader lacks writes of this member. */
+export type Blockage = "no-quorum" | "duplicate" | "uncovered";
 
 export interface Refused {
   readonly blockage: Blockage;

@@ -3,12 +3,21 @@
  * faults in the member's files, and recovers. It decides whether the member may vote and serve.
  */
 import { formatId } from "#datadir";
-import { IncarnationFilter, type RollbackDetector } from "#integrity";
+import {
+  ForkFilter,
+  type History,
+  IncarnationFilter,
+  parseHistory,
+  type RollbackDetector,
+} from "#integrity";
 import type { PeerCaller } from "#io";
-import type { Evidence } from "#raft";
+import { type Permit, permitToGiveUp } from "#lineage";
+import { type Evidence, NONE } from "#raft";
 import type { Entry, Message } from "#wire";
 import type { MemberFinding } from "../common/types.ts";
+import type { OwnWrites } from "../log/own-writes.ts";
 import { FileMonitor, type FileMonitorOptions } from "./file-monitor.ts";
+import { ForkMonitor, type ForkMonitorOptions } from "./fork-monitor.ts";
 import { IncarnationMonitor, type IncarnationMonitorOptions } from "./incarnation-monitor.ts";
 import { RollbackRecovery, type RollbackRecoveryOptions } from "./rollback-recovery.ts";
 import { SelfDiagnosis, type SelfDiagnosisOptions } from "./self-diagnosis.ts";
@@ -16,10 +25,12 @@ import type { StateRepair } from "./state-repair.ts";
 import type { WitnessFile } from "./watermark-files.ts";
 
 export type RepairOptions = FileMonitorOptions &
+  ForkMonitorOptions &
   Omit<RollbackRecoveryOptions, "filter"> &
   Omit<IncarnationMonitorOptions, "filter" | "isBeingReplaced"> &
-  Omit<SelfDiagnosisOptions, "filter" | "incarnations" | "rollback"> & {
+  Omit<SelfDiagnosisOptions, "filter" | "forks" | "incarnations" | "rollback"> & {
     readonly stateRepair: StateRepair;
+    readonly writes: Pick<OwnWrites, "recent">;
     /** The entries of the log that were not applied at startup. */
     readonly unapplied: readonly Entry[];
   };
@@ -28,18 +39,35 @@ export class Repair {
   /** Says whether this member may vote and campaign, and which messages Raft may receive. */
   readonly detector: RollbackDetector;
   readonly filter: IncarnationFilter;
+  readonly forks: ForkFilter;
   readonly files: FileMonitor;
   readonly witness: Pick<WitnessFile, "problem"> | undefined;
   readonly #options: RepairOptions;
   readonly #rollback: RollbackRecovery;
   readonly #incarnations: IncarnationMonitor;
+  readonly #forkMonitor: ForkMonitor;
   readonly #diagnosis: SelfDiagnosis;
 
   constructor(options: RepairOptions) {
     this.#options = options;
     const filter = new IncarnationFilter(options);
     const onRemoved = (): void => this.checkRemoval(options.onRemoved);
-    const rollback = new RollbackRecovery({ ...options, filter, onRemoved });
+    const forks = new ForkMonitor(options);
+    const sends = (message: Message): boolean => this.#addHistory(message);
+    const rollback = new RollbackRecovery({ ...options, filter: { sends }, onRemoved });
+    this.#forkMonitor = forks;
+    this.forks = new ForkFilter({
+      id: options.id,
+      own: () => this.history(),
+      send: (message) => {
+        filter.sends(message);
+        options.network.send(message);
+      },
+      onFork: (peer, { lineage, hasLeader }) => {
+        forks.met(peer, lineage);
+        if (hasLeader && options.raft.leader === NONE) rollback.leaderLacksWrites(lineage);
+      },
+    });
     const isBeingReplaced = (): boolean => rollback.isBeingReplaced;
     const incarnations = new IncarnationMonitor({ ...options, filter, isBeingReplaced });
     this.detector = rollback.detector;
@@ -48,12 +76,16 @@ export class Repair {
     this.witness = rollback.witness;
     this.#rollback = rollback;
     this.#incarnations = incarnations;
-    this.#diagnosis = new SelfDiagnosis({ ...options, filter, rollback, incarnations });
+    this.#diagnosis = new SelfDiagnosis({ ...options, filter, forks, rollback, incarnations });
   }
 
   /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
   get isQuarantined(): boolean {
-    return this.#options.stateRepair.isQuarantined || this.rollbackEvidence !== undefined;
+    return (
+      this.#options.stateRepair.isQuarantined ||
+      this.rollbackEvidence !== undefined ||
+      this.#incarnations.isLeaving
+    );
   }
 
   /** This member has replaced itself, and is a learner until it has caught up. */
@@ -72,13 +104,41 @@ export class Repair {
 
   /** Whether a peer's HTTP request may be served. */
   admits(caller: PeerCaller): boolean {
-    return this.#incarnations.admits(caller);
+    return this.#incarnations.admits(caller) && this.#forkMonitor.admits(caller);
+  }
+
+  /** What this member tells its peers about its data. */
+  history(): History {
+    const { writes, raft } = this.#options;
+    // A member that has left Raft only remembers who led then.
+    const hasLeader = raft.leader !== NONE && !this.detector.isQuarantined;
+    return { lineage: writes.recent().committed, hasLeader };
+  }
+
+  /**
+   * Allows replacing the store with the snapshot in `message`, which is at `index` and so not
+   * behind the store. If it lacks a write, this member leaves Raft until an operator has chosen.
+   */
+  permitToInstall(message: Message, index: number): Permit | undefined {
+    const { writes, raft } = this.#options;
+    const heir = parseHistory(message.history)?.lineage;
+    // Entries beyond the snapshot stay in the log.
+    const own = index < raft.committed ? writes.applied : writes.all().committed;
+    const permit = permitToGiveUp(own, heir);
+    // An install deletes the old store, so even waived writes take the way that keeps them.
+    if (heir === undefined || permit?.losesWrites === false) return permit;
+    this.#rollback.leaderLacksWrites(heir);
+    return undefined;
   }
 
   /** Attaches the incarnation and the watermarks that the peer needs; false drops the message. */
   sends(message: Message): boolean {
+    return this.#addHistory(message) && this.detector.sends(message);
+  }
+
+  #addHistory(message: Message): boolean {
     this.filter.sends(message);
-    return this.detector.sends(message);
+    return this.forks.sends(message);
   }
 
   /** A peer says that this member was removed. Calls `removed` if that is true. */

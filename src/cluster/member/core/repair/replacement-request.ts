@@ -1,12 +1,14 @@
 /** Sends a quarantined member's request to be replaced. replacements.ts handles it. */
 import { errorText } from "#base";
 import { errors } from "#errors";
+import { parseHistory } from "#integrity";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#io";
+import { coverage, EMPTY_LINEAGE, type Lineage, type Permit } from "#lineage";
 import type { Blockage } from "./recovery-state.ts";
 
 export type ReplacementOutcome =
   /** `members` lists first the new learner that replaces the requester. */
-  | { readonly kind: "granted"; readonly members: readonly PeerMember[] }
+  | { readonly kind: "granted"; readonly members: readonly PeerMember[]; readonly permit: Permit }
   | { readonly kind: "unknown-member" }
   /** The requester's disk says that it is a learner, but the cluster had since promoted it. */
   | { readonly kind: "was-voter" }
@@ -14,17 +16,29 @@ export type ReplacementOutcome =
   | { readonly kind: "busy" }
   | { readonly kind: "refused"; readonly blockage: Blockage; readonly messages: readonly string[] };
 
-/** Asks `peers` in turn, because a quarantined member does not know the leader. Never rejects. */
+/**
+ * Asks `peers` in turn, because a quarantined member does not know the leader. It asks only those
+ * for whose data `permitFor` allows giving up its own. Never rejects.
+ */
 export async function requestReplacement(
-  network: Pick<PeerNetwork, "replace">,
+  network: Pick<PeerNetwork, "history" | "replace">,
   peers: Iterable<bigint>,
   lost: LostMember,
+  permitFor: (heir: Lineage | undefined) => Permit | undefined,
 ): Promise<ReplacementOutcome> {
   const refusals: unknown[] = [];
+  const hasNothingToLose = permitFor(EMPTY_LINEAGE)?.losesWrites === false;
+  let isUncovered = false;
   for (const peer of peers) {
     try {
+      const theirs = hasNothingToLose ? undefined : parseHistory(await network.history?.(peer));
+      const permit = permitFor(theirs?.lineage);
+      if (permit === undefined) {
+        isUncovered ||= theirs?.hasLeader === true;
+        continue;
+      }
       const members = await network.replace?.(peer, lost);
-      if (members !== undefined) return { kind: "granted", members };
+      if (members !== undefined) return { kind: "granted", members, permit };
     } catch (error) {
       if (error === errors.MemberNotFound) return { kind: "unknown-member" };
       if (error === errors.MemberNotLearner) return { kind: "was-voter" };
@@ -32,6 +46,23 @@ export async function requestReplacement(
     }
   }
   if (refusals.includes(errors.TooManyRequests)) return { kind: "busy" };
-  const blockage = refusals.includes(RUNS_ELSEWHERE) ? "duplicate" : "no-quorum";
-  return { kind: "refused", blockage, messages: refusals.map((error) => errorText(error)) };
+  const messages = refusals.map((error) => errorText(error));
+  if (refusals.includes(RUNS_ELSEWHERE))
+    return { kind: "refused", blockage: "duplicate", messages };
+  return { kind: "refused", blockage: isUncovered ? "uncovered" : "no-quorum", messages };
+}
+
+/** Whether a peer that has a leader is known to hold the writes `own`, or to have waived them. */
+export async function isCoveredByLeader(
+  network: Pick<PeerNetwork, "history">,
+  peers: Iterable<bigint>,
+  own: Lineage,
+): Promise<boolean> {
+  const outcomes = await Promise.allSettled([...peers].map(async (id) => network.history?.(id)));
+  return outcomes.some((outcome) => {
+    const theirs = outcome.status === "fulfilled" ? parseHistory(outcome.value) : undefined;
+    return (
+      theirs?.hasLeader === true && ["holds", "waived"].includes(coverage(theirs.lineage, own))
+    );
+  });
 }

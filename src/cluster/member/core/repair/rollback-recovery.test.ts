@@ -5,6 +5,7 @@ import { openDataDirectory } from "#datadir";
 import { errors } from "#errors";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, encodePeerNote, type Message, MessageType } from "#wire";
+import { lineageOf } from "../../../../../test/fixtures/lineage.ts";
 import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
 import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
 import { ConfStates } from "../log/conf-states.ts";
@@ -19,6 +20,8 @@ async function setUp({
   knownPeers = [] as PeerMember[],
   disk = new SimulatedDisk(),
   mayRespond = false,
+  leaderHas = "a:9",
+  acceptsLoss = false,
   releases = new Map<bigint, PeerRelease>(),
 } = {}) {
   const clock = new ManualTime();
@@ -36,6 +39,7 @@ async function setUp({
       watermarks: [],
       rejoin: undefined,
       witness: undefined,
+      acceptsLoss,
     },
     knownPeers,
     settings: {
@@ -55,7 +59,9 @@ async function setUp({
     cluster: { leadership: { leader: 0n }, promote: unreached },
     state: { current: await openLocalStore() },
     proposer: { propose: unreached },
+    writes: { all: () => ({ committed: lineageOf("a:5"), logged: lineageOf("a:5") }) },
     network: {
+      history: async () => JSON.stringify({ lineage: lineageOf(leaderHas), hasLeader: true }),
       mayRespond: () => mayRespond,
       releaseOf: (id: bigint) => releases.get(id),
       send: ({ type }: Message) => void sent.push(type),
@@ -177,4 +183,15 @@ test("RollbackRecovery: a starting member does not wait for peers known to be et
   assert.equal(detector.takes(transfer), false);
   releases.set(2n, etcd);
   assert.equal(detector.takes(transfer), true);
+});
+
+test("RollbackRecovery: the leader lacks a write → no replacement is requested without an operator's consent", async () => {
+  for (const acceptsLoss of [false, true]) {
+    const { recovery, tick } = await setUp({ leaderHas: "a:4 b:9", acceptsLoss });
+    recovery.detector.prove({ reason: "rolled-back", evidence: "a peer knows a later start" });
+    const told: string[] = [];
+    for (let ms = 0; ms < 6_000; ms += REPLACE_RETRY_MS) told.push(...(await tick()));
+    assert.deepEqual(told, acceptsLoss ? ["asked", "replaced"] : []);
+    assert.equal(recovery.blockage, acceptsLoss ? undefined : "uncovered");
+  }
 });

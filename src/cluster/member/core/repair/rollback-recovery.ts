@@ -19,9 +19,12 @@ import {
 } from "#datadir";
 import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
 import type { Clock, Logger, PeerMember, PeerNetwork } from "#io";
+import { countLacking, type Lineage, permitToGiveUp } from "#lineage";
 import { type Evidence, NONE } from "#raft";
+import { writesText } from "#runbook";
 import type { Message, Watermark } from "#wire";
 import { BLOCKED_REPEAT_MS, CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../common/limits.ts";
+import type { OwnWrites } from "../log/own-writes.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { MemberSettings } from "../common/settings.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -33,7 +36,11 @@ import {
   transition,
 } from "./recovery-state.ts";
 import { RejoinCompletion, type RejoinCompletionOptions } from "./rejoin-completion.ts";
-import { type ReplacementOutcome, requestReplacement } from "./replacement-request.ts";
+import {
+  isCoveredByLeader,
+  type ReplacementOutcome,
+  requestReplacement,
+} from "./replacement-request.ts";
 import { PeerWatermarkFile, WitnessFile } from "./watermark-files.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 
@@ -46,6 +53,8 @@ export interface BootState {
   readonly stored: StoredBootEpoch;
   readonly watermarks: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
+  /** An operator has agreed to give up the writes that the member has at this start. */
+  readonly acceptsLoss?: boolean;
   /** The witness file on another volume, and the watermarks that it held. */
   readonly witness:
     | { readonly path: string; readonly watermarks: readonly Watermark[] }
@@ -65,7 +74,8 @@ export interface RollbackRecoveryOptions
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
   readonly filter: Pick<IncarnationFilter, "sends">;
   readonly state: CurrentState<"alarmSet" | "machine">;
-  readonly network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send">;
+  readonly writes: Pick<OwnWrites, "all">;
+  readonly network: Pick<PeerNetwork, "history" | "mayRespond" | "releaseOf" | "replace" | "send">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;
@@ -80,6 +90,8 @@ export class RollbackRecovery {
   readonly witness: WitnessFile | undefined;
   readonly #rejoin: RejoinCompletion;
   readonly #startedAtMs: number;
+  /** The writes that an operator has agreed to give up. */
+  readonly #shown: Lineage | undefined;
   #state: RecoveryState = { name: "healthy" };
   #nowMs: number;
   #steppedAtMs = Number.NEGATIVE_INFINITY;
@@ -94,6 +106,7 @@ export class RollbackRecovery {
     const nowMs = clock.monotonicMs();
     this.#nowMs = nowMs;
     this.#startedAtMs = nowMs;
+    this.#shown = boot.acceptsLoss === true ? options.writes.all().logged : undefined;
     this.#bootEpoch = withBoot(boot.stored, raft.lastIndex);
     const view = (): RollbackDetectorView => this.#view();
     const detector = new RollbackDetector({
@@ -212,6 +225,17 @@ export class RollbackRecovery {
     }
   }
 
+  /** The other members have a leader, with the writes `theirs`. This member leaves Raft. */
+  leaderLacksWrites(theirs: Lineage): void {
+    if (this.detector.isQuarantined) return;
+    const own = this.#options.writes.all().committed;
+    const evidence =
+      `log diverges: it holds ${writesText(countLacking(theirs, own))} that the others lack, and ` +
+      `they held ${writesText(countLacking(own, theirs))} that it lacks`;
+    const mayGo = permitToGiveUp(own, theirs, this.#shown) !== undefined;
+    this.detector.prove({ reason: mayGo ? "overruled" : "diverged", evidence });
+  }
+
   /** Leaves Raft because a peer has found another process at this member's peer URL. */
   duplicated(): void {
     if (isFinal(this.#state)) return;
@@ -283,7 +307,7 @@ export class RollbackRecovery {
         await this.#writeEpoch(withLoss(this.#bootEpoch, state.loss));
         return afterRecording(state.loss);
       case "awaiting-operator":
-        if (!this.detector.isLossAccepted) return undefined;
+        if (!this.detector.isLossAccepted && !(await this.#isCovered())) return undefined;
         return { name: "recording", loss: { ...state.loss, reason: "overruled" } };
       case "requesting":
       case "unknown-to-leader": {
@@ -316,11 +340,26 @@ export class RollbackRecovery {
     // peers.json has its URLs.
     const row = [...state.current.machine.members(), ...knownPeers].find((one) => one.id === id);
     const isLearner = row?.isLearner === true && wasVoter !== true;
-    // A store copied before any member was added lists no peers; peers.json does.
-    const peers = new Set([...this.#others(), ...knownPeers].map((other) => other.id));
-    peers.delete(id);
     const lost = { id, peerUrls: row?.peerUrls ?? [], isLearner, staysLearner: isLearner };
-    return requestReplacement(network, peers, lost);
+    const own = this.#options.writes.all().committed;
+    return requestReplacement(network, this.#peers(), lost, (heir) =>
+      permitToGiveUp(own, heir, this.#shown),
+    );
+  }
+
+  /** The logs differ only in the cluster's own entries, or an operator has chosen the leader's. */
+  async #isCovered(): Promise<boolean> {
+    const { network, writes, state } = this.#options;
+    // Without its store, the member cannot tell which writes its log has.
+    if (state.current.machine.appliedIndex === 0) return false;
+    return isCoveredByLeader(network, this.#peers(), writes.all().committed);
+  }
+
+  #peers(): Set<bigint> {
+    // A store copied before any member was added lists no peers; peers.json does.
+    const peers = new Set([...this.#others(), ...this.#options.knownPeers].map(({ id }) => id));
+    peers.delete(this.#options.id);
+    return peers;
   }
 
   async #afterRequest(
@@ -329,7 +368,7 @@ export class RollbackRecovery {
   ): Promise<RecoveryState | undefined> {
     const { loss } = state;
     if (outcome.kind === "granted") {
-      await this.#writeRejoinNote(loss, outcome.members);
+      await this.#writeRejoinNote(loss, outcome);
       return { name: "replaced", loss };
     }
     if (outcome.kind === "was-voter") {
@@ -347,13 +386,16 @@ export class RollbackRecovery {
     return { name: "requesting", loss, refused: { ...outcome, sinceMs } };
   }
 
-  async #writeRejoinNote({ reason }: Loss, members: readonly PeerMember[]): Promise<void> {
+  async #writeRejoinNote(
+    { reason }: Loss,
+    { members, permit }: ReplacementOutcome & { kind: "granted" },
+  ): Promise<void> {
     const { id: oldId, clusterId, disk, clock, boot, logger } = this.#options;
     const [added] = members;
     if (added === undefined) throw new Error("the response lists no member");
     const label = asideLabel(clock.wallMs(), reason === "empty" ? "empty" : "time-travel");
     const note = { stage: "moving", label, clusterId, oldId, id: added.id, members } as const;
-    await writeRejoin(disk, boot.paths.root, note);
+    await writeRejoin(disk, boot.paths.root, note, permit);
     logger.warn("moving the data aside and rejoining under a new member id", {
       "old-member-id": formatId(oldId),
       "member-id": formatId(added.id),

@@ -5,6 +5,7 @@ import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
 import { BLOCKED_REPEAT_MS } from "../common/limits.ts";
 import type { CurrentState } from "../store/state-ref.ts";
+import type { ForkMonitor } from "./fork-monitor.ts";
 import type { IncarnationMonitor } from "./incarnation-monitor.ts";
 import type { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
@@ -16,6 +17,7 @@ export interface SelfDiagnosisOptions {
   readonly place?: Place | undefined;
   readonly state: CurrentState<"backend" | "machine" | "store">;
   readonly incarnations: Pick<IncarnationMonitor, "conflicts" | "strandedFrom">;
+  readonly forks: Pick<ForkMonitor, "finding">;
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
   readonly rollback: Pick<
     RollbackRecovery,
@@ -48,8 +50,12 @@ export class SelfDiagnosis {
     const faults = [this.#lostData(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
-    const waiting = this.#waiting();
-    return [...conflicts, ...faults, ...(waiting ? [{ ...waiting, isBlocking: false }] : [])];
+    // A member that has left Raft says in its own finding what each side holds.
+    const fork = faults.length === 0 ? this.#options.forks.finding() : undefined;
+    const others = [fork, this.#waiting()].flatMap((finding) =>
+      finding === undefined ? [] : [{ ...finding, isBlocking: false }],
+    );
+    return [...conflicts, ...faults, ...others];
   }
 
   #waiting(): Finding | undefined {
@@ -72,7 +78,7 @@ export class SelfDiagnosis {
     const { machine, store } = state.current;
     const { reason, evidence } = recovery.loss;
     const facts = { name, place, evidence, revision: store.currentRevision };
-    if (reason === "diverged") return diagnose("diverged", facts);
+    if (reason === "diverged" || blockage === "uncovered") return diagnose("diverged", facts);
     if (blockage === undefined)
       return diagnose(reason === "empty" ? "empty" : "rolled-back", facts);
     if (machine.incarnation === undefined && store.currentRevision <= 1) {

@@ -7,7 +7,7 @@
  */
 import { correctAfterEtcd } from "#apply";
 import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
-import { errorText, exponentialBounds, Histogram } from "#base";
+import { assert, errorText, exponentialBounds, Histogram } from "#base";
 import {
   type DataDirectory,
   encodeV2Store,
@@ -21,6 +21,7 @@ import {
   type SnapshotName,
   takeStore,
 } from "#datadir";
+import type { History } from "#integrity";
 import {
   type Clock,
   type Disk,
@@ -32,6 +33,7 @@ import {
   type Timers,
   yieldToLoop,
 } from "#io";
+import type { Permit } from "#lineage";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import {
@@ -54,6 +56,7 @@ import type { RaftStorage } from "../log/raft-storage.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 import type { ConfStates } from "../log/conf-states.ts";
 import type { ReadyLoop } from "../replication/ready-loop.ts";
+import type { Repair } from "../repair/repair.ts";
 import type { StateRepair } from "../repair/state-repair.ts";
 
 /** Marks a MsgSnap that replaces only the store, and leaves the log alone. */
@@ -80,6 +83,7 @@ export interface SnapshotsOptions extends DamageReporter {
     StateRepair,
     "attested" | "isQuarantined" | "reaches" | "report" | "wantsStore"
   >;
+  readonly repair: Pick<Repair, "permitToInstall">;
   readonly inbox: Pick<SnapshotInbox, "offset" | "receive" | "remove">;
   readonly disk: Disk;
   readonly paths: DataDirectory;
@@ -105,6 +109,8 @@ export class Snapshots {
   #arrivingCount = 0;
   /** A received snapshot is being imported, or waits for Raft to install it. */
   #isTaken = false;
+  /** The gate's permit to install the snapshot that was imported last. */
+  #permit: Permit | undefined;
   #installing: Promise<void> | undefined;
   /** Set while the store is being replaced. */
   #swapping: Promise<void> | undefined;
@@ -193,7 +199,8 @@ export class Snapshots {
       const isResync = context.equals(RESYNC);
       const sent = isResync ? pacedSnapshot(source, pacer.begin()) : source;
       this.#sending.set(to, { to, index: applied.index, sizeBytes: source.sizeBytes });
-      network.sendSnapshot({ ...named, snapshot }, sent);
+      const history: History = { lineage: state.current.machine.lineage.current, hasLeader: true };
+      network.sendSnapshot({ ...named, snapshot, history: JSON.stringify(history) }, sent);
     } catch (error) {
       logger.error("failed to create a snapshot of the store", {
         error: errorText(error),
@@ -290,6 +297,7 @@ export class Snapshots {
     this.#isTaken = true;
     try {
       await this.#import(file, message, metadata);
+      await this.#passGate(message, metadata);
       const isResync = message.context.equals(RESYNC);
       // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > raft.committed;
@@ -302,6 +310,16 @@ export class Snapshots {
       // Allow the next snapshot to be received, unless Raft is still installing this one.
       if (!raft.isInstalling(metadata.index)) this.#isTaken = false;
     }
+  }
+
+  async #passGate(message: Message, { index }: SnapshotMetadata): Promise<void> {
+    const { state, repair, disk, paths } = this.#options;
+    // A snapshot that is behind the store is never installed.
+    const isOutdated = index < state.current.backend.applied.index;
+    this.#permit = isOutdated ? undefined : repair.permitToInstall(message, index);
+    if (isOutdated || this.#permit !== undefined) return;
+    await disk.remove(paths.incoming);
+    throw new Error("the snapshot lacks writes that this member has committed");
   }
 
   /** Replaces the store and keeps the log. Entries that the new store covers are skipped. */
@@ -389,8 +407,10 @@ export class Snapshots {
   ): Promise<void> {
     const { state, disk, paths, openBackend, openStore } = this.#options;
     const old = state.current;
+    const permit = this.#permit;
+    assert(permit !== undefined, "a snapshot is installed only after it has passed the gate");
     await old.retire();
-    await installStore({ disk, paths }, how);
+    await installStore({ disk, paths }, { ...how, permit });
     const backend = await openBackend(paths.store, { isChecked: true });
     const local = await openStore(backend);
     state.replace(local, confStateOf(local), how.keepsReplaced);

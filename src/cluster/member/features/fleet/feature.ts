@@ -5,6 +5,7 @@ import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import type { Waiter } from "../../core/common/types.ts";
+import type { OwnWrites } from "../../core/log/own-writes.ts";
 import { StallClock } from "./stall-clock.ts";
 
 export interface LogPosition {
@@ -17,6 +18,8 @@ export interface LogPosition {
 export interface FleetAccess {
   /** The etcd minor version that this member keeps from an import, if any. */
   readonly keptMinorVersion: number | undefined;
+  /** Which writes the member holds. It can still be asked once the member has closed. */
+  readonly writes: OwnWrites;
   logPosition(): LogPosition;
   /** The fleet agents' replicated state, as stored; undefined if there is none. */
   record(): string | undefined;
@@ -39,7 +42,11 @@ export interface FleetAccess {
   /** The last index that the peer has stored. */
   matchIndex(id: bigint): number;
   /** Replicates the fleet agents' state in a member attributes entry, which etcd can apply. */
-  commitRecord(record: string, attributes: MemberAttributes, waiter: Waiter<ApplyResponse>): void;
+  commitRecord(
+    content: { readonly fleet: string; readonly waived?: string },
+    attributes: MemberAttributes,
+    waiter: Waiter<ApplyResponse>,
+  ): void;
   clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
   /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */
   addLearner(peerUrls: readonly string[], waiter: Waiter<unknown>): void;
@@ -61,6 +68,7 @@ export function openFleet(
   const storeBytes = (): number => state.current.backend.sizeBytes().total;
   const service: FleetAccess = {
     keptMinorVersion: core.owner.keptMinorVersion,
+    writes: core.writes,
     logPosition: () => {
       const { committed, applied, lastTerm, lastIndex } = raft;
       return { committed, applied, lastTerm, lastIndex };
@@ -75,9 +83,9 @@ export function openFleet(
     limitPriorityTransfers: (allows) => void (transfers.allows = allows),
     silentMs: (id) => (id === self ? 0 : core.repair.detector.silentMs(id)),
     matchIndex: (id) => raft.progressOf(id)?.match ?? 0,
-    commitRecord: (fleet, attributes, waiter) =>
+    commitRecord: (content, attributes, waiter) =>
       proposer.proposeAsLeader(
-        { kind: "memberAttributesSet", memberId: self, attributes, fleet },
+        { kind: "memberAttributesSet", memberId: self, attributes, ...content },
         waiter,
       ),
     clearRollbackAlarm: (memberId, waiter) => {

@@ -1,0 +1,78 @@
+/** What `holdfast disaster` gives up on other hosts and in backups, and how it says so. Pure. */
+import { countLacking, coverage, isMissingWrites, knowsPartOf, type Lineage } from "#lineage";
+import { writesText } from "#runbook";
+import { holdingsIn } from "./host/forks.ts";
+import { type ClusterRef, isSameCluster } from "./record.ts";
+import { type HostReport, isLeader } from "./report.ts";
+
+/** The newest state of one history in the host's backup location. */
+export interface BackupSide {
+  readonly name: string;
+  readonly incarnation: string;
+  readonly lineage: Lineage | undefined;
+  readonly revision: number;
+}
+
+export interface OtherSides {
+  /** A line for each host and backup with writes that this host lacks. */
+  readonly lines: readonly string[];
+  /** The data that those lines describe. */
+  readonly shown: readonly Lineage[];
+  /** The other clusters among the hosts. Their hosts stop, and join this one. */
+  readonly replaces: readonly ClusterRef[];
+}
+
+export function revisionOf(host: HostReport): number {
+  return host.member?.revision ?? holdingsIn(host).logged?.revision ?? 0;
+}
+
+/**
+ * The backups of this host's cluster, from before or after a recovery, with writes that it lacks.
+ */
+export function newerBackups(self: HostReport, backups: readonly BackupSide[]): BackupSide[] {
+  const own = { lineage: holdingsIn(self).logged, revision: revisionOf(self) };
+  return backups.filter((backup) =>
+    backup.incarnation === self.cluster?.incarnation
+      ? isMissingWrites(own, backup)
+      : knowsPartOf(own.lineage, backup.lineage) &&
+        coverage(own.lineage, backup.lineage) === "lacks",
+  );
+}
+
+export function otherSides(
+  self: HostReport,
+  hosts: readonly HostReport[],
+  backups: readonly BackupSide[],
+): OtherSides {
+  const own = holdingsIn(self).logged;
+  const lacked = (theirs: Lineage | undefined): string =>
+    own === undefined || theirs === undefined || coverage(own, theirs) === "unknown"
+      ? `writes that ${self.name} may lack`
+      : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
+  const foreign = hosts.filter((host) => isUnreplaced(host, self));
+  const losers = hosts.filter(
+    (host) => foreign.includes(host) || coverage(own, holdingsIn(host).logged) === "lacks",
+  );
+  const hostLine = (host: HostReport): string =>
+    `  ${host.name}${isLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
+    `${revisionOf(host)}, with ${lacked(holdingsIn(host).logged)}.`;
+  const backupLine = ({ name, revision, lineage }: BackupSide): string =>
+    `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
+  const clusters = foreign.flatMap(({ cluster }) => cluster ?? []);
+  return {
+    lines: [...losers.map(hostLine).sort(), ...backups.map(backupLine)],
+    shown: [
+      ...losers.flatMap((host) => holdingsIn(host).logged ?? []),
+      ...backups.flatMap(({ lineage }) => lineage ?? []),
+    ],
+    replaces: clusters.filter(
+      (one, at) => clusters.findIndex((other) => isSameCluster(one, other)) === at,
+    ),
+  };
+}
+
+/** Whether `host` is of another cluster, and would not join that of `self` by itself. */
+export function isUnreplaced({ cluster }: HostReport, self: HostReport): boolean {
+  const { predecessors = [], copiedFrom } = self.member?.record ?? {};
+  return ![self.cluster, copiedFrom, ...predecessors].some((one) => isSameCluster(one, cluster));
+}

@@ -1,0 +1,125 @@
+/**
+ * What a host does next: decide.ts proposes it, and whatever gives up data must pass the gate of
+ * #lineage. The member stops first, so that no write comes after the comparison. Pure.
+ *
+ * A host whose cluster an operator has replaced stays stopped until it may give up its data. Any
+ * other member goes on running.
+ */
+import {
+  countLacking,
+  coverage,
+  EMPTY_LINEAGE,
+  overrules,
+  type Permit,
+  permitToGiveUp,
+} from "#lineage";
+import { writesText } from "#runbook";
+import { type ClusterRef, isSameCluster } from "../record.ts";
+import { type HostReport, isLeader, leaderAmong } from "../report.ts";
+import type { HostDecision } from "./decide.ts";
+import { stakeOf, withoutForks } from "./forks.ts";
+
+type LeaveReason = "copy" | "disaster" | "removed";
+
+export type HostStep =
+  | Exclude<HostDecision, { kind: "give-up-copy" | "retire" }>
+  /** Stops the member, and sets `isRemoved` in the host's report. */
+  | { readonly kind: "stop-removed" }
+  /** Stops the member, and stores `replacedBy`. Undefined lets the member run again. */
+  | { readonly kind: "set-replaced"; readonly by: ClusterRef | undefined }
+  /** Reads the lineage of the stopped member from its disk. */
+  | { readonly kind: "inspect" }
+  /** Moves the data of the stopped member aside. */
+  | { readonly kind: "leave"; readonly reason: LeaveReason; readonly permit: Permit };
+
+/** `propose` calls `decideHost` with the hosts whose reports count. */
+export function nextStep(
+  self: HostReport,
+  others: readonly HostReport[],
+  propose: (others: readonly HostReport[]) => HostDecision,
+): HostStep {
+  const step = stepOf(self, others, propose);
+  // Other hosts and `holdfast disaster` must see what a host holds while it waits.
+  const isUnread = self.omitsLineage === true && (step.kind === "wait" || step.kind === "leave");
+  return isUnread ? { kind: "inspect" } : step;
+}
+
+function stepOf(...[self, others, propose]: Parameters<typeof nextStep>): HostStep {
+  const isOwn = ({ cluster }: HostReport): boolean => isSameCluster(cluster, self.cluster);
+  const side = withoutForks(self, others);
+  const leader = leaderAmong(side.filter(isOwn));
+  // A copy that is alone with its writes does not start beside the member that it was copied from.
+  const decision = propose(self.member !== undefined || leader !== undefined ? side : others);
+  const winner = successorOf(self, others, decision);
+  if (winner !== undefined) {
+    if (!isSameCluster(self.replacedBy, winner.cluster))
+      return { kind: "set-replaced", by: winner.cluster };
+    return leaveFor(winner, self, "disaster");
+  }
+  if (self.replacedBy !== undefined) {
+    const isBack = leader !== undefined && coverage(leader.lineage, self.lineage) === "holds";
+    return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(self.replacedBy));
+  }
+  const own = others.filter(isOwn);
+  if (self.isRemoved === true) return leaveFor(removerOf(self, own), self, "removed");
+  if (decision.kind === "give-up-copy") {
+    const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
+    return leaveFor(leader ?? twin, self, "copy");
+  }
+  if (decision.kind !== "retire") return decision;
+  const mayLeave = leaveFor(removerOf(self, own), self, "removed").kind === "leave";
+  return { kind: mayLeave ? "stop-removed" : "none" };
+}
+
+/** The leader of the history that an operator has put in the place of this host's. */
+function successorOf(
+  self: HostReport,
+  others: readonly HostReport[],
+  decision: HostDecision,
+): HostReport | undefined {
+  if (!self.hasData) return undefined;
+  const leadersOf = (cluster: ClusterRef | undefined): HostReport[] =>
+    others.filter((host) => isLeader(host) && isSameCluster(host.cluster, cluster));
+  const found = [
+    ...(decision.kind === "enter" ? leadersOf(decision.cluster) : []),
+    ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
+  ];
+  return found.find(({ lineage }) => coverage(lineage, stakeOf(self)) !== "lacks") ?? found[0];
+}
+
+/** Of the hosts whose member list lacks this host's member: the leader, or the furthest. */
+function removerOf(self: HostReport, own: readonly HostReport[]): HostReport | undefined {
+  const id = self.member?.id ?? self.stored?.memberId;
+  const removers = own.filter(({ member }) => member?.members.every((row) => row.id !== id));
+  const applied = ({ member }: HostReport): number => member?.applied ?? 0;
+  return leaderAmong(removers) ?? removers.sort((a, b) => applied(b) - applied(a))[0];
+}
+
+function leaveFor(heir: HostReport | undefined, self: HostReport, reason: LeaveReason): HostStep {
+  const own = stakeOf(self);
+  // Members without an agent send no report, and tell of a removal only if they have the writes.
+  const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
+  const permit = permitToGiveUp(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage);
+  if (permit !== undefined) return { kind: "leave", reason, permit };
+  // The report of a cluster that has only just removed this member may be older than its last
+  // write.
+  const isOutdated =
+    reason === "removed" && !heir?.member?.removed.includes(self.stored?.memberId ?? "");
+  if (own === undefined || heir?.lineage === undefined || isOutdated)
+    return wait("keeping this host's data until another host shows that it has the same writes");
+  return wait(
+    `this host holds ${writesText(countLacking(heir.lineage, own))} that ${heir.name} lacks, so it ` +
+      'keeps its data and serves no clients; run "holdfast disaster" on the host whose data is to be kept',
+  );
+}
+
+function replacedText({ id }: ClusterRef): string {
+  return (
+    `an operator has replaced this host's data with that of cluster ${id}, whose leader does not ` +
+    'respond; start its hosts or, to go on with this data instead, run "holdfast disaster" here'
+  );
+}
+
+function wait(reason: string): HostStep {
+  return { kind: "wait", reason };
+}

@@ -1,0 +1,45 @@
+/** Which writes a running member holds, including those that it has not applied yet. */
+import { holdingsOf, type KnownHoldings } from "#datadir";
+import type { Lineage } from "#lineage";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { RaftStorage } from "./raft-storage.ts";
+
+/** A report or a handshake looks at no more unapplied entries than this. */
+const RECENT_BYTES_MAX = 1024 * 1024;
+
+export interface OwnWritesOptions {
+  readonly state: CurrentState<"machine">;
+  readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
+  readonly raft: { readonly committed: number };
+}
+
+export class OwnWrites {
+  readonly #options: OwnWritesOptions;
+
+  constructor(options: OwnWritesOptions) {
+    this.#options = options;
+  }
+
+  get applied(): Lineage {
+    return this.#options.state.current.machine.lineage.current;
+  }
+
+  /** Takes little time, but may leave out the end of a long backlog. */
+  recent(): KnownHoldings {
+    return this.#read(RECENT_BYTES_MAX);
+  }
+
+  /** For the gate. */
+  all(): KnownHoldings {
+    return this.#read(Number.POSITIVE_INFINITY);
+  }
+
+  #read(bytesMax: number): KnownHoldings {
+    const { state, storage, raft } = this.#options;
+    const { appliedIndex, lineage } = state.current.machine;
+    const last = storage.lastIndex();
+    const found = appliedIndex < last ? storage.entries(appliedIndex + 1, last + 1, bytesMax) : [];
+    // Unapplied entries are in memory, unless they do not follow the store, which was lost.
+    return holdingsOf(lineage, typeof found === "string" ? [] : found, raft.committed);
+  }
+}

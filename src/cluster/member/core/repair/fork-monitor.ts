@@ -1,0 +1,88 @@
+/** Remembers the peers that hold writes which this member lacks, and reports them. */
+import { formatId } from "#datadir";
+import type { Clock, PeerCaller } from "#io";
+import { coverage, forkSides, type Lineage, parseLineage } from "#lineage";
+import { diagnose, type Finding, type Place } from "#runbook";
+import { AlarmType } from "#wire";
+import type { MemberSettings } from "../common/settings.ts";
+import type { OwnWrites } from "../log/own-writes.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+
+/** A peer is reported until it has been silent for this many election timeouts. */
+const SILENT_TIMEOUTS = 5;
+/** Most peers that are remembered. Further ones are not reported. */
+const PEERS_MAX = 32;
+
+export interface ForkMonitorOptions {
+  readonly name: string;
+  readonly place?: Place | undefined;
+  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly writes: Pick<OwnWrites, "applied">;
+  readonly raft: Pick<RaftStatus, "isLeader">;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
+  readonly clock: Clock;
+}
+
+interface Peer {
+  readonly name: string;
+  readonly lineage: Lineage;
+  readonly isForked: boolean;
+  readonly atMs: number;
+}
+
+export class ForkMonitor {
+  readonly #options: ForkMonitorOptions;
+  readonly #peers = new Map<bigint, Peer>();
+
+  constructor(options: ForkMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** A member of this cluster has shown a forked history. */
+  met(id: bigint, lineage: Lineage): void {
+    const row = this.#options.state.current.machine.members().find((one) => one.id === id);
+    this.#remember(id, { name: row?.name || formatId(id), lineage, isForked: true });
+  }
+
+  /**
+   * False for a removed member with writes that this one lacks. It must not learn of the removal,
+   * which is not part of its history, and would stop it.
+   */
+  admits({ id, peerUrls, lineage: json }: PeerCaller): boolean {
+    const { machine, alarmSet } = this.#options.state.current;
+    if (!machine.isRemovedMember(id)) return true;
+    const lineage = parseLineage(json);
+    if (lineage === undefined || !this.#lacks(lineage)) return true;
+    const hasAskedForIt = alarmSet
+      .list()
+      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === id);
+    if (hasAskedForIt) return true;
+    const name = `the removed member at ${peerUrls[0] ?? formatId(id)}`;
+    this.#remember(id, { name, lineage, isForked: false });
+    return false;
+  }
+
+  #lacks(lineage: Lineage): boolean {
+    return coverage(this.#options.writes.applied, lineage) === "lacks";
+  }
+
+  #remember(id: bigint, peer: Omit<Peer, "atMs">): void {
+    if (!this.#peers.has(id) && this.#peers.size >= PEERS_MAX) return;
+    this.#peers.set(id, { ...peer, atMs: this.#options.clock.monotonicMs() });
+  }
+
+  /** Undefined in a fleet, whose agents also see the hosts without a running member. */
+  finding(): Finding | undefined {
+    const { name, place, writes, raft, settings, clock } = this.#options;
+    if (this.#peers.size === 0 || place?.isFleet === true) return undefined;
+    const sinceMs = clock.monotonicMs() - SILENT_TIMEOUTS * settings.electionTimeoutMs;
+    for (const [id, { atMs, lineage }] of this.#peers)
+      if (atMs < sinceMs || !this.#lacks(lineage)) this.#peers.delete(id);
+    // A follower may only be behind a member that was removed a moment ago.
+    const peers = [...this.#peers.values()].filter(({ isForked }) => isForked || raft.isLeader);
+    if (peers.length === 0) return undefined;
+    const sides = forkSides({ name, lineage: writes.applied }, peers);
+    return diagnose("history-fork", { name: "", place, ...sides });
+  }
+}

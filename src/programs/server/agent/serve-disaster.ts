@@ -1,0 +1,49 @@
+/** Lets `holdfast disaster` on this host work through the agent. */
+import { errorText } from "#base";
+import { recoverStopped, serveAgentSocket } from "#disaster";
+import { type Agent, type BackupSide, checkDisaster, survivorZones } from "#fleet";
+import { systemClock, systemTimers } from "#host";
+import { type Logger, waitAtMost } from "#io";
+
+/** A recovery waits no longer than this for the backup location, which may be lost too. */
+const BACKUPS_WAIT_MS = 15_000;
+
+export interface DisasterOptions {
+  readonly agent: Agent;
+  readonly place: Parameters<typeof recoverStopped>[0];
+  readonly readBackups: () => Promise<readonly BackupSide[]>;
+  /** Resolves when the member that was started last answers clients. */
+  readonly serving: () => Promise<void>;
+  readonly logger: Logger;
+}
+
+export function serveDisaster(options: DisasterOptions): ReturnType<typeof serveAgentSocket> {
+  const { agent, place, logger } = options;
+  return serveAgentSocket(place.directory, {
+    check: async () => {
+      const backups = await backupsOrError(options);
+      return checkDisaster(await agent.freshHosts(), systemClock.wallMs(), backups);
+    },
+    carryOut: async (plan) => {
+      let text = "This host's data is kept. The other side's hosts move theirs aside, and join.\n";
+      if (plan.kind === "keep") {
+        logger.warn("giving up the writes of another history, as the operator asked");
+        await agent.keep(plan);
+      } else {
+        logger.warn("recovering the cluster from this host's data, as the operator asked");
+        const zones = survivorZones(agent.hosts());
+        text = await agent.withMemberStopped(() => recoverStopped(place, plan, zones));
+        await options.serving();
+      }
+      if (plan.isContested) await agent.untilOthersStop();
+      return text;
+    },
+  });
+}
+
+async function backupsOrError({
+  readBackups,
+}: DisasterOptions): Promise<readonly BackupSide[] | string> {
+  const found = await waitAtMost(systemTimers, BACKUPS_WAIT_MS, readBackups().catch(errorText));
+  return found ?? `no response within ${BACKUPS_WAIT_MS / 1_000} s`;
+}

@@ -1,0 +1,29 @@
+/** Describes a fork for operators: what each side holds that the other lacks. Pure. */
+import type { ForkSide } from "#runbook";
+import { countLacking } from "./compare.ts";
+import type { Lineage } from "./lineage.ts";
+
+interface Holder {
+  readonly name: string;
+  readonly lineage: Lineage;
+}
+
+/** `others` must not be empty. They are described by the one that is furthest ahead. */
+export function forkSides(
+  own: Holder,
+  others: readonly Holder[],
+): { ours: ForkSide; theirs: ForkSide } {
+  const lineages = others.map(({ lineage }) => lineage);
+  return {
+    ours: {
+      hosts: [own.name],
+      revision: own.lineage.revision,
+      writes: Math.min(...lineages.map((other) => countLacking(other, own.lineage))),
+    },
+    theirs: {
+      hosts: others.map(({ name }) => name),
+      revision: Math.max(...lineages.map(({ revision }) => revision)),
+      writes: Math.max(...lineages.map((other) => countLacking(own.lineage, other))),
+    },
+  };
+}

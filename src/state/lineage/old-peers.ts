@@ -1,0 +1,26 @@
+/**
+ * What "newer" meant up to 0.5.0. It is still used where `coverage` is "unknown": for etcd, for
+ * earlier releases, and for a member that has applied no write since its upgrade.
+ */
+import { coverage } from "./compare.ts";
+import type { Lineage } from "./lineage.ts";
+
+export interface Progress {
+  readonly lineage: Lineage | undefined;
+  readonly revision: number;
+}
+
+/** Whether `other` has a write that `holder` lacks. Both are members of one incarnation. */
+export function isMissingWrites(holder: Progress, other: Progress): boolean {
+  const found = coverage(holder.lineage, other.lineage);
+  return found === "unknown" ? other.revision > holder.revision : found === "lacks";
+}
+
+/** Whether a member's second copy may have written by itself, which only a single voter can. */
+export function mayHaveWrittenAlone(
+  original: Lineage | undefined,
+  copy: Lineage | undefined,
+  voters: number,
+): boolean {
+  return coverage(original, copy) === "unknown" && voters < 2;
+}

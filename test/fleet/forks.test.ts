@@ -1,0 +1,124 @@
+/** A fleet has two histories, and `holdfast disaster` on either side resolves that. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { globSync, renameSync } from "node:fs";
+import { test, type TestContext } from "node:test";
+import { connect } from "#client";
+import { prove } from "../fixtures/proof.ts";
+import { Operator } from "../harness/operator.ts";
+import { poll, temporaryDirectory } from "../harness/process.ts";
+import { Shell } from "../harness/shell.ts";
+import { Fleet, type Host, withRole } from "./harness.ts";
+
+const WAIT_MS = 120_000;
+
+async function setUp(t: TestContext) {
+  const fleet = await Fleet.create(t, 3, [
+    "--bootstrap-expect=3",
+    "--size=3",
+    "--election-timeout=1500",
+  ]);
+  for (const host of fleet.hosts) host.start();
+  await fleet.settled(3);
+  const kvOf = (host: Host) => {
+    const client = connect({ endpoints: [host.url], timeoutMs: 60_000 });
+    t.after(() => client.close());
+    return client.kv;
+  };
+  return {
+    fleet,
+    kvOf,
+    /** The read is repeated until there is a leader. */
+    put: (host: Host, key: string) =>
+      kvOf(host)
+        .get(key)
+        .then(() => kvOf(host).put(key, "v")),
+    keysOn: async (host: Host) =>
+      (await kvOf(host).get("/", { prefix: true })).kvs.map(({ key }) => String(key)),
+    disaster: (host: Host) =>
+      new Shell(temporaryDirectory("shell"), {}).run(
+        `holdfast disaster ${host.directory} --yes`,
+        WAIT_MS,
+      ),
+    aside: () =>
+      fleet.hosts
+        .filter((host) => globSync(`${host.directory}/member.quarantine-*`).length > 0)
+        .map(({ name }) => name),
+  };
+}
+
+test("fork: the lost hosts return with more writes, and are chosen while the recovered one takes writes → one command", async (t) => {
+  const { fleet, kvOf, put, keysOn, disaster, aside } = await setUp(t);
+  const [h1, h2, h3] = fleet.hosts;
+  await put(h1, "/common");
+  await h1.kill();
+  await put(h2, "/majority");
+  await keysOn(h3);
+  await Promise.all([h2.kill(), h3.kill()]);
+  await h1.start().server.says("recovered");
+  await poll("the recovery", async () => (await disaster(h1)).code === 0, WAIT_MS);
+  await put(h1, "/recovered");
+  const kv = kvOf(h1);
+  const writer = setInterval(
+    () => void Promise.allSettled([kv.put("busy", "v", { timeoutMs: 1_000 })]),
+    50,
+  );
+  t.after(() => clearInterval(writer));
+
+  for (const host of [h2, h3]) host.start();
+  await prove(new Operator([{ address: h1.url }]), "history-fork", {
+    says: /h2, h3 \(revision 3\) with 1 write that the other side lacks/,
+    async remedy() {
+      assert.deepEqual(aside(), []);
+      assert.equal((await h2.page("/readyz")).status, 503, "a replaced cluster does not serve");
+      const { code, stdout, stderr } = await disaster(h2);
+      assert.equal(code, 0, stderr);
+      assert.match(
+        stdout,
+        /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
+      );
+      assert.match(stdout, /revision +2\d{9} /);
+    },
+  });
+  await fleet.settled(3);
+  assert.deepEqual(await keysOn(h1), ["/common", "/majority"]);
+  assert.deepEqual(aside(), ["h1", "h3"]);
+});
+
+for (const kept of ["intact voter", "majority"]) {
+  test(`fork: a rolled-back majority has taken writes → it serves on, and the ${kept} can be chosen`, async (t) => {
+    const { fleet, put, keysOn, disaster, aside } = await setUp(t);
+    const [intact, ...others] = fleet.hosts;
+    await put(intact, "/common");
+    for (const host of others) {
+      await keysOn(host);
+      await host.kill();
+      execFileSync("cp", ["-a", "--sparse=always", host.directory, `${host.directory}.image`]);
+      await keysOn(host.start());
+    }
+    await put(intact, "/intact voter");
+    await Promise.all(others.map((host) => host.destroy()));
+    await intact.server.stop();
+    for (const host of others) {
+      renameSync(`${host.directory}.image`, host.directory);
+      host.start();
+    }
+    await put(others[0], "/majority");
+
+    intact.start();
+    await prove(new Operator(others.map(({ url }) => ({ address: url }))), "history-fork", {
+      says: /h1 \(revision 3\) with 1 write that the other side lacks/,
+      async remedy() {
+        await put(others[1], "/majority");
+        assert.deepEqual(aside(), []);
+        const [leader] = withRole(await others[0].status(), "leader");
+        const follower = others.find(({ name }) => name !== leader);
+        const { code, stderr } = await disaster(kept === "majority" ? follower : intact);
+        assert.equal(code, 0, stderr);
+      },
+    });
+    await fleet.settled(3);
+    for (const host of fleet.hosts) assert.deepEqual(await keysOn(host), ["/common", `/${kept}`]);
+    assert.deepEqual(aside(), kept === "majority" ? ["h1"] : ["h2", "h3"]);
+  });
+}
