@@ -90,12 +90,12 @@ for (const kept of ["intact voter", "majority"]) {
     const { fleet, put, keysOn, disaster, aside } = await setUp(t);
     const [intact, ...others] = fleet.hosts;
     await put(intact, "/common");
+    // Images of different moments would show the rollback to each other.
+    await Promise.all(others.map((host) => host.kill()));
     for (const host of others) {
-      await keysOn(host);
-      await host.kill();
       execFileSync("cp", ["-a", "--sparse=always", host.directory, `${host.directory}.image`]);
-      await keysOn(host.start());
     }
+    await Promise.all(others.map((host) => keysOn(host.start())));
     await put(intact, "/intact voter");
     await Promise.all(others.map((host) => host.destroy()));
     await intact.server.stop();
