@@ -159,6 +159,18 @@ export async function recoverByAgent(site: Site, survivor: number, section: stri
   });
 }
 
+/** Waits until the returning hosts have joined, and gives up their last writes if `health` asks. */
+export async function takeBack(site: Site, survivor: number, hosts: readonly number[]) {
+  const ask = `${site.endpoints([survivor])} holdfast`;
+  const choose = `host run h${survivor} holdfast disaster ${site.directories(survivor)} --yes`;
+  for (const host of hosts) {
+    await site.until(
+      `{ ${ask} health | grep -q 'two histories' && ${choose}; ` +
+        `${ask} ctl fleet status | grep -qE '^\\W*h${host} .*(leader|voter|replica|standby) .*healthy'; }`,
+    );
+  }
+}
+
 export async function recoverStopped(site: Site, survivor: number): Promise<void> {
   const own = { "/var/lib/holdfast": site.directories(survivor) };
   await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
@@ -178,7 +190,10 @@ export async function recover(
   if (has(site, "fleet")) {
     await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
     await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
-    await site.start(lost);
+    for (const host of lost) await site.configure(host);
+    await site.sh(...lost.map((host) => `host start h${host}`));
+    if (isReturn) await takeBack(site, survivor, lost);
+    for (const host of lost) await site.ready(host);
     return await site.reconnectApplication();
   }
   await site.sh(`host stop h${survivor}`);

@@ -6,7 +6,7 @@ import { CUT_OFF } from "./drift.ts";
 import { DEAD_AFTER_SECONDS, has, type Setup } from "./features.ts";
 import { command } from "./manual.ts";
 import { joinAsReplica, promote, removeMember, setReplicas, voterZones } from "./procedures.ts";
-import { adviceToKeep, rebuild, recoverByAgent, recoverStopped } from "./restores.ts";
+import { adviceToKeep, rebuild, recoverByAgent, recoverStopped, takeBack } from "./restores.ts";
 import { Violation, WAIT_MS_MAX } from "./shell.ts";
 import type { Site } from "./site.ts";
 import type { Steps } from "./step.ts";
@@ -152,6 +152,9 @@ async function loseSite(site: Site, variant: string, random: Prng): Promise<Mish
     await comeBack();
     // The old site has responded, so it is still among the voter zones.
     if (variant === "rolled-back") await site.sh(voterZones(site.zones.voters));
+    // The old site has acknowledged a write since the cut, and must not give it up unasked.
+    if (!isDead) await site.until("holdfast health | grep -q 'two histories'");
+    await takeBack(site, site.hosts[0]!, old);
     for (const host of old)
       await site.until(`holdfast ctl member list | grep -q 'started, h${host},'`);
     site.replicas = old;
