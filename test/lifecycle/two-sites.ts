@@ -211,7 +211,8 @@ async function recoverWithoutAgents(site: Site): Promise<number> {
   const all = site.hosts.map((host) => site.directories(host)).join(" ");
   const own = { "/var/lib/holdfast /mnt/copy-of-m2": all };
   const said = await site.sh(command("quorum-loss.md: Without agents", "copy-of-m2", own));
-  const [, best] = /Most advanced: \S*?h(\d+)\/disk[^]*last heard the leader/.exec(said) ?? [];
+  const [, best] =
+    /(?:Most advanced|Would recover): \S*?h(\d+)\/disk[^]*last heard the leader/.exec(said) ?? [];
   if (best === undefined) throw new Violation("a recovery says what may be lost", said);
   const survivor = Number(best);
   await recoverStopped(site, survivor);

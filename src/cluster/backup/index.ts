@@ -7,10 +7,10 @@ export { type HistoryInventory, readInventory } from "./inventory.ts";
 export {
   hasBackups,
   listBackups,
-  listIncarnations,
   locatePlan,
   readBackupHistories,
 } from "./locate.ts";
+export { type NotedLocation, noteLocation, readNotedLocation } from "./location-file.ts";
 export { materialize } from "./materialize.ts";
 export {
   type BackupLocation,

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { noteLocation } from "#backup";
 import { hostDisk, lockDirectory } from "#host";
+import { coverage } from "#lineage";
 import { runDisaster } from "./command.ts";
 import { makeMember, temporary } from "../../../test/fixtures/disaster.ts";
 import { readSurvivor } from "./survivor.ts";
@@ -112,4 +114,54 @@ test("holdfast disaster: a surviving majority or invalid arguments are refused w
   assert.match(uneven.stderr, /--wal-dir was given 1 times for 2 directories/);
   assert.match((await disaster(`${root}/m1`, `${root}/m1`)).stderr, /given twice/);
   assert.match((await disaster("recover", `${root}/m9`, "--yes")).stderr, /m9 does not exist/);
+});
+
+async function committedIn(directory: string) {
+  return (await readSurvivor({ directory, walDirectory: undefined })).holdings.committed;
+}
+
+test("holdfast disaster: the backups are newer → it says so, and a recovery waives them and exceeds their revisions", async (t) => {
+  const root = temporary(t);
+  const [directory, location] = [`${root}/m1`, `${root}/backups`];
+  await makeMember(directory);
+  await makeMember(`${root}/lost`, { puts: 50, uncommitted: 0 });
+  await noteLocation(hostDisk, directory, { location, allowsInstanceMetadata: false });
+  const unread = await disaster(directory);
+  assert.equal(unread.code, 0);
+  assert.match(unread.stdout, /WARNING: the backups cannot be read.*backups does not exist/);
+
+  mkdirSync(`${location}/c1-2`, { recursive: true });
+  const prefix = `${location}/c1-2/2026-11-21T15:00:00.000Z`;
+  writeFileSync(`${prefix}_etcd_r51_i56.db`, "");
+  assert.match(
+    (await disaster(directory)).stdout,
+    /are newer, up to revision 51: .*\n +some writes/,
+  );
+  const lost = await committedIn(`${root}/lost`);
+  writeFileSync(`${prefix}_lineage_i56.json`, JSON.stringify(lost));
+  const { stdout } = await disaster("recover", directory, "--yes");
+  assert.match(stdout, /are newer, up to revision 51: .*\n +30 writes/);
+  assert.doesNotMatch(stdout, /Most advanced/);
+  assert.match(stdout, /revision +1000000051 \(was 21\)/);
+  assert.equal(coverage(await committedIn(directory), lost), "waived");
+});
+
+test("holdfast disaster: a survivor has a later term but fewer writes → the other is chosen", async (t) => {
+  const root = temporary(t);
+  await makeMember(`${root}/m1`);
+  await makeMember(`${root}/m2`, { id: 2n, term: 9, puts: 0, unapplied: 0, uncommitted: 0 });
+  const { code, stdout } = await disaster(`${root}/m1`, `${root}/m2`);
+  assert.equal(code, 0, stdout);
+  assert.ok(stdout.endsWith(`recover ${root}/m1 --yes\n`), stdout);
+});
+
+test("holdfast disaster: two survivors have forked → it shows that, and its command waives the other's writes", async (t) => {
+  const [first, second] = [temporary(t), temporary(t)];
+  await makeMember(first);
+  await makeMember(second, { id: 2n, term: 9 });
+  const { stdout } = await disaster(first, second);
+  assert.ok(stdout.includes(`${first} has 18 writes that this member lacks`), stdout);
+  const words = /holdfast disaster (recover .*)\n$/.exec(stdout)?.[1]?.split(" ") ?? [];
+  assert.equal((await disaster(...words)).code, 0);
+  assert.equal(coverage(await committedIn(second), await committedIn(first)), "waived");
 });

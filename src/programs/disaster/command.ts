@@ -22,6 +22,7 @@ import { finishInterrupted, pathsOf } from "#datadir";
 import { type DirectoryLock, explainFileError, hostDisk } from "#host";
 import { permitByConsent } from "#lineage";
 import { compareHashes } from "./compare-hashes.ts";
+import { readBackups } from "./read-backups.ts";
 import { recover } from "./recover.ts";
 import { quote, rejoinText, restartAgentText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
@@ -195,18 +196,27 @@ async function inspect(wanted: readonly Place[], io: DisasterIo): Promise<number
     io.stdout(`To finish the recovery, run:\n\n  ${commandFor(unfinished)}\n`);
     return Exit.SUCCESS;
   }
-  const verdict = assessSurvivors(survivors, await compareHashes(survivors));
+  const verdict = await assess(survivors, io);
   io.stdout(verdictText(verdict));
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
   io.stdout(
-    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen)}\n`,
+    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen, ...verdict.leftOut.survivors)}\n`,
   );
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }
 
-function commandFor({ directory, walDirectory }: Place): string {
-  const wal = walDirectory === undefined ? "" : ` --wal-dir ${quote(walDirectory)}`;
-  return `holdfast disaster recover ${quote(directory)}${wal} --yes`;
+async function assess(survivors: readonly Survivor[], io: DisasterIo): Promise<RecoveryAssessment> {
+  const backups = await readBackups(survivors.filter(isIntact), io.env);
+  return assessSurvivors(survivors, await compareHashes(survivors), backups);
+}
+
+/** It names the survivors whose writes are given up too, so that the recovery records that. */
+function commandFor(...places: Place[]): string {
+  const wals = places.flatMap(({ walDirectory: wal }) =>
+    wal === undefined ? [] : `--wal-dir ${quote(wal)}`,
+  );
+  const words = [...places.map(({ directory }) => quote(directory)), ...wals];
+  return `holdfast disaster recover ${words.join(" ")} --yes`;
 }
 
 /** The locks of all directories are held while `work` runs. */
@@ -241,12 +251,14 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
     io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
     return printRecovered(marked, io);
   }
-  const verdict = assessSurvivors(survivors, await compareHashes(survivors));
+  const verdict = await assess(survivors, io);
   const { chosen } = verdict;
   if (chosen === undefined || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
-  const permit = permitByConsent(chosen.holdings.logged, []);
-  await recover(chosen, { disk: hostDisk, permit, onStep: progressPrinter(io) });
+  const { survivors: others, backups, revisionSeen } = verdict.leftOut;
+  const shown = [...others, ...backups].flatMap(({ lineage }) => lineage ?? []);
+  const permit = permitByConsent(chosen.holdings.logged, shown);
+  await recover(chosen, { disk: hostDisk, permit, revisionSeen, onStep: progressPrinter(io) });
   return printRecovered(await readSurvivor(chosen), io);
 }
 

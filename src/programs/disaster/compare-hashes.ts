@@ -3,7 +3,13 @@ import { openStoreReadOnly, scanInSlices } from "#backend";
 import { closing } from "#base";
 import { hashRows } from "#mvcc";
 import { pause, type Survivor } from "./survivor.ts";
-import { divergentIn, type HashDisagreement, isIntact } from "./verdict.ts";
+import {
+  divergentIn,
+  type HashDisagreement,
+  isIntact,
+  mostAdvanced,
+  sameHistory,
+} from "./verdict.ts";
 
 const SCAN_BYTES = 4 * 1024 * 1024;
 
@@ -16,7 +22,10 @@ export async function compareHashes(
 ): Promise<HashDisagreement | undefined> {
   const intact = survivors.filter(isIntact);
   const divergent = divergentIn(intact);
-  const trusted = intact.filter(({ log }) => !divergent.has(log.memberId));
+  const sound = intact.filter(({ log }) => !divergent.has(log.memberId));
+  const best = mostAdvanced(sound);
+  // A fork differs without being corrupt.
+  const trusted = best === undefined ? [] : sameHistory(best, sound);
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));
   // HashKV depends on the compaction revision, so hash all stores at the highest one.

@@ -3,6 +3,8 @@ import type { MemberRecord } from "#apply";
 import { quorumSize } from "#base";
 import { formatId } from "#datadir";
 import { BACKUP_HINT, CUT_LINK_WARNING } from "#fleet";
+import type { LeftOut } from "./left-out.ts";
+import { quote } from "./rejoin.ts";
 import type { Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";
 
@@ -64,15 +66,24 @@ export function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-export function verdictText({ chosen, refusals, warnings, missing }: RecoveryAssessment): string {
+export function verdictText({
+  chosen,
+  refusals,
+  warnings,
+  missing,
+  leftOut,
+}: RecoveryAssessment): string {
   const lines: string[] = [];
   if (chosen !== undefined && missing !== undefined) {
     const { log } = chosen;
+    const givenUp = leftOutLines(leftOut);
+    const isNewest = givenUp.length === 0;
+    const possible = isNewest || missing.mayBeMissing ? missingLines({ chosen, missing }) : [];
     lines.push(
-      `Most advanced: ${chosen.directory} (last term ${log.lastTerm}, index ${log.lastIndex})`,
+      `${isNewest ? "Most advanced" : "Would recover"}: ${chosen.directory} (last term ${log.lastTerm}, index ${log.lastIndex})`,
       "",
       "Possible data loss:",
-      ...missingLines({ chosen, missing }).map((line) => `  ${line}`),
+      ...[...givenUp, ...possible].map((line) => `  ${line}`),
       "",
     );
   }
@@ -81,6 +92,28 @@ export function verdictText({ chosen, refusals, warnings, missing }: RecoveryAss
   if (warnings.length + refusals.length > 0) lines.push("");
   lines.push("");
   return lines.join("\n");
+}
+
+function leftOutLines({ survivors, backups }: LeftOut): string[] {
+  const count = (writes: number | undefined): string =>
+    writes === 0
+      ? "a later restore or recovery"
+      : writes === 1
+        ? "1 write"
+        : `${writes ?? "some"} writes`;
+  return [
+    ...survivors.flatMap((one) => [
+      `${one.directory} has ${count(one.writes)} that this member lacks, and that the recovery gives up.`,
+      ...(isIntact(one) && !one.isIncomplete
+        ? ["  To keep that data instead, give only its directory."]
+        : []),
+    ]),
+    ...backups.flatMap(({ location, name, incarnation, revision, writes }) => [
+      `The backups in ${location}/${name}-* are newer, up to revision ${revision}: they have`,
+      `${count(writes)} that this member lacks, and that the recovery gives up. To keep that data instead:`,
+      `  holdfast utl snapshot restore --from ${quote(location)} --incarnation ${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
+    ]),
+  ];
 }
 
 function missingLines({

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberRecord } from "#apply";
+import { UNKNOWN_HOLDINGS } from "#lineage";
 import { verdictText } from "./report.ts";
 import type { Survivor } from "./survivor.ts";
 import { assessSurvivors, type Missing, type RecoveryAssessment } from "./verdict.ts";
@@ -30,6 +31,7 @@ function survivor(given: Given): Survivor {
     directory: `/data/m${id}`,
     walDirectory: undefined,
     faults: given.faults ?? [],
+    holdings: UNKNOWN_HOLDINGS,
     isLocked: false,
     isUnfinished: false,
     repair: { committed: given.committed ?? 0, quarantine: given.quarantine, isRejoining: false },

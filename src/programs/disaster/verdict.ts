@@ -1,9 +1,9 @@
 /**
  * Decides which survivor is the most advanced, and what data it may lack. No I/O.
  *
- * The highest (last term, last index) wins, as in Raft elections (section 5.4.1). The leader of
- * that term had every entry committed before it, and this log is a prefix of that leader's. So no
- * other survivor has a committed entry that this one lacks.
+ * A survivor that lacks another's committed writes is behind it. Among the rest, the highest (last
+ * term, last index) wins, as in Raft elections (section 5.4.1). Terms alone would mislead after a
+ * rollback or a copy, which elects leaders of its own.
  *
  * An acknowledged write is on a majority of the voters. So if fewer than a majority are lost, some
  * survivor has it, and the most advanced survivor has all such writes.
@@ -11,6 +11,9 @@
 import type { MemberRecord } from "#apply";
 import { quorumSize } from "#base";
 import { formatId } from "#datadir";
+import { standing } from "#lineage";
+import { type LeftOut, leftOutBy } from "./left-out.ts";
+import type { SeenBackups } from "./read-backups.ts";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";
 
 export interface IntactSurvivor extends Survivor {
@@ -26,6 +29,7 @@ export interface RecoveryAssessment {
   /** What the operator should know before recovering. */
   readonly warnings: readonly string[];
   readonly missing: Missing | undefined;
+  readonly leftOut: LeftOut;
 }
 
 export interface Missing {
@@ -72,24 +76,53 @@ function noneText(survivors: readonly Survivor[]): string {
 export function assessSurvivors(
   survivors: readonly Survivor[],
   disagreement: HashDisagreement | undefined,
+  backups: SeenBackups = { histories: [], errors: [] },
 ): RecoveryAssessment {
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
   const divergent = divergentIn(intact);
-  const ranked = intact.filter(({ isIncomplete }) => !isIncomplete).sort(byProgress);
-  const chosen = ranked.find(({ log }) => !divergent.has(log.memberId)) ?? ranked[0];
+  const complete = intact.filter(({ isIncomplete }) => !isIncomplete);
+  const chosen =
+    mostAdvanced(complete.filter(({ log }) => !divergent.has(log.memberId))) ??
+    mostAdvanced(complete);
   if (chosen === undefined) {
     return {
       chosen,
       refusals: [...refusals, noneText(survivors)],
       warnings: [],
       missing: undefined,
+      leftOut: { survivors: [], backups: [], revisionSeen: 0 },
     };
   }
-  const missing = missingFrom(chosen, intact);
+  const leftOut = leftOutBy(chosen, survivors, backups);
+  const missing = missingFrom(chosen, sameHistory(chosen, intact));
   const majority = quorumSize(missing.voters);
   if (missing.present >= majority) refusals.push(noNeed(missing));
-  return { chosen, refusals, warnings: warningsOf(chosen, survivors, divergent), missing };
+  const unread = backups.errors.map(
+    (error) =>
+      `the backups cannot be read, and may be newer (${error}); to compare them, set ` +
+      "ETCD_BACKUP_LOCATION, and for a bucket the member's AWS_* variables",
+  );
+  const warnings = [...warningsOf(chosen, survivors, divergent), ...unread];
+  return { chosen, refusals, warnings, missing, leftOut };
+}
+
+export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor | undefined {
+  const ranked = among.toSorted(byProgress);
+  const isBehind = ({ holdings }: Survivor): boolean =>
+    among.some((other) => standing(holdings, other.holdings) === "behind");
+  return ranked.find((one) => !isBehind(one)) ?? ranked[0];
+}
+
+/** Omits those that have forked from `chosen`, or that Raft would wrongly elect in its place. */
+export function sameHistory(
+  chosen: IntactSurvivor,
+  among: readonly IntactSurvivor[],
+): IntactSurvivor[] {
+  return among.filter((one) => {
+    const found = standing(one.holdings, chosen.holdings);
+    return found !== "forked" && (found !== "behind" || compareProgress(one.log, chosen.log) <= 0);
+  });
 }
 
 /**
@@ -97,7 +130,7 @@ export function assessSurvivors(
  * member that has since been repaired.
  */
 export function divergentIn(intact: readonly IntactSurvivor[]): ReadonlySet<bigint> {
-  return new Set(intact.toSorted(byProgress)[0]?.divergent);
+  return new Set(mostAdvanced(intact)?.divergent);
 }
 
 export function isIntact(survivor: Survivor): survivor is IntactSurvivor {
@@ -184,7 +217,8 @@ function warningsOf(
   divergent: ReadonlySet<bigint>,
 ): string[] {
   const warnings: string[] = [];
-  for (const { directory, log, isIncomplete } of survivors) {
+  for (const { directory, log, isIncomplete, holdings } of survivors) {
+    if (["behind", "forked"].includes(standing(holdings, chosen.holdings))) continue;
     // Only a survivor that is damaged, incomplete or marked as corrupt can be ahead.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;

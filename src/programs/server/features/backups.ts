@@ -1,4 +1,5 @@
 /** Scheduled backups (--backup-location). */
+import { errorText } from "#base";
 import type { Collector } from "#health";
 import {
   hostDisk,
@@ -21,7 +22,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
   const { config, logger, threads } = starting;
   const { backup, memory, dataDirectory } = config;
   if (backup === undefined) return undefined;
-  const { BackupService, openLocation, openSnapshotReader } = await import("#backup");
+  const { BackupService, noteLocation, openLocation, openSnapshotReader } = await import("#backup");
   const location = await openLocation(backup.location, backupAccess(config, logger, threads));
   const { relationsIn } = await import("#fleet/record");
   const directory = IdleOutput.ofBackups(config);
@@ -43,9 +44,19 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       lock: (path) => lockDirectory(path, { kind: "backup" }),
       openReader: (path, rest) => openSnapshotReader(hostDisk, path, rest),
     });
+    const allowsInstanceMetadata = config.flags["backup-instance-metadata"];
+    const noted = noteLocation(hostDisk, dataDirectory, {
+      location: backup.location,
+      allowsInstanceMetadata,
+    }).catch((error: unknown) => {
+      logger.warn(
+        "cannot note the backup location; `holdfast disaster` will need ETCD_BACKUP_LOCATION",
+        { error: errorText(error) },
+      );
+    });
     return {
       service: undefined,
-      close: { stage: "member", run: () => backups.close() },
+      close: { stage: "member", run: () => backups.close().then(() => noted) },
       findings: () => {
         const { name, isQuarantined } = member;
         const { isUploading, problem, hold, divergence, cutFiles: files } = backups.metrics;

@@ -1,0 +1,68 @@
+/** Reads the survivors' backup locations. One that fails or hangs does not stop a recovery. */
+import {
+  type BackupHistory,
+  type NotedLocation,
+  readBackupHistories,
+  readNotedLocation,
+  withLocation,
+} from "#backup";
+import { errorText } from "#base";
+import type { CliOutput } from "#cli";
+import { hostDisk, systemTimers } from "#host";
+import type { Place } from "./survivor.ts";
+
+const READ_MS_MAX = 30_000;
+
+export interface SeenBackups {
+  readonly histories: readonly (BackupHistory & { readonly location: string })[];
+  /** Why a location could not be read. */
+  readonly errors: readonly string[];
+}
+
+/** ETCD_BACKUP_LOCATION overrides what the members have noted, as for a copy on another host. */
+export async function readBackups(
+  places: readonly Place[],
+  env: CliOutput["env"] = {},
+): Promise<SeenBackups> {
+  const histories: SeenBackups["histories"][number][] = [];
+  const errors: string[] = [];
+  const tried = new Set<string>();
+  for (const { directory } of places) {
+    const noted = await readNotedLocation(hostDisk, directory).catch(
+      (error: unknown) => void errors.push(errorText(error)),
+    );
+    const location = env["ETCD_BACKUP_LOCATION"] || noted?.location;
+    if (location === undefined || tried.has(location)) continue;
+    tried.add(location);
+    try {
+      const found = await readLocation({ allowsInstanceMetadata: false, ...noted, location }, env);
+      histories.push(...found.map((one) => ({ ...one, location })));
+    } catch (error) {
+      errors.push(errorText(error));
+    }
+  }
+  return { histories, errors };
+}
+
+function readLocation(
+  { location, allowsInstanceMetadata }: NotedLocation,
+  env: NonNullable<CliOutput["env"]>,
+): Promise<BackupHistory[]> {
+  const flagNames = { identity: "", instanceMetadata: "the member's --backup-instance-metadata" };
+  return withLocation(
+    location,
+    { disk: hostDisk, env, allowsInstanceMetadata, flagNames },
+    (opened) => {
+      const read = async (): Promise<BackupHistory[]> => {
+        if ((await opened.local?.exists("")) === false)
+          throw new Error(`${location} does not exist`);
+        return readBackupHistories(opened);
+      };
+      const late = Promise.withResolvers<never>();
+      const timer = systemTimers.after(READ_MS_MAX, () =>
+        late.reject(new Error(`reading ${location} took over ${READ_MS_MAX / 1000} s`)),
+      );
+      return Promise.race([read(), late.promise]).finally(() => timer.cancel());
+    },
+  );
+}
