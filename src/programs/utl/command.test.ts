@@ -186,7 +186,7 @@ test("utl snapshot restore: creates a store and WAL at the bootstrap index, with
     const cluster = backend.scan("cluster", Buffer.alloc(0), undefined, 10);
     assert.deepEqual(
       cluster.map(({ key }) => key.toString()),
-      ["ancestry"],
+      ["ancestry", "lineage", "lineage-head"],
     );
     assert.equal(backend.storedRows("key"), 28);
     const voters = backend.get("meta", Buffer.from("confState"))?.toString();
