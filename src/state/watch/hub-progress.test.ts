@@ -101,3 +101,13 @@ test("WatchHub: a progress request on a full sink is answered once the sink is r
   stream.ready();
   assert.deepEqual(texts(settle()), ["0:3 put a=2@3", "progress -1:3"]);
 });
+
+test("WatchHub: a progress request below a watch's start revision waits until that is next (WA-13)", () => {
+  const { stream, put, settle } = bench();
+  stream.create(watchOf({ startRevision: 3 }));
+  settle();
+  stream.requestProgress();
+  assert.deepEqual(settle(), []);
+  put("b", "1");
+  assert.deepEqual(texts(settle()), ["progress -1:2"]);
+});

@@ -199,7 +199,13 @@ class Client {
     if (watchId === -1) {
       assert.ok(this.asked > 0 && revision >= this.asked, "progress that nobody asked for");
       this.asked = 0;
-      for (const watching of this.watching.values()) this.#checkBookmark(watching, revision);
+      for (const watching of this.watching.values()) {
+        assert.ok(
+          watching.request.startRevision <= revision + 1,
+          "progress before a watch's start",
+        );
+        this.#checkBookmark(watching, revision);
+      }
       return;
     }
     const watching = this.watching.get(watchId);
@@ -233,6 +239,9 @@ class Run {
 
   play(): void {
     for (let step = 0; step < STEPS; step += 1) this.#act(this.prng.below(100));
+    // A progress request waits for the watches that start in the future.
+    const lastStart = this.store.currentRevision + 4;
+    while (this.store.currentRevision < lastStart) this.#write();
     for (let guard = 0; ; guard += 1) {
       assert.ok(guard < 10_000, "it never comes to rest");
       for (const client of this.clients) this.#drain(client, Number.POSITIVE_INFINITY);

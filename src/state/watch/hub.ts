@@ -240,6 +240,10 @@ class Hub implements WatchHub, StreamHost {
     const revision = this.#live.deliveredRevision;
     if (stream.behind.length > 0 || stream.isBlocked) return false;
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;
+    // A client resumes its watches after this revision, so none of them may start later.
+    for (const { resumeRevision } of stream.watches())
+      stream.progressTarget = Math.max(stream.progressTarget, resumeRevision - 1);
+    if (revision < stream.progressTarget) return false;
     this.#progressRequests.delete(stream);
     stream.progressTarget = 0;
     stream.progressRevision = revision;

@@ -175,6 +175,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#answered(this.sink.canceled(watchId, this.#host.currentRevision, compactRevision));
     // A pending progress request may have been waiting for this watch. Answer it only after the
     // client has been told of the cancellation.
+    this.progressTarget = Math.min(this.progressTarget, this.#host.currentRevision);
     if (this.progressTarget > 0 && !this.isClosed) this.#host.progressWanted(this);
   }
 
