@@ -113,6 +113,10 @@ class Hub implements WatchHub, StreamHost {
     }
   }
 
+  tickStream(stream: WatchStream, nowMs: number): void {
+    if (stream instanceof HubStream) this.#tickStream(stream, nowMs);
+  }
+
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream {
     const stream = new HubStream(this, sink, progressJitterMs);
     this.#streams.add(stream);

@@ -124,6 +124,8 @@ export interface WatchHub {
   endStreams(): void;
   /** Sends due progress notifications. Call about every 100 ms. */
   tick(nowMs: number): void;
+  /** As `tick`, for one stream. Its first interval begins with its first tick. */
+  tickStream(stream: WatchStream, nowMs: number): void;
   /** `progressJitterMs` delays the stream's progress notifications, to spread the load (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;

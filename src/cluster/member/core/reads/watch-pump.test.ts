@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime, ModelStore, WatchRecorder } from "#fakes";
 import { Scheduler } from "#scheduler";
+import { texts, watchOf } from "../../../../../test/fixtures/watch-hub.ts";
 import { WatchPump } from "./watch-pump.ts";
 
 const INTERVAL_MS = 600_000;
@@ -42,4 +43,26 @@ test("WatchPump: progress notifications are jittered by up to a tenth of the int
   assert.deepEqual(told(1 + INTERVAL_MS), [1, 0]);
   assert.deepEqual(told(INTERVAL_MS * 1.05), [0, 0]);
   assert.deepEqual(told(1 + INTERVAL_MS * 1.05), [0, 1]);
+});
+
+test("WatchPump: a short progress interval → the first notification comes after one, without a tick (WA-12)", () => {
+  const time = new ManualTime();
+  const pump = new WatchPump({
+    state: { current: { store: new ModelStore() } },
+    isPaused: () => false,
+    progressIntervalMs: 100,
+    fragmentBytesMax: 1_000_000,
+    ...{ clock: time, timers: time, scheduler: new Scheduler(time, time) },
+    entropy: { bytes: () => Buffer.alloc(2) },
+    onBroken: assert.fail,
+  });
+  const sink = new WatchRecorder();
+  pump.openStream(sink).create(watchOf({ progressNotify: true }));
+  time.advance(99);
+  assert.deepEqual(
+    texts(sink.take()).filter((text) => text.startsWith("progress")),
+    [],
+  );
+  time.advance(1);
+  assert.deepEqual(texts(sink.take()), ["progress 0:1"]);
 });

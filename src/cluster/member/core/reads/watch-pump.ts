@@ -1,6 +1,6 @@
 /** Delivers watch events from the member's current store, in steps of bounded work. */
 import { toError } from "#base";
-import type { Clock, Entropy } from "#io";
+import type { Clock, Entropy, Timers } from "#io";
 import { internalRequester, type Scheduler } from "#scheduler";
 import {
   createWatchHub,
@@ -11,6 +11,9 @@ import {
 } from "#watch";
 import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../common/limits.ts";
 
+/** Up to this progress interval, the member's ticks are too far apart to time the first one. */
+const SHORT_INTERVAL_MS = 1_000;
+
 export interface WatchPumpOptions {
   readonly state: { readonly current: { readonly store: WatchedStore } };
   /** The member is quarantined: no event is delivered. */
@@ -19,6 +22,7 @@ export interface WatchPumpOptions {
   readonly fragmentBytesMax: number;
   readonly budgetBytes?: number | undefined;
   readonly clock: Clock;
+  readonly timers: Pick<Timers, "after">;
   readonly scheduler: Scheduler;
   readonly entropy: Entropy;
   /** Reading events from the store failed. */
@@ -64,9 +68,16 @@ export class WatchPump {
 
   openStream(sink: WatchSink): WatchStream {
     // Jitter progress notifications by up to a tenth of the interval (WA-12).
-    const { entropy, progressIntervalMs } = this.#options;
+    const { entropy, progressIntervalMs, clock, timers } = this.#options;
     const share = entropy.bytes(2).readUInt16BE(0) / 0x1_0000;
-    return this.hub.openStream(sink, (share * progressIntervalMs) / 10);
+    const jitterMs = (share * progressIntervalMs) / 10;
+    const stream = this.hub.openStream(sink, jitterMs);
+    if (progressIntervalMs > SHORT_INTERVAL_MS) return stream;
+    const nowMs = clock.monotonicMs();
+    const dueMs = nowMs + progressIntervalMs + jitterMs;
+    this.hub.tickStream(stream, nowMs);
+    timers.after(dueMs - nowMs, () => this.hub.tickStream(stream, dueMs));
+    return stream;
   }
 
   /** Delivers what was just applied, unless a backlog of events is waiting for its turn. */
