@@ -143,7 +143,8 @@ export class ForwardedRequests {
   }
 
   async history(): Promise<string | undefined> {
-    const answer = await this.#request({ method: "GET", target: HISTORY_TARGET });
+    const { dialTimeoutMs: timeoutMs } = this.#context;
+    const answer = await this.#request({ method: "GET", target: HISTORY_TARGET, timeoutMs });
     return answer.status === 404 ? undefined : expected(answer).toString("utf8");
   }
 

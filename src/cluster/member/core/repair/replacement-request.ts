@@ -1,7 +1,7 @@
 /** Sends a quarantined member's request to be replaced. replacements.ts handles it. */
 import { errorText } from "#base";
 import { errors } from "#errors";
-import { parseHistory } from "#integrity";
+import { type History, parseHistory } from "#integrity";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#io";
 import { coverage, EMPTY_LINEAGE, type Lineage, type Permit } from "#lineage";
 import type { Blockage } from "./recovery-state.ts";
@@ -28,15 +28,16 @@ export async function requestReplacement(
 ): Promise<ReplacementOutcome> {
   const refusals: unknown[] = [];
   const hasNothingToLose = permitFor(EMPTY_LINEAGE)?.losesWrites === false;
-  let isUncovered = false;
-  for (const peer of peers) {
+  const histories = await historiesOf(hasNothingToLose ? {} : network, peers, refusals);
+  const isUncovered = [...histories.values()].some(
+    (theirs) => theirs?.hasLeader === true && permitFor(theirs.lineage) === undefined,
+  );
+  for (const [peer, theirs] of histories) {
+    // A peer forwards the request, so its own data must say something about its leader's.
+    if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
+    const permit = permitFor(theirs?.lineage);
+    if (permit === undefined) continue;
     try {
-      const theirs = hasNothingToLose ? undefined : parseHistory(await network.history?.(peer));
-      const permit = permitFor(theirs?.lineage);
-      if (permit === undefined) {
-        isUncovered ||= theirs?.hasLeader === true;
-        continue;
-      }
       const members = await network.replace?.(peer, lost);
       if (members !== undefined) return { kind: "granted", members, permit };
     } catch (error) {
@@ -58,11 +59,23 @@ export async function isCoveredByLeader(
   peers: Iterable<bigint>,
   own: Lineage,
 ): Promise<boolean> {
-  const outcomes = await Promise.allSettled([...peers].map(async (id) => network.history?.(id)));
-  return outcomes.some((outcome) => {
-    const theirs = outcome.status === "fulfilled" ? parseHistory(outcome.value) : undefined;
-    return (
-      theirs?.hasLeader === true && ["holds", "waived"].includes(coverage(theirs.lineage, own))
-    );
-  });
+  return [...(await historiesOf(network, peers, [])).values()].some(
+    (theirs) =>
+      theirs?.hasLeader === true && ["holds", "waived"].includes(coverage(theirs.lineage, own)),
+  );
+}
+
+/** Of the peers that respond, in the order given. The others' errors are added to `failures`. */
+async function historiesOf(
+  network: Pick<PeerNetwork, "history">,
+  peers: Iterable<bigint>,
+  failures: unknown[],
+): Promise<Map<bigint, History | undefined>> {
+  const ask = async (id: bigint) => [id, parseHistory(await network.history?.(id))] as const;
+  const found = new Map<bigint, History | undefined>();
+  for (const outcome of await Promise.allSettled([...peers].map(ask))) {
+    if (outcome.status === "fulfilled") found.set(...outcome.value);
+    else failures.push(outcome.reason);
+  }
+  return found;
 }

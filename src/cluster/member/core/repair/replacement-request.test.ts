@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { permitToGiveUp } from "#lineage";
+import { lineageOf } from "../../../../../test/fixtures/lineage.ts";
+import { requestReplacement } from "./replacement-request.ts";
+
+const peer = (writes: string, hasLeader = true) =>
+  JSON.stringify({ lineage: lineageOf(writes), hasLeader });
+const OLD_RELEASE = undefined;
+
+/** A member with the writes "a:5" asks peers that all grant the request. */
+async function outcomeWith(...histories: (string | undefined)[]): Promise<string> {
+  const outcome = await requestReplacement(
+    { history: async (id) => histories[Number(id)], replace: async () => [] },
+    histories.map((_, at) => BigInt(at)),
+    { id: 9n, peerUrls: [], isLearner: false },
+    (heir) => permitToGiveUp(lineageOf("a:5"), heir),
+  );
+  return outcome.blockage ?? outcome.kind;
+}
+
+test("requestReplacement: the leader lacks a write → no other peer is asked in its place", async () => {
+  assert.equal(await outcomeWith(OLD_RELEASE, peer("a:4 b:9")), "uncovered");
+  assert.equal(await outcomeWith(peer("a:5", false), peer("a:4 b:9")), "uncovered");
+});
+
+test("requestReplacement: one peer lags, or none can be compared → the member is replaced", async () => {
+  assert.equal(await outcomeWith(peer("a:4"), peer("a:5")), "granted");
+  assert.equal(await outcomeWith(OLD_RELEASE, OLD_RELEASE), "granted");
+});
