@@ -55,10 +55,12 @@ export function abridged(lineage: Lineage, limit: number): Lineage {
   const { spans, waived, unnamedUpTo } = lineage;
   // A restore numbers the log from the start, so the higher indexes before it do not count.
   const dropped = spans.length > limit ? spans.slice(-limit - 1).map(({ index }) => index) : [0];
+  // A span can be held up to one index and waived beyond. Half of that would hide what is held.
+  const names = new Set(waived.length > 0 ? spans.slice(0, -limit).map(({ name }) => name) : []);
   return {
     ...lineage,
     spans: spans.slice(-limit),
-    waived: waived.slice(-limit),
+    waived: waived.filter(({ name }) => !names.has(name)).slice(-limit),
     unnamedUpTo: Math.max(unnamedUpTo, Math.min(...dropped)),
   };
 }
