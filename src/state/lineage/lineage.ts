@@ -88,7 +88,8 @@ export function withDecision(lineage: Lineage, { seed, index, waived }: Decision
         ...lineage.waived.filter(({ name }) => !renewed.has(name)),
         ...waived.map((span) => ({ ...span, by })),
       ],
-      unnamedUpTo: Math.min(lineage.unnamedUpTo, index - 1),
+      // A restore can be at index 1, and 0 would say that every write is named.
+      unnamedUpTo: Math.min(lineage.unnamedUpTo, Math.max(1, index - 1)),
     },
     SPANS_MAX,
   );
