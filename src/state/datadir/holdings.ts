@@ -49,8 +49,10 @@ export async function inspectHoldings(
   { disk, paths }: DataPlace,
   openReadOnly: (directory: string) => Promise<Backend>,
 ): Promise<Holdings> {
+  // A crash between the two renames of an install leaves only the new store.
+  const directory = (await disk.exists(paths.store)) ? paths.store : paths.incoming;
   try {
-    return await closing(openReadOnly(paths.store), (store) =>
+    return await closing(openReadOnly(directory), (store) =>
       readHoldings(disk, paths.wal, store).catch((error: unknown) => {
         if (!(error instanceof WalCorrupt)) throw error;
         return holdingsOf(LineageRecorder.open(store), [], 0);

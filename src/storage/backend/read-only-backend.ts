@@ -12,7 +12,7 @@ import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./erro
 import { type BinaryDatabase, type Environment, environmentSize } from "./lmdb-env.ts";
 import { readApplied, readRecord, recordSize, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
-import { checkFile } from "./page-check.ts";
+import { checkFile, type PageCheck } from "./page-check.ts";
 import type {
   AppliedPoint,
   Backend,
@@ -46,15 +46,19 @@ export function storeFileOf(directory: string, sequence: number): string {
 
 /**
  * Opens the existing store in `directory`. Rejects with BackendFailed if it cannot be opened, and
- * with CorruptRecord or DamagedTable if its rows are corrupt.
+ * with CorruptRecord or DamagedTable if its rows are corrupt. A caller that reads no key may
+ * ask for the quick `check`.
  */
-export async function openStoreReadOnly(directory: string): Promise<Backend> {
+export async function openStoreReadOnly(
+  directory: string,
+  check: PageCheck = "whole",
+): Promise<Backend> {
   const sequence = newestSequence(readdirSync(directory));
   if (sequence === undefined) throw new BackendFailed(`no store in ${directory}`, "ENOENT");
   const path = storeFileOf(directory, sequence);
   let environment: Environment;
   try {
-    checkFile(path, "whole");
+    checkFile(path, check);
     environment = openStoreEnvironment(path, "read");
   } catch (error) {
     const { message } = error as Error;

@@ -200,7 +200,7 @@ export class ProcessHost implements MemberHost {
     const { dataDirectory, walDirectory } = this.#options.config;
     return inspectHoldings(
       { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) },
-      openStoreReadOnly,
+      (directory) => openStoreReadOnly(directory, "structure"),
     );
   }
 
