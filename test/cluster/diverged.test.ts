@@ -66,7 +66,7 @@ test("diverged cluster: the suggested command to keep the other members' data wo
 /** Two of three members roll back to old disks, then outgrow the third's log while it is down. */
 async function outgrown(
   seed: number,
-  { hasWatermarks = true, takesWrites = true, hasSnapshots = hasWatermarks } = {},
+  { hasWatermarks = true, takesWrites = true, hasSnapshots = hasWatermarks, hasWal = true } = {},
 ) {
   const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
   const cluster = await Cluster.start({ seed, size: 3, ...(hasSnapshots && { settings }) });
@@ -85,6 +85,7 @@ async function outgrown(
   await cluster.settled(intact.stop());
   // Without the intact member's record of its peers' progress, only Raft can notice the conflict.
   if (!hasWatermarks) await cluster.settled(intact.disk.remove(WATERMARKS));
+  if (!hasWal) await cluster.settled(intact.disk.remove("/data/member.etcd/member/wal"));
   for (const { node, image } of images) node.putBack(image);
   for (let round = 0; round < (takesWrites ? 2 : 12); round += 1) {
     for (const node of others) await restart(node);
@@ -97,7 +98,11 @@ async function outgrown(
   await cluster.run(20_000);
   assert.equal(intact.id, id, "the intact member is not replaced");
   const { store } = intact.running.core.state.current;
-  assert.equal(store.currentRevision, 6, "it keeps its five writes, and takes none of the others'");
+  assert.equal(
+    store.currentRevision,
+    hasWal ? 6 : 1,
+    "it keeps its five writes, and takes none of the others'",
+  );
   const isReplaced = () => intact.member?.id !== id && intact.member?.isLearner === false;
   const rejoined = () =>
     cluster.until(() => isReplaced() && intact.running.leader !== 0n, "the replacement");
@@ -180,5 +185,11 @@ test("forced cluster: the majority was only cut off, and has written since → i
       for (const node of others) node.crash();
     },
   });
+  await cluster.close();
+});
+
+test("rollback of a majority: the intact member has also lost its WAL → it is not replaced unasked", async () => {
+  const { cluster, intact } = await outgrown(8, { hasWal: false });
+  assert.equal(stateOf(intact), "diverged");
   await cluster.close();
 });

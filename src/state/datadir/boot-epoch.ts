@@ -4,6 +4,8 @@
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
+import { LINEAGE, type Lineage } from "#lineage";
+import { matches } from "#schema";
 import type { BootEpoch } from "#wire";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
@@ -54,6 +56,8 @@ export interface StoredBootEpoch extends BootEpoch {
   readonly lost?: string;
   readonly lostReason?: Loss["reason"];
   readonly wasVoter?: boolean;
+  /** The writes of the store that was moved aside because its WAL was lost. */
+  readonly heldWrites?: Lineage | undefined;
 }
 
 export function withBoot(stored: StoredBootEpoch, lastIndex: number): StoredBootEpoch {
@@ -108,7 +112,7 @@ export async function readBootEpoch(
 function parseBootEpoch(text: string | undefined): StoredBootEpoch | undefined {
   if (text === undefined) return undefined;
   const parsed = parseJsonObject(text);
-  const { epoch, nonce, base, boots, lost, wasVoter } = parsed ?? {};
+  const { epoch, nonce, base, boots, lost, wasVoter, heldWrites } = parsed ?? {};
   if (!isU32(epoch) || !isU32(nonce) || !isU32(base)) return undefined;
   const lostReason = LOSS_REASONS.find((reason) => reason === parsed?.["lostReason"]);
   return {
@@ -119,6 +123,7 @@ function parseBootEpoch(text: string | undefined): StoredBootEpoch | undefined {
     ...(typeof lost === "string" && { lost }),
     ...(lostReason !== undefined && { lostReason }),
     ...(wasVoter === true && { wasVoter }),
+    ...(matches(LINEAGE, heldWrites) && { heldWrites }),
   };
 }
 

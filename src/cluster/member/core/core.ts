@@ -194,7 +194,7 @@ function openReplication(base: Base): Replication {
     negotiation,
     replicas,
     alarms: new AlarmRaiser(parts),
-    writes: new OwnWrites(parts),
+    writes: new OwnWrites({ ...parts, heldWrites: base.recovered.boot.stored.heldWrites }),
   };
 }
 

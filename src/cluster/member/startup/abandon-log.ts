@@ -6,11 +6,13 @@
  * Each step is durable before the next: record the loss in the boot epoch file, move store and WAL
  * aside, create an empty WAL. After a crash between the steps, the next start repeats them.
  */
+import type { Backend } from "#backend";
 import type { EventLog } from "#integrity";
 import {
   type DataDirectory,
   DataDirectoryError,
   bootEpochPaths,
+  inspectHoldings,
   readBootEpoch,
   readPeers,
   setLogAside,
@@ -34,6 +36,7 @@ export interface AbandonLogOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly paths: DataDirectory;
+  readonly openBackend: (directory: string) => Promise<Backend>;
   readonly walOptions: WalOptions;
   readonly eventLog: EventLog;
 }
@@ -48,14 +51,18 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   const at = bootEpochPaths(paths);
   const bootEpoch = await bootEpochOf(disk, at.bootEpoch, clock);
   const lost = bootEpoch.lost ?? cause.message;
-  await writeBootEpoch(disk, at.bootEpoch, { ...bootEpoch, lost });
+  // The member is replaced only by a leader that has the writes of the store.
+  const hasStore = await disk.exists(paths.store);
+  const found = hasStore ? await inspectHoldings(options, options.openBackend) : undefined;
+  const heldWrites = bootEpoch.heldWrites ?? found?.committed;
+  await writeBootEpoch(disk, at.bootEpoch, { ...bootEpoch, lost, heldWrites });
   eventLog.note({
     kind: "damage",
     found: lost,
     why: "without its WAL, this member's votes and acknowledgements are unknown",
     done: "moving store and WAL aside, and asking the leader to replace this member",
   });
-  if (await disk.exists(paths.store)) await setStoreAside(disk, paths, permitWithoutData());
+  if (hasStore) await setStoreAside(disk, paths, permitWithoutData());
   await setLogAside(disk, paths, permitWithoutData());
   const metadata = { nodeId: known.id, clusterId: known.clusterId };
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();

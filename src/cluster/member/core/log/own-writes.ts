@@ -10,6 +10,8 @@ const RECENT_BYTES_MAX = 1024 * 1024;
 export interface OwnWritesOptions {
   readonly state: CurrentState<"machine">;
   readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
+  /** The writes of a store that was moved aside with its corrupt WAL. They still count. */
+  readonly heldWrites: Lineage | undefined;
   readonly raft: { readonly committed: number };
 }
 
@@ -35,7 +37,8 @@ export class OwnWrites {
   }
 
   #read(bytesMax: number): KnownHoldings {
-    const { state, storage, raft } = this.#options;
+    const { state, storage, raft, heldWrites } = this.#options;
+    if (heldWrites !== undefined) return { committed: heldWrites, logged: heldWrites };
     const { appliedIndex, lineage } = state.current.machine;
     const last = storage.lastIndex();
     const found = appliedIndex < last ? storage.entries(appliedIndex + 1, last + 1, bytesMax) : [];
