@@ -8,7 +8,7 @@ import { SimulatedDisk } from "#fakes";
 import { locationAt } from "../../../test/fixtures/backup.ts";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
+import { nameLineageFile, nameSnapshotFile, nameSegmentFile } from "./names.ts";
 
 /** Creates empty files: planning uses only their names. */
 async function locationWith(files: Readonly<Record<string, readonly string[]>>) {
@@ -335,5 +335,21 @@ test("locatePlan: a time before all backups, with a restore in between → names
   await assert.rejects(
     locatePlan(locationAt(disk, "/b"), { timeMs: 50_000 }),
     /the oldest backup in \/b\/aa-1 /,
+  );
+});
+
+test("locatePlan: another history's lineage cannot be read → only a named incarnation is restored", async () => {
+  const disk = await locationWith({
+    "/b/aa-1": [snapshot(100), nameLineageFile(100_000, 100)],
+    "/b/bb-1": [snapshot(10, 600_000)],
+  });
+  const open = disk.open.bind(disk);
+  const failure = Object.assign(new Error("input/output error"), { code: "EIO" });
+  disk.open = (path, mode) =>
+    path.includes("lineage") ? Promise.reject(failure) : open(path, mode);
+  await assert.rejects(locatePlan(locationAt(disk, "/b"), {}), { code: "EIO" });
+  assert.equal(
+    (await locatePlan(locationAt(disk, "/b"), { incarnation: "bb" })).directory,
+    "/b/bb-1",
   );
 });

@@ -62,8 +62,13 @@ export async function locatePlan(
   listing?: Listing,
 ): Promise<RestorePlan & { readonly histories: readonly BackupHistory[] }> {
   const chains = await chainsIn(location, target, listing);
-  const histories = await historiesOf(location.store, chains);
-  const eligible = withChains(histories, await eligibleChains(location, chains, target));
+  const wanted = await eligibleChains(location, chains, target);
+  // An unreadable file of another history must not prevent the restore of one that is named.
+  const histories = await historiesOf(location.store, chains).catch((error: unknown) => {
+    if (target.incarnation === undefined) throw error;
+    return historiesOf(location.store, wanted);
+  });
+  const eligible = withChains(histories, wanted);
   const { chosen: heir, objection } = chooseHistory(eligible);
   // Related incarnations have revisions of their own, so a revision chooses among them.
   const isNamed =
