@@ -36,6 +36,11 @@ export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 /** A stream idle for this long is closed (PE-34). Link heartbeats are sent at a third of it. */
 export const READ_TIMEOUT_MS = 5_000;
 export const WRITE_TIMEOUT_MS = 5_000;
+/**
+ * A stream is replaced after this many of TCP's retransmission timeouts in a row. They take 0.6 s
+ * on a local network, and grow with the round trip.
+ */
+export const RETRANSMISSIONS_MAX = 2;
 /** Connecting may take this much longer than an election timeout (PE-35). */
 export const DIAL_TIMEOUT_MS = 1_000;
 /** Minimum interval between dials of one stream (PE-35). */

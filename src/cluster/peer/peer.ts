@@ -248,6 +248,22 @@ export class Peer {
     this.#message?.tick(nowMs);
   }
 
+  /** Messages then go by POST, on connections that this member dials, until the peer redials. */
+  replaceDeadStreams(): void {
+    const { timers, writeTimeoutMs } = this.#context;
+    for (const writer of [this.#msgapp, this.#message]) {
+      if (writer?.isUndelivered !== true) continue;
+      // Proposals are never sent twice, so those on the stream keep their chance to arrive.
+      writer.end();
+      timers.after(writeTimeoutMs, () => writer.close());
+      this.#detach(writer, "the peer's host acknowledges no data");
+    }
+  }
+
+  get hasDialled(): boolean {
+    return this.#message !== undefined;
+  }
+
   probe(): void {
     if (this.#readers.length > 0) void this.#prober.probe();
   }

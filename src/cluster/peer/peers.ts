@@ -68,6 +68,9 @@ class Network implements PeerNetwork {
         const nowMs = clock.monotonicMs();
         for (const peer of this.#peers.values()) peer.tick(nowMs);
       }),
+      timers.every(context.electionTimeoutMs / 2, () => {
+        for (const peer of this.#peers.values()) peer.replaceDeadStreams();
+      }),
       timers.every(PROBE_PERIOD_MS, () => {
         for (const peer of this.#peers.values()) peer.probe();
       }),
@@ -190,6 +193,10 @@ class Network implements PeerNetwork {
 
   connectedSinceMs(id: bigint): number | undefined {
     return this.#peers.get(id)?.activeSinceMs;
+  }
+
+  isDialledBy(id: bigint): boolean {
+    return this.#peers.get(id)?.hasDialled ?? false;
   }
 
   roundTripMs(id: bigint): number | undefined {

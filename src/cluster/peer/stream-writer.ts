@@ -11,6 +11,7 @@ import type { Message } from "#wire";
 import { type FrameEncoder, frameEncoder, type StreamKind } from "./frame-encoder.ts";
 import {
   FLUSH_BYTES,
+  RETRANSMISSIONS_MAX,
   STREAM_QUEUE_BYTES_MAX,
   STREAM_QUEUE_MESSAGES_MAX,
   YIELD_BYTES,
@@ -155,6 +156,11 @@ export class StreamWriter {
     }
     const timeoutMs = this.#options.writeTimeoutMs ?? WRITE_TIMEOUT_MS;
     if (nowMs - this.#stuckSinceMs >= timeoutMs) this.#fail(`write blocked for ${timeoutMs} ms`);
+  }
+
+  /** The kernel still accepts writes then, and for minutes if they are small. */
+  get isUndelivered(): boolean {
+    return (this.#options.response.retransmissions ?? 0) >= RETRANSMISSIONS_MAX;
   }
 
   get bufferedBytes(): number {

@@ -56,6 +56,8 @@ export interface HttpStreamResponse {
   write(bytes: Buffer): boolean;
   /** Bytes not yet handed to the kernel. */
   readonly bufferedBytes: number;
+  /** TCP's retransmission timeouts since data was last acknowledged, if that is known. */
+  readonly retransmissions?: number;
   end(): void;
   destroy(): void;
 }

@@ -188,6 +188,8 @@ export interface PeerNetwork {
   releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic time since which the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
+  /** Whether that member has a working connection to this one's peer port. */
+  isDialledBy?(id: bigint): boolean;
   /** See `PeerMetrics.baseRoundTripMs`. If absent, all members count as near. */
   roundTripMs?(id: bigint): number | undefined;
   /** Whether the member is connected and runs Holdfast, or the first dial to it is under way. */

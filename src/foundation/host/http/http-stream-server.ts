@@ -10,6 +10,7 @@ import type {
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";
+import { retransmissionsOf } from "../net/retransmissions.ts";
 import { peerOf } from "../net/socket-connection.ts";
 
 export interface HttpStreamServerOptions {
@@ -117,6 +118,11 @@ class StreamResponse implements HttpStreamResponse {
 
   get bufferedBytes(): number {
     return this.#answer.writableLength;
+  }
+
+  get retransmissions(): number {
+    const { socket } = this.#answer;
+    return socket === null ? 0 : retransmissionsOf(socket);
   }
 
   end(): void {

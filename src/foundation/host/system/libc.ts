@@ -8,6 +8,7 @@ export const O_CLOEXEC = 0o2000000;
 const SIGNATURES = {
   socket: "int socket(int, int, int)",
   sendto: "long sendto(int, const void *, size_t, int, const void *, unsigned int)",
+  getsockopt: "int getsockopt(int, int, int, void *, void *)",
   prctl: "int prctl(int, unsigned long, unsigned long, unsigned long, unsigned long)",
   waitid: "int waitid(int, unsigned int, void *, int)",
   pipe2: "int pipe2(void *, int)",
