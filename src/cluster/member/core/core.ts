@@ -9,6 +9,7 @@ import type { ClusterOrigin, PeerNetwork } from "#io";
 import { Scheduler } from "#scheduler";
 import { RangeReader } from "#wal";
 import { AlarmRaiser } from "./cluster/alarm-raiser.ts";
+import { BlockedLeader } from "./cluster/blocked-leader.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { Elections } from "./cluster/elections.ts";
 import { Negotiation } from "./cluster/negotiation.ts";
@@ -80,6 +81,7 @@ interface Membership extends Replication {
 export interface Core extends Membership {
   readonly barrier: ReadBarrier;
   readonly serving: Serving;
+  readonly blockedLeader: BlockedLeader;
   readonly obsoleteEntries: ObsoleteEntries;
   readonly snapshots: Snapshots;
   readonly maintenance: Maintenance;
@@ -118,6 +120,7 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     reads,
     barrier: new ReadBarrier(parts),
     serving: new Serving({ ...parts, isCatchingUp: () => isCatchingUp(parts) }),
+    blockedLeader: new BlockedLeader(parts),
     obsoleteEntries: new ObsoleteEntries({ ...parts, durable }),
     maintenance: new Maintenance({ ...parts, snapshots }),
   };

@@ -121,6 +121,7 @@ export class Runner {
         for (const feature of this.#features) feature.leaderChanged?.();
         cluster.leaderChanged();
         serving.leaderChanged();
+        this.#core.forwarder.leaderChanged();
       },
       evidence: (evidence) => repair.evidence(evidence),
       followerAnswered: (message) => {
@@ -173,6 +174,7 @@ export class Runner {
     driver.changes.expire(deadlineMs);
     driver.reads.tick(nowMs, deadlineMs, (atMs) => cluster.leadership.timeoutError(atMs));
     cluster.tick(nowMs, deadlineMs);
+    core.blockedLeader.tick(nowMs);
     // Before repair, which must not clear a NOSPACE alarm that the memory limit needs.
     this.#ports.memory?.tick();
     core.repair.tick(nowMs, this.loop);

@@ -167,17 +167,19 @@ test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers l
   monitor.tick(0);
   raft.committed = 20;
   monitor.tick(100);
-  monitor.tick(1_900);
+  monitor.tick(900);
   assert.deepEqual(state.done, []);
-  monitor.tick(2_100);
+  monitor.tick(1_100);
   assert.deepEqual(state.done.splice(0), ["slow disk", "transfer leadership"]);
+  raft.ownMatch += 1;
+  monitor.tick(1_200);
   monitor.tick(4_000);
   assert.deepEqual(state.done, [], "the others' disks may be the same one");
   raft.ownMatch = 20;
   monitor.tick(70_000);
   raft.committed = 30;
   monitor.tick(71_000);
-  monitor.tick(74_000);
+  monitor.tick(72_000);
   assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
   monitor.close();
 });
@@ -205,5 +207,13 @@ test("DiskMonitor: a slow write causes no transfer on a follower, or while the c
   raft.committed = 50;
   for (let nowMs = 10_000; nowMs < 20_000; nowMs += 500) monitor.tick(nowMs);
   assert.deepEqual(state.done, []);
+  monitor.close();
+});
+
+test("DiskMonitor: a transfer fails while the same write is pending → it is tried again", () => {
+  const { monitor, raft, state } = setUp();
+  raft.committed = 20;
+  for (const nowMs of [0, 1_000, 2_900, 3_000]) monitor.tick(nowMs);
+  assert.deepEqual(state.done, ["slow disk", "transfer leadership", "transfer leadership"]);
   monitor.close();
 });

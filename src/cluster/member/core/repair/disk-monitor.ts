@@ -8,8 +8,12 @@ import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 
-/** A leader whose disk stalls for this many election timeouts transfers leadership. */
-const SLOW_ELECTION_TIMEOUTS = 2;
+/** A leader gives way if its followers have stored more for this many election timeouts, */
+const BEHIND_ELECTION_TIMEOUTS = 1;
+/** or if requests have waited for its disk for this many, although the others may be as slow. */
+const BLOCKING_ELECTION_TIMEOUTS = 2;
+/** A transfer is tried again after this many, if the same write is still pending. */
+const RETRY_ELECTION_TIMEOUTS = 2;
 /** Minimum time between transfers, since the members may share one slow disk. */
 const TRANSFER_INTERVAL_MS = 60_000;
 /** How long to keep clearing NOSPACE under a leader: a timed-out alarm proposal may yet commit. */
@@ -92,9 +96,16 @@ export class DiskMonitor {
 
   #watchLeader(nowMs: number): void {
     const { electionTimeoutMs, eventLog, isAlone } = this.#options;
-    const sinceMs = Math.min(this.#behindSinceMs(nowMs), this.#blockingSinceMs(nowMs));
-    const heldMs = nowMs - sinceMs;
-    if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
+    const behindMs = nowMs - this.#behindSinceMs(nowMs);
+    const heldMs = Math.max(behindMs, nowMs - this.#blockingSinceMs(nowMs));
+    const isSlow =
+      behindMs >= BEHIND_ELECTION_TIMEOUTS * electionTimeoutMs ||
+      heldMs >= BLOCKING_ELECTION_TIMEOUTS * electionTimeoutMs;
+    if (!isSlow || isAlone()) return;
+    const triedMs = nowMs - this.#transferredAtMs;
+    if (triedMs < behindMs && triedMs >= RETRY_ELECTION_TIMEOUTS * electionTimeoutMs) {
+      return this.#transferLeadership();
+    }
     if (!this.#mayTransfer) return;
     const { committed, ownMatch } = this.#options.raft;
     eventLog.note({

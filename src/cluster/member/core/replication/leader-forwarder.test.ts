@@ -9,7 +9,7 @@ import type { Waiter } from "../common/types.ts";
 const TIMEOUT_MS = 7_000;
 
 /** Member 1. `world` sets the leader, and the local and remote answers. */
-function setUp() {
+function setUp(isRepeatable = false) {
   const time = new ManualTime();
   const answers: string[] = [];
   const asked: bigint[] = [];
@@ -31,6 +31,7 @@ function setUp() {
     isStopped: () => world.isStopped,
   });
   const request: LeaderRequest<string> = {
+    isRepeatable,
     here: (waiter) => (world.leader === 1n ? world.here(waiter) : false),
     there: (leader) => {
       asked.push(leader);
@@ -50,7 +51,7 @@ function setUp() {
       await heard();
     }
   };
-  return { answers, asked, world, ask, heard, advance };
+  return { answers, asked, world, forwarder, ask, heard, advance };
 }
 
 test("LeaderForwarder: the leader answers locally, and a follower forwards (LE-04)", async () => {
@@ -159,4 +160,19 @@ test("LeaderForwarder: refuses requests over the limit, and accepts later ones (
   assert.equal(answers.length, FORWARDED_REQUESTS_MAX + 1);
   ask();
   assert.equal(answers.at(-1), "here");
+});
+
+test("LeaderForwarder: a silent leader is replaced → only a repeatable request goes to the new one", async () => {
+  for (const isRepeatable of [true, false]) {
+    const { answers, world, forwarder, ask, heard, advance } = setUp(isRepeatable);
+    const old = Promise.withResolvers<string>();
+    Object.assign(world, { leader: 2n, there: () => old.promise });
+    ask();
+    Object.assign(world, { leader: 3n, there: () => Promise.resolve("new") });
+    forwarder.leaderChanged();
+    await advance(FORWARD_RETRY_MS);
+    old.resolve("old");
+    await heard();
+    assert.deepEqual(answers, [isRepeatable ? "new" : "old"]);
+  }
 });

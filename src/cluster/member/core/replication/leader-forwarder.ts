@@ -22,11 +22,15 @@ export interface LeaderRequest<T> {
   /** Answers locally. Returns false if this member is not the leader, or is not ready yet. */
   here(waiter: Waiter<T>): boolean;
   there(leader: bigint): Promise<T>;
+  /** It may run twice, so it goes to a new leader without waiting for a silent old one. */
+  readonly isRepeatable?: boolean;
 }
 
 export class LeaderForwarder {
   readonly #options: LeaderForwarderOptions;
   #open = 0;
+  /** The repeatable requests that await a response, each with the leader that has it. */
+  readonly #repeatable = new Set<{ readonly leader: bigint; readonly retry: () => void }>();
 
   constructor(options: LeaderForwarderOptions) {
     this.#options = options;
@@ -60,9 +64,27 @@ export class LeaderForwarder {
     if (request.here(answer)) return;
     const leader = this.#options.leader();
     if (leader === NONE || leader === this.#options.id) return answer.refused(errors.NoLeader);
-    request.there(leader).then(answer.done, (error: unknown) => {
-      answer.refused(error instanceof EtcdError ? error : errors.NoLeader);
-    });
+    const sent = { leader, retry: () => answer.refused(errors.NotLeader) };
+    if (request.isRepeatable) this.#repeatable.add(sent);
+    const isAwaited = (): boolean => !request.isRepeatable || this.#repeatable.delete(sent);
+    request.there(leader).then(
+      (result) => {
+        if (isAwaited()) answer.done(result);
+      },
+      (error: unknown) => {
+        if (isAwaited()) answer.refused(error instanceof EtcdError ? error : errors.NoLeader);
+      },
+    );
+  }
+
+  leaderChanged(): void {
+    const leader = this.#options.leader();
+    if (leader === NONE) return;
+    for (const sent of this.#repeatable) {
+      if (sent.leader === leader) continue;
+      this.#repeatable.delete(sent);
+      sent.retry();
+    }
   }
 
   /** The error that ends the retries, or undefined to retry. */

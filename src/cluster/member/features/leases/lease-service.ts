@@ -92,6 +92,7 @@ export class LeaseService implements MemberLeases {
       {
         here: (answer) => this.renewHere(leaseId, answer),
         there: (leader) => network.keepAlive(leader, leaseId),
+        isRepeatable: true,
       },
       {
         done: (ttlSeconds) => waiter.done(ttlSeconds),
@@ -143,6 +144,7 @@ export class LeaseService implements MemberLeases {
       {
         here: (answer) => this.timesHere(leaseId, withKeys, answer, requester),
         there: (leader) => network.leaseTimes(leader, leaseId, withKeys),
+        isRepeatable: true,
       },
       waiter,
     );
