@@ -1,6 +1,6 @@
 /** The findings that need only one member: each is raised by its cause, and cleared as it says. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -215,4 +215,13 @@ test("findings: the only member's store is corrupt → corrupt-member, until it 
     },
   });
   assert.deepEqual(await keysOf(member), [key]);
+});
+
+test("findings: the key of --auth-token is gone under a running member", async (t) => {
+  const path = join(temporaryDirectory(), "jwt.key");
+  const write = () => writeFileSync(path, "k".repeat(32));
+  write();
+  const flags = [`--auth-token=jwt,sign-method=HS256,priv-key=${path}`];
+  const { operator } = await started(t, { flags });
+  await prove(operator, "m1 token-key-unusable", { cause: () => rmSync(path), remedy: write });
 });

@@ -77,7 +77,7 @@ const FINDINGS: readonly (readonly [RegExp, ...string[]])[] = [
   [/^audit-log$/, "audit-log-failing", "audit-log-not-rotated"],
   [/^log-outputs$/, "log-output-failing"],
   [/^backup-location$/, "backup-failing"],
-  [/^auth-token$/, "standby-unfit"],
+  [/^auth-token$/, "token-key-unusable"],
   [/^cluster-secret-file$/, "secret-file-unusable"],
   [/(cert|key|ca|crl)-file$/, "tls-files-unusable"],
 ];
@@ -90,19 +90,14 @@ const STORE_FINDINGS: Readonly<Record<string, readonly string[]>> = {
   wrong: ["data-directory-lost"],
 };
 
-/** The files that a host reads share a mount, and hang together. */
-const OF_ITS_MOUNT = ["secret-file-unusable", "tls-files-unusable"];
 const ANY_OWN = STATE_NAMES.filter((code) => !OF_THE_MACHINE.includes(code));
 
 const isOfStore = (name: string): boolean => name === "data-dir" || name === "wal-dir";
 
-function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Expectation {
+function expectedOfPath(site: Site, { name, fault, role }: Cell): Expectation {
   if (fault === "slow") {
     const hasWal = name === (has(site, "wal-disk") ? "wal-dir" : "data-dir");
     return hasWal && role !== "standby" ? { codes: ["slow-disk"] } : ONLY_SLOWER;
-  }
-  if (name === "auth-token" && role !== "standby" && !isAtStart) {
-    return { excuse: "A member reads the key only when it starts.", codes: OF_ITS_MOUNT };
   }
   if (name === "log-outputs" && role === "standby") {
     return { excuse: "A standby may have no line to write.", codes: ["log-output-failing"] };

@@ -25,6 +25,12 @@ export const SETTING_STATES = {
       "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
+  "token-key-unusable": ({ failure }: Facts<{ failure: string }>) =>
+    warning(
+      failure,
+      "it runs on the key that it read at its start, and cannot restart",
+      "put back the key of --auth-token, which needs no restart",
+    ),
   "tls-files-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,

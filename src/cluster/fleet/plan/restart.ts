@@ -76,7 +76,7 @@ export function nextRestart(view: FleetView): Plan | undefined {
     return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
   }
   if (reportOf(current)?.cannotRestart === true) {
-    const cause = "its secret or TLS files are unusable, as `holdfast health` explains";
+    const cause = "its secret, token key or TLS files are unusable, as `holdfast health` explains";
     return stop(restart, `${current.name} could not start again: ${cause}`);
   }
   const followers = votersOf(view).filter(({ isLeader }) => !isLeader);

@@ -25,6 +25,7 @@ import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { StandbyHealth } from "../health/standby-health.ts";
+import { TokenKey } from "../health/token-key.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
@@ -54,6 +55,7 @@ export class ProcessHost implements MemberHost {
   readonly fail: (error: Error) => void;
   readonly #options: ProcessHostOptions;
   readonly #backupProbe: BackupProbe;
+  readonly #tokenKey: TokenKey;
   #standbyPorts: ClientPorts | undefined;
   #standbyHealth: StandbyHealth | undefined;
   /** Of the client ports that were bound last. */
@@ -65,6 +67,7 @@ export class ProcessHost implements MemberHost {
     this.restart = options.restart;
     this.fail = options.fail;
     const { config, logger } = options;
+    this.#tokenKey = new TokenKey(config);
     this.#backupProbe = new BackupProbe({
       clock: systemClock,
       restoreFrom: config.flags["initial-restore-from"],
@@ -164,6 +167,7 @@ export class ProcessHost implements MemberHost {
       ports,
       peerPorts,
       clusterId,
+      tokenKey: this.#tokenKey,
       neighbors: () => agent().neighborNames,
       logger,
     });
@@ -184,7 +188,9 @@ export class ProcessHost implements MemberHost {
 
   get cannotRestart(): boolean {
     const { secret, tls, diallingTls } = this.#options.peerPorts;
-    return [secret, tls, diallingTls, this.#clientTls].some(
+    // For the next report.
+    void this.#tokenKey.refresh();
+    return [secret, tls, diallingTls, this.#clientTls, this.#tokenKey].some(
       (files) => files?.failure !== undefined,
     );
   }

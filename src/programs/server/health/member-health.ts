@@ -14,7 +14,7 @@ import { hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, releaseText, waitAtMost } from "#io";
 import type { AuthSettings } from "#member";
 import { MemberStateReader } from "#metrics-and-probes";
-import type { Finding } from "#runbook";
+import { diagnose, type Finding } from "#runbook";
 import { alarmName } from "#wire";
 import { FLAG_BY_NAME } from "../config/flag-table.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
@@ -25,10 +25,13 @@ import { healthMetrics } from "../metrics/health-metrics.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { HostReporter, type RoleState } from "./host-reporter.ts";
 import { SharedRevocations } from "./revocations.ts";
+import { TokenKey } from "./token-key.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** A stop waits this long for the revocations to be saved. */
 const CLOSE_MS = 500;
+/** A report waits this long for the key of --auth-token to be read. */
+const KEY_WAIT_MS = 200;
 
 /** What needs no member. */
 export interface PreparedHealth {
@@ -88,11 +91,13 @@ class MemberHealth {
   /** Of the last background round; undefined before the first. */
   clusterFindings: readonly Finding[] | undefined;
   readonly #options: MemberHealthOptions;
+  readonly #tokenKey: TokenKey;
   #wasLost = false;
 
   constructor(options: MemberHealthOptions) {
     this.#options = options;
     const { host, place, member, standbys, peers, revocations, logger } = options;
+    this.#tokenKey = new TokenKey(host.config);
     const electionTimeoutMs = host.config.flags["election-timeout"];
     const serverVersion = serverVersionOf(host.config.minorVersion);
     const timers = systemTimers;
@@ -154,11 +159,14 @@ class MemberHealth {
 
   async #roleState(state: MemberStateReader): Promise<RoleState> {
     const { member, findings } = this.#options;
+    await waitAtMost(systemTimers, KEY_WAIT_MS, this.#tokenKey.refresh());
+    const { failure } = this.#tokenKey;
+    const ofKey = failure ? [diagnose("token-key-unusable", { name: member.name, failure })] : [];
     return {
       member: { ...(await state.read()), peerUrls: advertisedPeerUrls(this.#options) },
       incarnation: member.incarnation,
       faults: member.findings(),
-      findings: (isRoot) => [...findings(isRoot), ...member.warnings(isRoot)],
+      findings: (isRoot) => [...findings(isRoot), ...member.warnings(isRoot), ...ofKey],
     };
   }
 

@@ -2,10 +2,9 @@
 import { errorText } from "#base";
 import { requireSpaceForStore, WriteCheck } from "#datadir";
 import type { Reporter } from "#health";
-import { FileCheck, hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
-import { type Logger, type Timer, type TokenSigner, waitAtMost } from "#io";
+import { FileCheck, hostDisk, systemClock, systemTimers } from "#host";
+import { type Logger, type Timer, waitAtMost } from "#io";
 import { failing, type Finding } from "#runbook";
-import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { agentWarnings, tlsFileWarnings } from "../features/settings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
@@ -15,18 +14,20 @@ import { HostReporter } from "./host-reporter.ts";
 import { IdleOutput } from "./idle-output.ts";
 import { placeOf } from "./place.ts";
 import { OwnRevocations } from "./revocations.ts";
+import type { TokenKey } from "./token-key.ts";
 
 const PERIOD_MS = 5_000;
 /** Neither the first report nor the start of a member waits longer for a disk that hangs. */
 const WAIT_MS = 1_000;
 /** A host is cut off once no other has responded at this many checks in a row. */
 const ALONE_CHECKS = 3;
-const START_PATHS = "--data-dir, --witness-dir or the key of --auth-token";
+const START_PATHS = "--data-dir or --witness-dir";
 
 export interface StandbyHealthOptions {
   readonly config: ServerConfig;
   readonly ports: Pick<ClientPorts, "tls">;
   readonly peerPorts: Pick<PeerPorts, "diallingTls" | "secret" | "tls">;
+  readonly tokenKey: TokenKey;
   readonly clusterId: () => string | undefined;
   /** The names of the other hosts that respond. */
   readonly neighbors: () => readonly string[];
@@ -45,12 +46,10 @@ export class StandbyHealth {
   readonly #backups: IdleOutput | undefined;
   #aloneChecks = 0;
   #lastNeighbors: readonly string[] = [];
-  /** As a member would read it now. */
-  #signer: TokenSigner | undefined;
 
   constructor(options: StandbyHealthOptions) {
     this.#options = options;
-    const { config, ports, peerPorts, clusterId } = options;
+    const { config, ports, peerPorts, clusterId, tokenKey } = options;
     const { dataDirectory, walDirectory, audit, flags } = config;
     if (audit?.path !== undefined) this.#audit = new IdleOutput("audit-log", audit.path, "file");
     if (flags["witness-dir"])
@@ -59,14 +58,14 @@ export class StandbyHealth {
     this.#writes = new WriteCheck(hostDisk, [dataDirectory, walDirectory ?? []].flat(), 0);
     this.#timer = systemTimers.every(PERIOD_MS, () => this.#tick());
     this.#tick();
-    const signer = (): TokenSigner | undefined => this.#signer;
-    const isChecked = waitAtMost(systemTimers, WAIT_MS, this.#start.run());
+    const checks = Promise.all([this.#start.run(), tokenKey.refresh()]);
+    const isChecked = waitAtMost(systemTimers, WAIT_MS, checks);
     const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
     this.reporter = new HostReporter({
       host: {
         ...{ config, isAgent: true, diallingTls: peerPorts.diallingTls, ...tls },
         get signer() {
-          return signer();
+          return tokenKey.signer;
         },
       },
       revocations: new OwnRevocations({ ...tls, name: config.name }),
@@ -80,6 +79,7 @@ export class StandbyHealth {
   get unfitness(): string | undefined {
     return (
       this.#writes.problem(systemClock.monotonicMs()) ??
+      this.#options.tokenKey.failure ??
       this.#start.failure ??
       this.#audit?.refusal ??
       this.#options.ports.tls?.failure ??
@@ -106,17 +106,15 @@ export class StandbyHealth {
     if (neighbors.length > 0) this.#lastNeighbors = neighbors;
     this.#writes.tick(systemClock.monotonicMs());
     void this.#start.run();
+    void this.#options.tokenKey.refresh();
     this.#audit?.check();
   }
 
   /** What a member's start needs, and an agent does not. */
   async #checkStart(): Promise<string | undefined> {
     const { config } = this.#options;
-    const { dataDirectory, flags } = config;
     try {
-      const jwt = parseAuthToken(flags["auth-token"], () => undefined);
-      this.#signer = jwt && (await openJwtSigner(jwt));
-      await requireSpaceForStore(hostDisk, dataDirectory);
+      await requireSpaceForStore(hostDisk, config.dataDirectory);
       await requireWitness(config);
       return undefined;
     } catch (error) {
