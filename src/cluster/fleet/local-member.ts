@@ -124,6 +124,7 @@ export class LocalMember {
       isServing: this.#isPublished && !this.isQuarantined,
       // A quarantined member may wait for its repair, and not for its disk.
       diskStalledMs: this.isQuarantined ? 0 : Math.floor(fleet.diskStalledMs()),
+      ...fleet.fitness(),
       hasLostData: fleet.hasLostData() || undefined,
       lagMs: lagMs && Math.floor(lagMs),
       unfit: unfitness,

@@ -58,7 +58,13 @@ test("Observer: opening takes longer than the store's size explains → the time
 });
 
 /** The plan of leader a after each of `stalls`, which say whose disks hang for how many seconds. */
-function plansAfter(...stalls: (readonly [hung: string, seconds: number])[]): string[] {
+function plansAfter(...stalls: Stall[]): string[] {
+  return plansWith({ diskStalledMs: 5_000 }, ...stalls);
+}
+
+type Stall = readonly [hung: string, seconds: number];
+
+function plansWith(fault: Partial<HostReport["member"]>, ...stalls: Stall[]): string[] {
   const clock = new ManualTime();
   const timing = { electionTimeoutMs: 1_000, deadAfterMs: 60_000 };
   const observer = new Observer({ ...timing, clock, askedMs: () => undefined });
@@ -70,8 +76,8 @@ function plansAfter(...stalls: (readonly [hung: string, seconds: number])[]): st
   };
   return stalls.map(([hung, seconds]) => {
     const voter = (id: string): HostReport => {
-      const diskStalledMs = hung.includes(id) ? 5_000 : 4_000;
-      const running = member(id, { leader: "a", members: rows("abc"), record, diskStalledMs });
+      const disk = hung.includes(id) ? fault : { diskStalledMs: 4_000 };
+      const running = member(id, { leader: "a", members: rows("abc"), record, ...disk });
       return host(id, { cluster: CLUSTER, hasData: true, member: running });
     };
     const hosts = [voter("a"), voter("b"), voter("c"), host("s", { cluster: CLUSTER })] as const;
@@ -96,4 +102,18 @@ test("Observer: most disks hang at once → that time counts against no voter", 
     "no quorum: 2 of 3 voters are down (the disk of b, c hangs)",
     "c has a disk that hangs, and counts as dead in 59s",
   ]);
+});
+
+test("Observer: one voter's disk stays unwritable or slow → it is drained, unless others' are too", () => {
+  const planOf = (ids: string, kind: string, forMs: number) =>
+    plansWith({ diskFault: { kind, forMs } }, [ids, 1])[0];
+  assert.equal(planOf("c", "unwritable", 60_000), "drain c: its disk has been unwritable for 60s");
+  assert.equal(planOf("c", "slow", 600_000), "drain c: its disk has been slow for 600s");
+  assert.equal(planOf("c", "unwritable", 59_000), "3 of 3 voters are healthy");
+  assert.equal(planOf("c", "slow", 599_000), "3 of 3 voters are healthy");
+  assert.equal(planOf("bc", "slow", 600_000), "3 of 3 voters are healthy");
+});
+
+test("Observer: a voter reports that it cannot serve → it does not count as healthy", () => {
+  assert.equal(plansWith({ isStalled: true }, ["c", 1])[0], "c is catching up");
 });

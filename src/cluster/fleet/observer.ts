@@ -147,6 +147,7 @@ export class Observer {
     const nowMs = clock.monotonicMs();
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
+    const isServing = report !== undefined && report.isServing && report.isStalled !== true;
     // It answers heartbeats, but stores nothing. A leader in that state hands over by itself.
     if (id !== source.leader && (report?.diskStalledMs ?? 0) >= HUNG_TIMEOUTS * electionTimeoutMs)
       return { isActive: false, isCaughtUp: false, isHung: true, downMs };
@@ -158,14 +159,14 @@ export class Observer {
         return { isActive: isUp, isCaughtUp: isUp, downMs };
       }
       const isActive = report !== undefined && report.leader === source.leader;
-      return { isActive, isCaughtUp: report?.isServing === true, downMs };
+      return { isActive, isCaughtUp: isServing, downMs };
     }
     const isActive = local.silentMs(id) <= electionTimeoutMs;
     const lagMs = LAG_TIMEOUTS * electionTimeoutMs;
     const hasLog = local.match(id) >= (this.#committedAt(nowMs - lagMs) ?? 0);
     if (agent === undefined) return { isActive, isCaughtUp: hasLog && !isManaged, downMs };
     const committed = this.#committedAt((askedMs(agent) ?? nowMs) - lagMs) ?? 0;
-    const hasApplied = report?.isServing === true && report.applied >= committed;
+    const hasApplied = isServing && report.applied >= committed;
     return { isActive, isCaughtUp: hasLog && hasApplied, downMs };
   }
 

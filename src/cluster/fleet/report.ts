@@ -31,6 +31,10 @@ const MEMBER_REPORT = object({
   isServing: boolean,
   /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
+  /** It hears a leader, but has long had no results for its clients. Absent up to 0.5.0. */
+  isStalled: boolean.optional(),
+  /** Its disk is "unwritable" or "slow", without a break. Absent up to 0.5.0. */
+  diskFault: object({ kind: string, forMs: count }).optional(),
   /** Its disk was rolled back, so it does not vote. Absent up to 0.4.0. */
   hasLostData: boolean.optional(),
   /** Of a replica that has caught up once: the time since it last had every committed write. */

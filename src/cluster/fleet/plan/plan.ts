@@ -7,6 +7,7 @@ import { duplicateText } from "../duplicate-ids.ts";
 import { isTakenForCopy } from "../host/unconfirmed.ts";
 import { type Placement, settled } from "../record.ts";
 import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
+import { drainBadDisk } from "./bad-disks.ts";
 import { linkedTo, missingLinks } from "./links.ts";
 import {
   addReplica,
@@ -81,6 +82,7 @@ export function plan(view: FleetView, initialSize: number): Plan {
     shrink(view, voters) ??
     addReplica(view) ??
     nextRestart(view) ??
+    drainBadDisk(view) ??
     explainWait(view, voters)
   );
 }

@@ -18,16 +18,17 @@ export function openFeatures(core: Core) {
   const leases = openLeases(core);
   const priorities = openPriorities(core);
   const files = openFiles(core);
+  const capacity = openCapacity(core, memory.port);
   const features = {
     memory,
     leases,
     priorities,
-    capacity: openCapacity(core, memory.port),
+    capacity,
     files,
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),
-    fleet: openFleet(core, priorities.port),
+    fleet: openFleet(core, priorities.port, files.service, capacity.service),
     replica: openReplica(core),
   } satisfies Record<string, Feature>;
   const ports: Ports = {

@@ -9,6 +9,7 @@ import { RecentSyncs } from "./recent-syncs.ts";
 export interface MemberCapacity {
   /** The 99th percentile of recent WAL syncs; undefined if there were none. */
   readonly fsyncSeconds: number | undefined;
+  readonly isDiskSlow: boolean;
   readonly history: Required<History>;
 }
 
@@ -24,6 +25,9 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
   const service: MemberCapacity = {
     get fsyncSeconds() {
       return syncs.p99Seconds;
+    },
+    get isDiskSlow() {
+      return syncs.isSlow;
     },
     get history() {
       const { currentRevision: revision, compactRevision } = state.current.store;

@@ -20,6 +20,7 @@ const CLOSE_MS = 500;
 export interface MemberFiles {
   /** The member has halted because its files are gone. */
   readonly isLost: boolean;
+  readonly isUnwritable: boolean;
   /** Not among the member's findings, which anyone may read, because these name paths. */
   warnings(): Finding[];
 }
@@ -53,6 +54,9 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
     service: {
       get isLost() {
         return lost !== undefined;
+      },
+      get isUnwritable() {
+        return writes.problem(clock.monotonicMs()) !== undefined;
       },
       warnings: () => {
         const nowMs = clock.monotonicMs();

@@ -15,6 +15,16 @@ export interface LogPosition {
   readonly lastIndex: number;
 }
 
+type DiskFault = "unwritable" | "slow";
+
+/** The fields of the same names in a fleet's member report. */
+interface Fitness {
+  readonly isStalled?: true;
+  readonly diskFault?: { readonly kind: DiskFault; readonly forMs: number };
+}
+
+const DISK_CHECK_MS = 1_000;
+
 export interface FleetAccess {
   /** The etcd minor version that this member keeps from an import, if any. */
   readonly keptMinorVersion: number | undefined;
@@ -27,6 +37,7 @@ export interface FleetAccess {
   storeBytes(): number;
   /** For how long entries have waited for the WAL or the store without any progress; else 0. */
   diskStalledMs(): number;
+  fitness(): Fitness;
   /** The member knows that its disk lacks what it once promised, and takes no part in Raft. */
   hasLostData(): boolean;
   isConnected(id: bigint): boolean;
@@ -62,10 +73,20 @@ export interface FleetAccess {
 export function openFleet(
   core: Core,
   transfers: { allows: (id: bigint) => boolean },
+  files: { readonly isUnwritable: boolean },
+  capacity: { readonly isDiskSlow: boolean },
 ): Feature<FleetAccess> {
   const { id: self, raft, state, network, proposer, cluster } = core;
   const [wal, store] = [new StallClock(), new StallClock()];
   const storeBytes = (): number => state.current.backend.sizeBytes().total;
+  let fault: { readonly kind: DiskFault; readonly sinceMs: number } | undefined;
+  let checkedMs = 0;
+  const checkDisk = (nowMs: number): void => {
+    checkedMs = nowMs;
+    const slow = capacity.isDiskSlow ? "slow" : undefined;
+    const kind = files.isUnwritable ? "unwritable" : slow;
+    if (kind !== fault?.kind) fault = kind && { kind, sinceMs: nowMs };
+  };
   const service: FleetAccess = {
     keptMinorVersion: core.owner.keptMinorVersion,
     writes: core.writes,
@@ -77,6 +98,17 @@ export function openFleet(
     storeBytes,
     // Maintenance that passes over the whole store may hold back applying for that long.
     diskStalledMs: () => Math.max(wal.stalledMs, store.stalledMs - storePassMsMax(storeBytes())),
+    fitness: () => {
+      const obstacle = core.serving.lastingObstacle;
+      return {
+        ...((obstacle === "not applying" || obstacle === "reads unconfirmed") && {
+          isStalled: true,
+        }),
+        ...(fault && {
+          diskFault: { kind: fault.kind, forMs: Math.floor(checkedMs - fault.sinceMs) },
+        }),
+      };
+    },
     hasLostData: () => core.repair.rollbackEvidence !== undefined,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
@@ -104,6 +136,7 @@ export function openFleet(
     stored: STORED_FEATURES.fleet,
     tick: (nowMs) => {
       const { durableIndex, lastIndex, applied, committed } = raft;
+      if (nowMs - checkedMs >= DISK_CHECK_MS) checkDisk(nowMs);
       const { isInstalling } = core.snapshots;
       wal.observe(durableIndex, durableIndex < lastIndex && !isInstalling, nowMs);
       store.observe(applied, applied < committed && !isInstalling, nowMs);
