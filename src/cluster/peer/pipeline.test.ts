@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { fakeLogger } from "#fakes";
 import { Counter } from "#base";
 import { openHttpClient } from "#host";
@@ -9,20 +9,16 @@ import { decodeRaftMessage, emptyRaftMessage, EntryType, MessageType } from "#wi
 import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url-picker.ts";
 
-/**
- * Regression: the connection broke after the leader had accepted a put. The HTTP client resent it,
- * which overwrote another client's write in between. A connection per message avoids that, but its
- * TLS handshakes made a follower without outbound streams too slow to serve.
- */
-test("Pipeline: reuses a connection, and does not resend a proposal when it breaks (PE-03)", async (t) => {
+/** A pipeline to a server that resets the connection after request number `breakAt`. */
+async function setUp(t: TestContext, breakAt = 0) {
   const taken: string[] = [];
   const server = createServer((request, response) => {
     const parts: Buffer[] = [];
     request.on("data", (part: Buffer) => parts.push(part));
     request.on("end", () => {
-      const [entry] = decodeRaftMessage(Buffer.concat(parts)).entries;
-      taken.push(String(entry?.data));
-      if (taken.length === 2) return void request.socket.resetAndDestroy();
+      const { entries, index } = decodeRaftMessage(Buffer.concat(parts));
+      taken.push(String(entries[0]?.data ?? index));
+      if (taken.length === breakAt) return void request.socket.resetAndDestroy();
       response.writeHead(204).end();
     });
   });
@@ -62,15 +58,37 @@ test("Pipeline: reuses a connection, and does not resend a proposal when it brea
     onUnreachable: () => settle(),
     onRemoved: () => undefined,
   });
+  t.after(() => pipeline.stop());
+  const settled = () => new Promise<void>((resolve) => (settle = resolve));
+  return { pipeline, taken, settled, connections: () => connections };
+}
+
+function proposalOf(put: string) {
+  const entries = [{ type: EntryType.NORMAL, term: 0, index: 0, data: Buffer.from(put) }];
+  return { ...emptyRaftMessage(), type: MessageType.PROP, from: 1n, to: 3n, entries };
+}
+
+/**
+ * Regression: the connection broke after the leader had accepted a put. The HTTP client resent it,
+ * which overwrote another client's write in between. A connection per message avoids that, but its
+ * TLS handshakes made a follower without outbound streams too slow to serve.
+ */
+test("Pipeline: reuses a connection, and does not resend a proposal when it breaks (PE-03)", async (t) => {
+  const { pipeline, taken, settled, connections } = await setUp(t, 2);
   for (const put of ["a=1", "a=2", "a=3", "a=4"]) {
-    const settled = new Promise<void>((resolve) => {
-      settle = resolve;
-    });
-    const entries = [{ type: EntryType.NORMAL, term: 0, index: 0, data: Buffer.from(put) }];
-    pipeline.send({ ...emptyRaftMessage(), type: MessageType.PROP, from: 1n, to: 3n, entries });
-    await settled;
+    pipeline.send(proposalOf(put));
+    await settled();
   }
   assert.deepEqual(taken, ["a=1", "a=2", "a=3", "a=4"]);
-  assert.equal(connections, 2);
-  pipeline.stop();
+  assert.equal(connections(), 2);
+});
+
+test("Pipeline: acknowledgements pile up → only the newest waits, and a proposal is taken (PE-36)", async (t) => {
+  const { pipeline, taken, settled } = await setUp(t);
+  for (let index = 1; index <= 200; index += 1) {
+    pipeline.send({ ...emptyRaftMessage(), type: MessageType.APP_RESP, index });
+  }
+  assert.ok(pipeline.send(proposalOf("a=1")));
+  while (taken.length < 3) await settled();
+  assert.deepEqual(taken.sort(), ["1", "200", "a=1"]);
 });

@@ -7,7 +7,7 @@
  */
 import { formatId } from "#datadir";
 import { assert, type Counter } from "#base";
-import { encodeRaftMessage, marshal, type Message } from "#wire";
+import { encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
 import { readAll, statusText } from "./body.ts";
 import { type Context, type Identity, reasonOf, requestHeaders } from "./context.ts";
 import {
@@ -32,11 +32,17 @@ export interface PipelineOptions {
 type PipelineContext = Identity &
   Pick<Context, "http" | "logger" | "dialTimeoutMs" | "readTimeoutMs">;
 
+interface Queued {
+  readonly bytes: Buffer;
+  /** The type of a response that a later one of its type makes needless. */
+  readonly supersededBy: number | undefined;
+}
+
 export class Pipeline {
   readonly #context: PipelineContext;
   readonly #options: PipelineOptions;
   readonly #stop = new AbortController();
-  #queue: Buffer[] = [];
+  #queue: Queued[] = [];
   #bytes = 0;
   #busy = 0;
   /** The last POST succeeded, and the pipeline has not been idle since. */
@@ -52,7 +58,14 @@ export class Pipeline {
   send(message: Message): boolean {
     if (this.#queue.length >= PIPELINE_QUEUE_MAX || this.#bytes >= PIPELINE_BYTES_MAX) return false;
     const bytes = marshal(encodeRaftMessage, message);
-    this.#queue.push(bytes);
+    const { type, reject } = message;
+    const isCumulative =
+      type === MessageType.HEARTBEAT_RESP || (type === MessageType.APP_RESP && !reject);
+    const queued = { bytes, supersededBy: isCumulative ? type : undefined };
+    // A POST is costly. Otherwise responses would crowd out proposals, which are never resent.
+    const at = isCumulative ? this.#queue.findIndex((one) => one.supersededBy === type) : -1;
+    if (at < 0) this.#queue.push(queued);
+    else this.#bytes -= (this.#queue.splice(at, 1, queued)[0] as Queued).bytes.length;
     this.#bytes += bytes.length;
     this.#addWorkers();
     return true;
@@ -72,10 +85,10 @@ export class Pipeline {
   async #work(): Promise<void> {
     this.#busy += 1;
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-      const posting = this.#post(next);
+      const posting = this.#post(next.bytes);
       this.#addWorkers();
       this.#isAnswering = await posting;
-      this.#bytes -= Math.min(this.#bytes, next.length);
+      this.#bytes -= Math.min(this.#bytes, next.bytes.length);
     }
     this.#busy -= 1;
     if (this.#busy === 0) this.#isAnswering = false;
