@@ -176,6 +176,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/health/member-health.ts":
     "test/e2e/health-picture.test.ts reads its reports",
   "src/programs/server/health/standby-health.ts": "test/fleet/standby-health.test.ts runs it",
+  "src/programs/server/health/token-key.ts": "test/e2e/findings-member.test.ts removes the key",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":
