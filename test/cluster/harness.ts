@@ -486,9 +486,10 @@ export class Cluster {
     }, "all members to apply the same");
   }
 
-  /** Returns the members' common KV hash; throws if they differ. */
+  /** Returns the members' common KV hash; throws if it or their lineage marks differ. */
   async sameHash(nodes: readonly ClusterNode[] = this.live): Promise<number> {
     const revision = Math.min(...nodes.map(({ running }) => running.currentRevision));
+    checkMarks(nodes);
     const hashes: string[] = [];
     for (const { host, running } of nodes) {
       const outcome = await this.settled(running.maintenance.hashKv(revision));
@@ -510,6 +511,17 @@ export class Cluster {
   async close(): Promise<void> {
     for (const node of this.live) await this.settled(node.stop()).catch(() => undefined);
     this.trace.close();
+  }
+}
+
+function checkMarks(nodes: readonly ClusterNode[]): void {
+  const marks = new Map<number, string>();
+  for (const { host, running } of nodes) {
+    const index = running.status().raftAppliedIndex;
+    const mark = JSON.stringify(running.fleet.writes.applied.spans.slice(-1));
+    const known = marks.get(index) ?? mark;
+    if (known !== mark) throw new Error(`marks differ at ${index}: ${known}, ${mark} at ${host}`);
+    marks.set(index, mark);
   }
 }
 

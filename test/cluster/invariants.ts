@@ -1,5 +1,5 @@
 /** Invariants that must hold throughout a run, under any faults; a violation fails it at once. */
-import type { AppliedPoint, Table } from "#backend";
+import { type AppliedPoint, CLUSTER_LINEAGE_HEAD, type Table } from "#backend";
 import { MemoryBackend, type MemoryBackendOptions } from "#fakes/memory-backend";
 import { crc32c } from "#base";
 import type { NetworkEvent } from "#fakes";
@@ -37,6 +37,12 @@ export class Invariants {
   /** Revision -> what the first member to apply it changed, as clients see it. */
   readonly chronicle = new Map<number, readonly HistoryEvent[]>();
   readonly breaches: string[] = [];
+  /** Each time that a member or an agent asked an operator to choose between two histories. */
+  readonly forkReports: string[] = [];
+  /** The run has forked the history on purpose, so terms and indexes no longer name one thing. */
+  mayFork = false;
+  /** "index/term" -> the lineage mark of the first member that stored one there. */
+  readonly #marks = new Map<string, { readonly mark: string; readonly by: string }>();
   /** "member/term" -> the candidate that the member voted for in that term. */
   readonly #votes = new Map<string, bigint>();
   /** Members that misapply entries on purpose, whose effects are not checked. */
@@ -46,6 +52,7 @@ export class Invariants {
 
   /** Election safety: at most one leader per term, and one vote per member and term. */
   network({ fate, message }: NetworkEvent): void {
+    if (this.mayFork) return;
     if (fate === "sent" && message.type === MessageType.VOTE_RESP) this.#vote(message);
     if (fate !== "sent" || !isLeaders(message)) return;
     if (message.type === MessageType.APP) this.#append(message);
@@ -84,7 +91,7 @@ export class Invariants {
 
   /** State machine safety: the same entry and the same effects at an index, everywhere. */
   entryApplied(by: string, { index, term }: AppliedPoint, effects: Effects): void {
-    if (this.excused.has(by)) return;
+    if (this.mayFork || this.excused.has(by)) return;
     const known = this.applied.get(index);
     if (known === undefined) {
       this.applied.set(index, { term, effects: effects.text, by });
@@ -99,6 +106,18 @@ export class Invariants {
       this.breaches.push(
         `state machine: index ${index}: ${known.effects} at ${known.by}, ${effects.text} at ${by}`,
       );
+    }
+  }
+
+  /** Members have the same lineage mark at an index, even one that has misapplied an entry. */
+  markStored(by: string, head: Buffer): void {
+    if (this.mayFork || this.excused.has(by)) return;
+    const { index, term, next, span } = JSON.parse(head.toString());
+    const [place, mark] = [`${index}/${term}`, JSON.stringify({ next, span })];
+    const known = this.#marks.get(place);
+    if (known === undefined) this.#marks.set(place, { mark, by });
+    else if (known.mark !== mark) {
+      this.breaches.push(`lineage: index ${index}: ${known.mark} at ${known.by}, ${mark} at ${by}`);
     }
   }
 
@@ -163,6 +182,8 @@ export class WatchedBackend extends MemoryBackend {
     const checksum = super.put(table, key, value);
     if (isEffect(table, key)) this.#effects.push(effect(table, key, value));
     if (table === "key") this.#rows.push({ key: Buffer.from(key), value: Buffer.from(value) });
+    if (table === "cluster" && key.equals(CLUSTER_LINEAGE_HEAD))
+      this.#options.invariants.markStored(this.#options.name, value);
     return checksum;
   }
 

@@ -54,6 +54,13 @@ const CRASHED = new DiskCrashed().message;
 const OWN_FINDINGS = new Set<unknown>(["suspect", "damage", "quarantined", "hardware"]);
 /** Repair events that report a mismatch between members. */
 const FINDINGS = new Set<unknown>(["difference", "split"]);
+/** States in which a member asks an operator to choose between two histories. */
+const FORK_STATES = new Set<unknown>([
+  "history-fork",
+  "diverged",
+  "diverged-no-quorum",
+  "rolled-back-forked",
+]);
 
 /** An entry that was applied wrongly on purpose. */
 interface Strike {
@@ -68,6 +75,8 @@ export interface StartOptions {
   readonly joinIncarnation?: string;
   /** Start with --rollback-protection=detect, whatever the cluster's settings say. */
   readonly detects?: boolean;
+  /** A fleet agent runs the member, and restarts it once it has been replaced. */
+  readonly agent?: { onReplaced(): void };
 }
 
 /** A point-in-time copy of a host's disk and stores. */
@@ -210,7 +219,8 @@ export class ClusterNode {
       forceNewCluster: options.forceNewCluster === true,
       witnessDirectory: this.witnessDirectory,
       acceptsRollback: options.acceptsRollback === true,
-      onReplaced: () => void this.#reopen(process),
+      onReplaced: options.agent?.onReplaced ?? (() => void this.#reopen(process)),
+      ...(options.agent && { place: { runner: "process", isFleet: true } }),
       serverVersion: "3.7.1",
       progressIntervalMs: 600_000,
       settings: options.detects === true ? { ...settings, rollbackProtection: "detect" } : settings,
@@ -267,8 +277,10 @@ export class ClusterNode {
     const state = message === "no longer in this state" ? undefined : fields?.["state"];
     if (state === "rolled-back" || state === "empty") {
       counts.disksFoundOld += 1;
-      if (!this.mayBeDamaged) this.#wronglyReported(message);
+      if (!this.mayBeDamaged && !this.#context.invariants.mayFork) this.#wronglyReported(message);
     }
+    if (FORK_STATES.has(state))
+      this.#context.invariants.forkReports.push(`${this.host}: ${message}`);
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
     // As an operator would, turn strict rollback protection off if it waits for removed members.
     if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
@@ -450,9 +462,10 @@ export class ClusterNode {
   }
 
   /** Opens the store of the stopped member, as an offline tool does. */
-  openStore(): Backend {
-    assert(!this.isRunning && this.#serving !== undefined, "a stopped member with a store");
-    return new MemoryBackend({ storage: this.#serving });
+  async openStore(): Promise<Backend> {
+    const storage = this.#storages[(await storageIn(this.disk, `${STORE}/${STORAGE_FILE}`)) ?? -1];
+    assert(!this.isRunning && storage !== undefined, "a stopped member with a store");
+    return new MemoryBackend({ storage });
   }
 
   /** The writes on the disk of the stopped member. */
@@ -516,7 +529,7 @@ export class ClusterNode {
  * content, before anything was stored. Parsed as a number, an empty file would mean storage 0 and
  * bring back the host's first store.
  */
-async function storageIn(disk: Disk, path: string): Promise<number | undefined> {
+export async function storageIn(disk: Disk, path: string): Promise<number | undefined> {
   if (!(await disk.exists(path))) return undefined;
   const text = (await disk.readFile(path)).toString();
   if (/^\d+$/.test(text)) return Number(text);

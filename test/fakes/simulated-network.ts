@@ -321,7 +321,8 @@ export class SimulatedNetwork implements NetworkFabric {
     if (!target.isListening) return this.tell("lost", from.host, target.host, what);
     // Ask the receiver to admit the sender only if it is not a known peer, whose stream is open.
     const isRefused = !target.peers.has(from.handler.id) && !target.handler.admits(callerOf(from));
-    const isOther = isRefused || target.handler.clusterId !== from.handler.clusterId;
+    const isClone = this.#isClone(from, target);
+    const isOther = isRefused || isClone || target.handler.clusterId !== from.handler.clusterId;
     if (!isOther) target.remotes.set(from.handler.id, from.urls);
     const receipt = isOther ? "notForMe" : target.handler.receive(message);
     if (receipt === "taken") return this.tell("delivered", from.host, target.host, what);
@@ -329,9 +330,25 @@ export class SimulatedNetwork implements NetworkFabric {
     const back = this.link(target.host, from.host);
     from.process.after(this.delayMs(back), () => {
       if (!from.isListening || back.isCut) return;
-      if (receipt === "senderRemoved") from.handler.removedByPeers();
+      if (isClone) {
+        this.#end(from);
+        from.handler.duplicated();
+      } else if (receipt === "senderRemoved") from.handler.removedByPeers();
       else from.handler.unreachable(message.to);
     });
+  }
+
+  /** Whether `target` finds another process at the sender's peer URL, as process-check.ts does. */
+  #isClone(from: Endpoint, target: Endpoint): boolean {
+    const { handler } = from;
+    const listed = this.listener(target.peers.get(handler.id) ?? []);
+    if (listed === undefined || listed.host === from.host) return false;
+    const { id, incarnation } = listed.handler;
+    return (
+      id === handler.id &&
+      incarnation === handler.incarnation &&
+      !this.isCut(target.host, listed.host)
+    );
   }
 
   #tellUnreachable(from: Endpoint, id: bigint): void {

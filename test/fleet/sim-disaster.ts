@@ -1,6 +1,6 @@
 /**
- * `holdfast disaster` on a simulated host. The check, the replay and the new fleet record are the
- * shipped ones. The rest follows src/programs/disaster/recover.ts, which needs LMDB.
+ * The recovery of `holdfast disaster` on a simulated host. The replay and the new fleet record
+ * are the shipped ones. The rest follows src/programs/disaster/recover.ts, which needs LMDB.
  */
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
 import { META_DIGEST } from "#backend";
@@ -13,15 +13,10 @@ import {
   openDataDirectory,
   pathsOf,
   readPeers,
+  REJOIN_NOTE,
   Replay,
 } from "#datadir";
-import {
-  type Agent,
-  checkDisaster,
-  type DisasterPlan,
-  recordAfterDisaster,
-  survivorZones,
-} from "#fleet";
+import { type Agent, type DisasterPlan, recordAfterDisaster, survivorZones } from "#fleet";
 import { systemDigests } from "#host";
 import { permitByConsent, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
@@ -30,28 +25,31 @@ import { encodeStateDigest, RECORDS } from "#wire";
 import { REVISION_BUMP } from "../../src/programs/disaster/recover.ts";
 import { type ClusterNode, DATA } from "../cluster/node.ts";
 
-/** The invariants know entries by index and term alone, so two clusters must share neither. */
+/** Raft's invariants can be checked across two clusters that share neither an index nor a term. */
 const LOG_GAP = 1_000_000;
 
-export function mayRecover(agent: Agent, node: ClusterNode): boolean {
-  return checkDisaster(agent.hosts(), node.process.wallMs()).refusal === undefined;
-}
-
-export function recover(agent: Agent, node: ClusterNode): Promise<void> {
+/** Resolves when the recovered member serves. */
+export async function recover(
+  agent: Agent,
+  node: ClusterNode,
+  plan: DisasterPlan,
+  mayFork: boolean,
+): Promise<void> {
   const zones = survivorZones(agent.hosts());
-  const { plan } = checkDisaster(agent.hosts(), node.process.wallMs());
-  return agent.withMemberStopped(() => rebuild(node, plan, zones));
+  await agent.withMemberStopped(() => rebuild(node, plan, zones, mayFork ? 1 : LOG_GAP));
+  await node.running.published;
 }
 
 async function rebuild(
   node: ClusterNode,
   plan: DisasterPlan,
   zones: readonly string[],
+  gap: number,
 ): Promise<void> {
   const { disk, peerUrls, clientUrls } = node;
   const old = await readPeers(disk, pathsOf(DATA));
   assert(old !== undefined, "a survivor knows its cluster");
-  const backend = node.openStore();
+  const backend = await node.openStore();
   const replay = await Replay.open(backend, () => Promise.resolve());
   const reader = await readWal(disk, pathsOf(DATA).wal, backend.applied);
   for await (const batch of reader.batches()) await replay.apply(batch);
@@ -71,12 +69,12 @@ async function rebuild(
       id: formatId(old.clusterId),
       incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
     },
-    { incarnation, at: "", memberId: formatId(old.id), zones },
+    { ...plan, incarnation, at: "", memberId: formatId(old.id), zones },
   );
   backend.put("cluster", RECORDS.fleet.key, Buffer.from(record));
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
-  bumpRevision(backend, replay.revision + REVISION_BUMP);
-  const point = { index: backend.applied.index + LOG_GAP, term: backend.applied.term + LOG_GAP };
+  bumpRevision(backend, Math.max(replay.revision, plan.revisionSeen) + REVISION_BUMP);
+  const point = { index: backend.applied.index + gap, term: reader.hardState.term + gap };
   backend.setApplied(point);
   const { waived } = permitByConsent(replay.lineage, plan.shown);
   writeLineage(
@@ -90,6 +88,7 @@ async function rebuild(
   for (const name of await disk.list(`${DATA}/member`)) {
     if (name !== "store") await disk.remove(`${DATA}/member/${name}`);
   }
+  if (await disk.exists(`${DATA}/${REJOIN_NOTE}`)) await disk.remove(`${DATA}/${REJOIN_NOTE}`);
   const paths = await openDataDirectory(disk, DATA, undefined);
   const bootstrap = {
     entries: [],

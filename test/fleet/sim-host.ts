@@ -12,7 +12,7 @@ import type { Disk, LogFields, Logger } from "#io";
 import { JoinAddresses } from "../../src/programs/server/agent/join-addresses.ts";
 import { SimulatedProcess } from "#fakes";
 import type { Cluster } from "../cluster/harness.ts";
-import { type ClusterNode, DATA } from "../cluster/node.ts";
+import { type ClusterNode, DATA, type NodeImage } from "../cluster/node.ts";
 
 export interface World {
   readonly cluster: Cluster;
@@ -20,9 +20,9 @@ export interface World {
   readonly settings: Pick<AgentSettings, "size" | "bootstrapExpect" | "deadAfterMs"> &
     Partial<Pick<AgentSettings, "voterZones">>;
   /** The peer URLs in the fleet's SRV records; undefined while DNS is down. */
-  srvRecords(): readonly string[] | undefined;
+  srvRecords(from: string): readonly string[] | undefined;
   /** Called with each decision that a leader logs. */
-  decided(text: string): void;
+  decided?(text: string): void;
   canReach(from: string, to: string): boolean;
   breach(text: string): void;
 }
@@ -137,7 +137,7 @@ export class SimulatedHost {
     const readyMs = process.monotonicMs() + (prng.below(4) === 0 ? prng.below(DNS_LATE_MS_MAX) : 0);
     const services = async (): Promise<{ name: string; port: number }[]> => {
       await process.sleep(prng.below(prng.below(10) === 0 ? 2_000 : LATENCY_MS_MAX));
-      const urls = process.monotonicMs() < readyMs ? undefined : this.#world.srvRecords();
+      const urls = process.monotonicMs() < readyMs ? undefined : this.#world.srvRecords(this.name);
       if (urls === undefined) throw new Error("the name server does not respond");
       return urls
         .map((url) => new URL(url))
@@ -169,6 +169,12 @@ export class SimulatedHost {
     this.node.peerUrls = peerUrls;
   }
 
+  /** Stops the host, and gives it an earlier image of its disk. */
+  rollBack(image: NodeImage): void {
+    this.crash();
+    this.node.putBack(image);
+  }
+
   /** Gives the stopped host another address. */
   move(): void {
     this.#moves += 1;
@@ -194,12 +200,11 @@ export class SimulatedHost {
       if (start.kind === "resume") throw new NothingToResume();
       return start.kind === "join" ? start : { kind: "bootstrap", members };
     };
-    const member = await node.start();
+    const { promise: ended, resolve } = Promise.withResolvers<"removed" | "replaced">();
+    const member = await node.start({ agent: { onReplaced: () => resolve("replaced") } });
     const memberProcess = node.process;
-    const ended = new Promise<"removed" | "replaced">((resolve) => {
-      memberProcess.onEnd(() => {
-        if (!process.hasEnded) resolve(node.wasRemoved ? "removed" : "replaced");
-      });
+    memberProcess.onEnd(() => {
+      if (!process.hasEnded) resolve(node.wasRemoved ? "removed" : "replaced");
     });
     const close = async (): Promise<void> => {
       if (memberProcess.hasEnded) return;
@@ -232,7 +237,9 @@ export class SimulatedHost {
   #logger(): Logger {
     const write = (message: string, fields?: LogFields): void => {
       this.#world.cluster.note(`${this.name} agent: ${message} ${JSON.stringify(fields ?? {})}`);
-      if (message === "fleet decision") this.#world.decided(String(fields?.["decision"]));
+      if (message.includes('run "holdfast disaster"'))
+        this.#world.cluster.invariants.forkReports.push(`${this.name}: ${message}`);
+      if (message === "fleet decision") this.#world.decided?.(String(fields?.["decision"]));
     };
     const logger: Logger = {
       debug: () => undefined,

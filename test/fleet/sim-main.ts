@@ -4,11 +4,14 @@
  *
  *   faults       random faults (the default)
  *   replicas     the same with voter zones, replicas and switchovers
+ *   hardware     only crashes, partitions, moves, and wipes and rollbacks of one disk
+ *   forks        a rollback, a copy or a recovery forks the history, and an operator chooses
  *   pause        a switchover without faults
  *   switchover   one fault at one step of a switchover
  *   disaster     the loss of a site, and the recovery of the other
  */
 import type { Cluster } from "../cluster/harness.ts";
+import { ForkingFleet } from "./sim-forks.ts";
 import { interruptSwitchover, loseSite, measureSwitchover } from "./sim-procedures.ts";
 import { TwoSites } from "./sim-sites.ts";
 import { SimulatedFleet } from "./sim-world.ts";
@@ -29,10 +32,14 @@ function add(fault: string, times = 1): void {
 }
 
 function begin(seed: number): [Cluster, Promise<void>] {
-  if (kind === "faults" || kind === "replicas") {
-    const fleet = new SimulatedFleet(seed, kind === "replicas");
+  if (kind === "faults" || kind === "replicas" || kind === "hardware") {
+    const fleet = new SimulatedFleet(seed, kind);
     const addAll = (): void => fleet.faults.forEach((times, fault) => add(fault, times));
     return [fleet.cluster, fleet.run().finally(addAll)];
+  }
+  if (kind === "forks") {
+    const fleet = new ForkingFleet(seed);
+    return [fleet.cluster, fleet.run().then(add)];
   }
   const procedure = PROCEDURES[kind];
   if (procedure === undefined) throw new Error(`there is no kind "${kind}"`);
@@ -43,10 +50,12 @@ function begin(seed: number): [Cluster, Promise<void>] {
 for (let seed = first; seed < first + count; seed += 1) {
   const [cluster, run] = begin(seed);
   await run.catch((error: unknown) => {
-    const trace = lines === 0 ? "" : cluster.trace.last(lines, /agent:|fault:|warn:|error:/);
+    const trace =
+      lines === 0 ? "" : cluster.trace.last(lines, /agent:|fault:|operator:|warn:|error:/);
     process.stderr.write(`seed ${seed}: ${String(error)}\n${trace}\n`);
     process.exitCode = 1;
   });
+  cluster.abandon();
   if (seed % 25 === 0) process.stderr.write(`ran seeds ${first} to ${seed}\n`);
 }
 process.stdout.write(`${JSON.stringify(Object.fromEntries(faults))}\n`);

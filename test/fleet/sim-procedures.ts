@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { REVISION_BUMP } from "../../src/programs/disaster/recover.ts";
-import { mayRecover, recover } from "./sim-disaster.ts";
 import { DEAD_AFTER_MS, type Site, type TwoSites } from "./sim-sites.ts";
 
 /** The command, three promotions, removals and new replicas, and one leadership transfer. */
@@ -76,30 +75,30 @@ export async function loseSite(fleet: TwoSites, seed: number): Promise<string> {
   assert.ok(step > 0 || fleet.decisions.length === 0, `unasked: ${fleet.decisions.join(", ")}`);
 
   const hosts = fleet.hostsOf(left);
-  const survivor = hosts.find(({ agent, node }) => agent !== undefined && mayRecover(agent, node));
+  // What the operator is told: each replica has every write from before it last heard the leader.
+  const lags = hosts.flatMap(({ node }) => node.member?.replica.lagMs ?? []);
+  const heardMs = cluster.nowMs - Math.min(...lags);
   const hasLeader = hosts.some(({ node: { member } }) => member && member.leader === member.id);
+  const survivor = await fleet.operator.disaster(hosts);
   assert.equal(survivor === undefined, hasLeader, "a site either has a leader or may recover");
-  if (survivor?.agent === undefined) {
+  if (survivor === undefined) {
     fleet.heal();
     await fleet.untilVotesIn(step === 0 ? "east" : "west");
     await fleet.finish();
     return `${loss}, quorum kept`;
   }
 
-  // What the operator is told: each replica has every write from before it last heard the leader.
-  const lags = hosts.flatMap(({ node }) => node.member?.replica.lagMs ?? []);
-  const heardMs = cluster.nowMs - Math.min(...lags);
-  const answered = new Set(fleet.clients[left].acknowledged);
-  await cluster.settled(recover(survivor.agent, survivor.node));
-  const { clusterId, currentRevision } = survivor.node.running;
-  assert.ok(currentRevision > REVISION_BUMP);
+  assert.ok(survivor.node.running.currentRevision > REVISION_BUMP);
+  const heard = fleet.acknowledged.filter(({ atMs }) => atMs < heardMs);
+  for (const { key } of [...heard, ...fleet.clients[left].acknowledged])
+    assert.equal(cluster.read(survivor.node, key), key, `the recovery lacks ${key}`);
+  fleet.kept = left;
   // The old site returns at once, while the survivors join, or after that.
   await fleet.run(cluster.prng.pick([0, 2_000, LONG_MS]));
   fleet.heal();
   await fleet.untilVotesIn(left);
   assert.equal(fleet.clusters.size, 2);
-  await fleet.finish(
-    (write) => write.clusterId === clusterId || write.atMs < heardMs || answered.has(write),
-  );
+  assert.ok(fleet.operator.commands.length <= 2, "one more command resolves the fork");
+  await fleet.finish();
   return `${loss}, recovered`;
 }

@@ -9,7 +9,6 @@ const RENEW_MS = 1_000;
 export interface Write {
   readonly key: string;
   readonly revision: number;
-  readonly clusterId: bigint;
   readonly atMs: number;
 }
 
@@ -42,11 +41,10 @@ export class SiteClients {
 
   async #put(node: ClusterNode): Promise<void> {
     const cluster = this.#cluster;
-    const { clusterId } = node.running;
     this.#writes += 1;
     const key = `${node.host}/${this.#writes}`;
     const revision = await cluster.putOn(node, key, key);
-    this.acknowledged.push({ key, revision, clusterId, atMs: cluster.nowMs });
+    this.acknowledged.push({ key, revision, atMs: cluster.nowMs });
   }
 
   /** Repeats `call` at one host until it fails there, and then moves on to the next. */

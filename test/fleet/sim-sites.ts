@@ -6,6 +6,7 @@ import { decodeKeyValue, emptyRangeRequest } from "#wire";
 import { Cluster } from "../cluster/harness.ts";
 import type { ClusterMember } from "../cluster/node.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";
+import { assertNoOperatorNeeded, Operator } from "./sim-operator.ts";
 import { SiteClients, type Write } from "./sim-site-clients.ts";
 
 export type Site = "east" | "west";
@@ -32,6 +33,9 @@ export class TwoSites implements World {
   readonly clusters = new Set<string>();
   /** The leaders' decisions since the start was complete. */
   readonly decisions: string[] = [];
+  readonly operator = new Operator(this);
+  /** After a recovery, the site that the operator keeps if a fork is reported. */
+  kept: Site | undefined;
   #isCut = false;
   #running: Promise<unknown> = Promise.resolve();
 
@@ -121,6 +125,8 @@ export class TwoSites implements World {
   async run(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= SAMPLE_MS) {
       await this.cluster.run(Math.min(left, SAMPLE_MS));
+      if (this.kept === undefined) assertNoOperatorNeeded(this);
+      else await this.operator.attend(this.hostsOf(this.kept));
       for (const { running } of this.cluster.live) {
         const { clusterId, incarnation } = running;
         if (incarnation !== undefined) this.clusters.add(`${clusterId}/${incarnation}`);
@@ -152,8 +158,11 @@ export class TwoSites implements World {
     );
   }
 
-  /** Stops the clients. Every host must have the lease, and the writes at their own revisions. */
-  async finish(mustSurvive: (write: Write) => boolean = () => true): Promise<void> {
+  /**
+   * Stops the clients. Every host must have the lease, and at its own revision each write that the
+   * operator has not given up.
+   */
+  async finish(): Promise<void> {
     const { cluster, clients } = this;
     clients.east.stop();
     clients.west.stop();
@@ -163,10 +172,10 @@ export class TwoSites implements World {
     await cluster.sameHash();
     for (const node of cluster.live) assert.equal(cluster.read(node, "leased"), "leased");
     const { running } = await cluster.untilLeader();
-    for (const { key, revision } of this.acknowledged.filter(mustSurvive)) {
+    for (const { key, revision } of this.acknowledged) {
+      if (this.operator.shown.has(key)) continue;
       assert.equal(modRevisionOf(running, key), revision, `lost the write of ${key}`);
     }
-    cluster.abandon();
   }
 }
 

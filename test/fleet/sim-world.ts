@@ -1,21 +1,26 @@
 /**
  * A seeded run of a fleet under faults. Hosts crash, return, change their address, are cloned, lose
- * their disk or die for good, the network splits, DNS is late, stale or down, and an operator adds
- * hosts, resizes, drains and restarts. Faults that destroy data are only injected where a cluster
- * can survive them; crashes and partitions come at any time. With voter zones there are two sites,
- * whose link is cut, and between which the operator moves the votes.
+ * their disk, get an older one or die for good, the network splits, DNS is late, stale or down, and
+ * an operator adds hosts, resizes, drains and restarts. Faults that destroy data are only injected
+ * where a cluster can survive them, so no host may report a fork; crashes and partitions come at
+ * any time. With voter zones there are two sites, whose link is cut, and between which the operator
+ * moves the votes.
  */
 import assert from "node:assert/strict";
 import type { FleetCommand, FleetStatus } from "#fleet";
 import { quorumSize } from "#base";
 import { Cluster } from "../cluster/harness.ts";
+import type { NodeImage } from "../cluster/node.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";
+import { assertNoOperatorNeeded } from "./sim-operator.ts";
 
 const SAMPLE_MS = 100;
 const FAULTS_MS = 40_000;
 const SETTLE_MS_MAX = 120_000;
 /** A leader takes a member for healthy for up to an election timeout after it died. */
 const NOTICE_MS = 1_500;
+/** No other fault comes this long before or after a rollback, so that the peers can detect it. */
+const CALM_MS = 4_000;
 /** Limits on the number of hosts: after adding a single host, and after adding a group. */
 const HOSTS_MAX = 7;
 const SCALED_HOSTS_MAX = 9;
@@ -32,11 +37,14 @@ export class SimulatedFleet implements World {
   readonly settings: World["settings"];
   /** How often each fault was injected. */
   readonly faults = new Map<string, number>();
+  readonly #kinds: readonly Fault[];
   readonly #gone = new Set<SimulatedHost>();
   /** Hosts that do not know their cluster's ID, because they are new or lost their disk. */
   readonly #unaware = new Set<SimulatedHost>();
   /** The id of the member whose data each host holds. */
   readonly #data = new Map<SimulatedHost, string>();
+  /** An earlier disk of each host. */
+  readonly #images = new Map<SimulatedHost, NodeImage>();
   readonly #clusters = new Set<string>();
   readonly #acknowledged: string[] = [];
   /** Hosts whose member the leader may remove: drained hosts, and clones that share their ID. */
@@ -53,7 +61,8 @@ export class SimulatedFleet implements World {
   /** Every zone that has ever been allowed to vote. Empty without voter zones. */
   readonly #allowed = new Set<string>();
 
-  constructor(seed: number, hasVoterZones = false) {
+  constructor(seed: number, mix: keyof typeof MIXES) {
+    this.#kinds = MIXES[mix];
     this.cluster = new Cluster({
       seed,
       size: 0,
@@ -61,7 +70,7 @@ export class SimulatedFleet implements World {
       settings: { heartbeatMs: 200, logSegmentBytes: 64 * 1024 },
     });
     const { prng } = this.cluster;
-    if (hasVoterZones) {
+    if (mix === "replicas") {
       this.#size = 3;
       this.#sizeMin = 3;
       this.settings = { size: 3, bootstrapExpect: 2, deadAfterMs: 5_000, voterZones: ["z0"] };
@@ -191,6 +200,7 @@ export class SimulatedFleet implements World {
   }
 
   #check(): void {
+    assertNoOperatorNeeded(this);
     for (const host of this.hosts) {
       const report = host.agent?.report();
       if (report === undefined) continue;
@@ -198,7 +208,8 @@ export class SimulatedFleet implements World {
       if (cluster !== undefined) this.#unaware.delete(host);
       if (!hasData) this.#data.delete(host);
       if (member === undefined) continue;
-      this.#data.set(host, member.id);
+      if (member.hasLostData === true) this.#data.delete(host);
+      else this.#data.set(host, member.id);
       if (cluster?.incarnation !== undefined)
         this.#clusters.add(`${cluster.id}/${cluster.incarnation}`);
       if (member.applied > this.#config.applied) this.#adopt(member.applied, member.members);
@@ -265,8 +276,13 @@ export class SimulatedFleet implements World {
     const alive = this.hosts.filter((host) => !this.#gone.has(host));
     const host =
       (prng.below(3) === 0 && this.#leader()) || (alive[prng.below(alive.length)] as SimulatedHost);
-    const kinds = this.#hasVoterZones ? [...FAULTS, ...SITE_FAULTS] : FAULTS;
-    const kind = kinds[prng.below(kinds.length)] as Fault;
+    const kind = prng.pick(this.#kinds);
+    for (const each of alive) this.#takeImage(each);
+    if (kind === "rollback" && this.#images.has(host)) {
+      this.#partition([]);
+      for (const each of alive) each.start();
+      await this.#pass(CALM_MS);
+    }
     if (!this.#mayInject(kind, host)) return;
     this.cluster.note(`fault: ${kind} ${host.name}`);
     this.#count(kind);
@@ -288,6 +304,8 @@ export class SimulatedFleet implements World {
       case "wipe":
       case "lose":
         return this.#destroy(host, kind);
+      case "rollback":
+        return this.#rollBack(host);
       case "partition":
         return this.#partition(
           alive.filter((each) => each === host || prng.below(3) === 0).map(({ name }) => name),
@@ -335,10 +353,12 @@ export class SimulatedFleet implements World {
       case "wipe":
       case "lose":
         return this.#mayLose(host);
+      case "rollback":
+        return this.#images.has(host) && this.#leader() !== undefined && this.#mayLose(host);
       case "clone":
         return freeSlots > 0 && (isEstablished || this.#clusters.size === 0);
       case "clone-disk":
-        // No clones during a partition: that would be a disk rollback, which test/sim covers.
+        // No clones during a partition: sim-forks.ts has the copies that are cut off.
         return freeSlots > 0 && isEstablished && this.#cut.size === 0 && this.#isListedVoter(host);
       case "same-id":
         return isEstablished;
@@ -407,6 +427,23 @@ export class SimulatedFleet implements World {
     await this.#pass(5_000);
   }
 
+  /** The disk of a voter that could elect itself would fork the history. */
+  #takeImage(host: SimulatedHost): void {
+    if (this.#images.has(host) || this.#unaware.has(host)) return;
+    const rows = host.agent?.report().member?.members ?? [];
+    if (rows.filter(({ isLearner }) => !isLearner).length >= 3)
+      this.#images.set(host, host.node.image());
+  }
+
+  async #rollBack(host: SimulatedHost): Promise<void> {
+    host.rollBack(this.#images.get(host) as NodeImage);
+    // With a second old disk, two members could form a majority of a former member list.
+    this.#images.clear();
+    this.#data.delete(host);
+    host.start();
+    await this.#pass(CALM_MS);
+  }
+
   async #destroy(host: SimulatedHost, kind: "wipe" | "lose"): Promise<void> {
     host.crash();
     host.wipe();
@@ -423,13 +460,18 @@ export class SimulatedFleet implements World {
 export const FAULTS = [
   ...(["crash", "crash", "return", "return", "return", "blackout", "move"] as const),
   ...(["wipe", "wipe", "wipe", "lose", "partition", "partition", "heal", "heal"] as const),
-  ...(["resize", "drain", "restart", "scale", "scale"] as const),
+  ...(["resize", "drain", "restart", "scale", "scale", "rollback", "rollback"] as const),
   ...(["dns", "clone", "clone-disk", "clone-disk", "same-id"] as const),
 ] as const;
-export const SITE_FAULTS = [
+const SITE_FAULTS = [
   ...(["cut-sites", "cut-sites", "heal", "heal", "return"] as const),
   ...Array.from({ length: 10 }, () => "switchover" as const),
 ] as const;
+const MIXES = {
+  faults: FAULTS,
+  replicas: [...FAULTS, ...SITE_FAULTS],
+  hardware: ["crash", "return", "wipe", "rollback", "rollback", "partition", "heal", "move"],
+} as const;
 type Fault = (typeof FAULTS | typeof SITE_FAULTS)[number];
 
 /** Every host outside the voter zones runs a healthy replica. */

@@ -5,6 +5,7 @@ import type { FleetStatus } from "#fleet";
 import { Cluster } from "../cluster/harness.ts";
 import { randomRuns } from "../harness/long-suite.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";
+import { assertNoOperatorNeeded } from "./sim-operator.ts";
 
 const DEAD_AFTER_MS = 5_000;
 const SAMPLE_MS = 50;
@@ -54,6 +55,7 @@ class ZonedFleet implements World {
   async until(isDone: (status: FleetStatus) => boolean): Promise<FleetStatus> {
     for (let ms = 0; ms < WAIT_MS_MAX; ms += SAMPLE_MS) {
       await this.cluster.run(SAMPLE_MS);
+      assertNoOperatorNeeded(this);
       const leader = this.cluster.leader();
       const status = this.hosts.find(({ node }) => node === leader)?.agent?.localStatus();
       if (status !== undefined && isDone(status)) return status;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { randomRuns } from "../harness/long-suite.ts";
 import { run } from "../harness/process.ts";
+import { MISHAPS } from "./sim-forks.ts";
 import { STEPS } from "./sim-procedures.ts";
 import { FAULTS } from "./sim-world.ts";
 
@@ -25,6 +26,20 @@ test("fleet simulation: with replicas and switchovers among the faults → the s
     faults.includes("vote at the second site") && faults.includes("cut-sites"),
     faults.join(),
   );
+});
+
+test("fleet simulation: single hardware faults → no host asks for an operator", async () => {
+  const faults = await simulate("hardware", 1, randomRuns(3, 300));
+  assert.ok(faults.includes("rollback"), faults.join());
+});
+
+test("fleet simulation: rollbacks, copies and recoveries fork the history → one command resolves it, and gives up only what it showed", async () => {
+  const outcomes = await simulate("forks", 0, randomRuns(2 * MISHAPS.length, 300));
+  for (const command of ["keep", "recover", "no command"])
+    assert.ok(
+      outcomes.some((outcome) => outcome.endsWith(command)),
+      outcomes.join(),
+    );
 });
 
 test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {

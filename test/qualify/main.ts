@@ -116,12 +116,12 @@ const SIMULATED_STAGES: readonly Stage[] = [
     command: `test/sim/main.ts --disk-loss --seed ${seed} --runs ${runs} --quiet`,
     ...SIMULATION,
   },
-  {
-    name: "fleet",
-    command: `test/fleet/sim-main.ts ${seed} ${runs}`,
+  ...["faults", "hardware", "forks", "disaster"].map((kind) => ({
+    name: kind === "faults" ? "fleet" : `fleet-${kind}`,
+    command: `test/fleet/sim-main.ts ${seed} ${runs} ${kind}`,
     summary: /^seed /,
     failure: /^seed /,
-  },
+  })),
 ];
 /** These demand the speed of an idle machine, so they run after all others, one at a time. */
 const IDLE_STAGES: readonly Stage[] = [

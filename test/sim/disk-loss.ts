@@ -113,8 +113,9 @@ class DiskLossRun {
     await this.#settle();
     if (first !== undefined && isForced) return this.#expectKeys([first], before?.keys ?? []);
     const commands = await this.#operate();
-    if (count < quorumSize(nodes.length) && commands > 0) {
-      throw new CheckFailed("a wiped minority rejoins", "an operator was needed");
+    const [request] = cluster.invariants.forkReports;
+    if (count < quorumSize(nodes.length) && (commands > 0 || request !== undefined)) {
+      throw new CheckFailed("a wiped minority rejoins", request ?? "an operator was needed");
     }
     const isOld = cluster.live[0]?.running.incarnation === before?.incarnation;
     if (isOld) this.#expectKeys(cluster.nodes, before?.keys ?? []);

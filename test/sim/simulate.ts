@@ -111,6 +111,8 @@ async function run(
   if (plan.hasQuotas === true) quotas.check();
   await cluster.sameHash();
   await checkReplicas(cluster);
+  const [request] = cluster.invariants.forkReports;
+  if (request !== undefined) throw new CheckFailed("one fault needs no operator", request);
   // A diverged member that an operator removed has exited, and serves nothing.
   const astray = cluster.nodes.find(
     (node) => node.isAstray && (node.isRunning || !node.wasRemoved),
