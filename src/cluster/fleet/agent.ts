@@ -13,16 +13,10 @@ import type { DisasterPlan } from "./disaster-check.ts";
 import { fleetFindings, forkFindings } from "./findings.ts";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
 import { areInStep, lineageFields, withoutForks } from "./host/forks.ts";
+import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostStep, nextStep } from "./host/next-step.ts";
-import { type HostState, HostStorage } from "./host/storage.ts";
-import {
-  hasAddress,
-  mayBeCopy,
-  originalAmong,
-  splitRemembered,
-  stillUnconfirmed,
-} from "./host/unconfirmed.ts";
+import { HostStorage } from "./host/storage.ts";
 import { HostWarnings } from "./host-warnings.ts";
 import { LocalMember, parseId } from "./local-member.ts";
 import { Manager } from "./manager.ts";
@@ -45,8 +39,6 @@ import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./s
 const REPORT_TIMEOUTS = 3;
 /** A report lists at most this many of the directories moved aside, the newest ones. */
 const ASIDE_REPORTED_MAX = 8;
-/** A host remembers at most this many of its own former peer URLs. */
-const OWN_URLS_MAX = 8;
 /** After a choice, the other side gets this many election timeouts to stop. */
 const STOP_TIMEOUTS = 10;
 /** Steps after which the next one follows at once. */
@@ -69,10 +61,10 @@ export class Agent {
   readonly #boot: string;
   readonly #storage: HostStorage;
   readonly #neighbors: Neighbors;
+  readonly #memory: HostMemory;
   readonly #observer: Observer;
   readonly #warnings: HostWarnings;
   #ticket: string;
-  #state: HostState = { peerUrls: [] };
   /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
@@ -108,6 +100,7 @@ export class Agent {
       clock,
       logger,
     });
+    this.#memory = new HostMemory(options, this.#storage, this.#neighbors);
     const askedMs = (host: HostReport): number | undefined => this.#neighbors.askedMs(host);
     this.#observer = new Observer({ ...settings, clock, askedMs });
   }
@@ -116,14 +109,14 @@ export class Agent {
   async start(): Promise<void> {
     const { timers, settings } = this.#options;
     await this.#exclusively(async () => {
-      this.#state = await this.#storage.open();
+      await this.#memory.open();
       await this.#readDirectory();
-      await this.#rememberIdentity();
-      for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
+      await this.#memory.rememberIdentity(this.#stored);
+      for (const url of this.#memory.state.peerUrls) this.#neighbors.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
       // A host that remembers no peers polls again, to reach those that the first reports named.
-      if (!this.#hasData || this.#state.peerUrls.length === 0) await this.#poll();
+      if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
       await this.#act();
     });
     if (!this.#isClosed)
@@ -150,8 +143,8 @@ export class Agent {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
       voterZones: [...this.#options.settings.voterZones],
       secretUse: this.#options.settings.secretUse,
-      formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
-      unconfirmed: this.#state.unconfirmed,
+      formerUrls: this.#memory.state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
+      unconfirmed: this.#memory.state.unconfirmed,
       originalAt: this.#originalAt,
       boot: this.#boot,
       ticket: this.#ticket,
@@ -162,9 +155,9 @@ export class Agent {
       member: local?.report(others),
       ...(this.#hasData &&
         lineageFields(withLineage ? (local?.holdings ?? this.#holdings) : undefined)),
-      ...(this.#state.replacedBy && { replacedBy: this.#state.replacedBy }),
+      ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
       ...(this.#isRemoved && { isRemoved: true }),
-      pledge: this.#state.pledge?.ticket,
+      pledge: this.#memory.state.pledge?.ticket,
       ...(isUndecided ? this.#options.host.findBackups() : { backups: "none" }),
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
       servers: this.#neighbors.servers(),
@@ -179,7 +172,7 @@ export class Agent {
 
   /** Whether the agent and its member may use a peer URL. host/unconfirmed.ts has the rule. */
   mayContact(url: string): boolean {
-    return !hasAddress(this.#state.unconfirmed ?? [], url) || this.#isConfirmed(url);
+    return this.#memory.mayContact(url);
   }
 
   /** The names of the other hosts that respond to this one. */
@@ -294,7 +287,7 @@ export class Agent {
         const result = await work();
         this.#originalAt = undefined;
         mayRun = true;
-        await this.#save({ replacedBy: undefined });
+        await this.#memory.save({ replacedBy: undefined });
         return result;
       } finally {
         if (mayRun) await this.#startMember({ kind: "resume" }).catch(this.#fail);
@@ -313,7 +306,7 @@ export class Agent {
 
   #cluster(): ClusterRef | undefined {
     const running = this.#running?.local.cluster;
-    const stored = this.#state.cluster;
+    const stored = this.#memory.state.cluster;
     const isLessKnown = running?.incarnation === undefined && running?.id === stored?.id;
     return isLessKnown ? stored : (running ?? stored);
   }
@@ -335,30 +328,9 @@ export class Agent {
     const members = self.member?.members ?? [];
     const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
     await this.#neighbors.poll(
-      [...this.#listed(), ...urls.filter((url) => this.mayContact(url))],
+      [...this.#memory.listed(), ...urls.filter((url) => this.mayContact(url))],
       (other) => self.hasData && !areInStep(self, other),
     );
-  }
-
-  #listed(): string[] {
-    return this.#options.listings().flatMap((listing) => listing.urls);
-  }
-
-  #isConfirmed(url: string): boolean {
-    const { peerUrls } = this.#options.settings;
-    return hasAddress([...peerUrls, ...this.#listed(), ...this.#neighbors.known()], url);
-  }
-
-  /** Where this host's cluster runs, if that is only at URLs that --join does not lead to. */
-  async #findOriginal(): Promise<string | undefined> {
-    const [self, ...others] = this.hosts();
-    const { unconfirmed = [], copyOf } = this.#state;
-    // Proof stands even if another copy, which could not reach the original, runs its member.
-    if (copyOf !== undefined) return copyOf;
-    if (!mayBeCopy(self, others)) return undefined;
-    const original = originalAmong(self, await this.#neighbors.peek(unconfirmed));
-    if (original?.isProof) await this.#save({ copyOf: original.url });
-    return original?.url;
   }
 
   #tick(): void {
@@ -390,8 +362,8 @@ export class Agent {
     if (this.#isClosed) return;
     if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
-    await this.#remember();
-    const originalAt = await this.#findOriginal();
+    await this.#memory.remember(this.hosts());
+    const originalAt = await this.#memory.findOriginal(this.hosts());
     // --join may only just have led to the original. Its report must come before any decision.
     if (originalAt === undefined && this.#originalAt !== undefined) await this.#poll();
     this.#originalAt = originalAt;
@@ -407,7 +379,7 @@ export class Agent {
   #nextStep(): HostStep {
     const [self, ...others] = this.hosts();
     this.#holders = holdersAfter(this.#holders, [self, ...others]);
-    const { pledge, memberUrls } = this.#state;
+    const { pledge, memberUrls } = this.#memory.state;
     const step = nextStep(self, others, (side) =>
       decideHost(self, side, pledge, memberUrls, this.#holders),
     );
@@ -437,7 +409,7 @@ export class Agent {
         return;
       case "set-replaced":
         await this.#stopMember();
-        return this.#save({ replacedBy: decision.by });
+        return this.#memory.save({ replacedBy: decision.by });
       case "inspect":
         this.#holdings = await host.readHoldings();
         return;
@@ -446,14 +418,17 @@ export class Agent {
       case "pledge":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
         // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
-        assert(!this.#state.pledge || !decision.pledge, "second pledge before the first has ended");
+        assert(
+          !this.#memory.state.pledge || !decision.pledge,
+          "second pledge before the first has ended",
+        );
         this.#ticket = this.#random();
-        return this.#save({ pledge: decision.pledge });
+        return this.#memory.save({ pledge: decision.pledge });
       case "enter":
         assert(!this.#hasData, "a host with data enters another cluster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
         this.#originalAt = undefined;
-        return this.#save({
+        return this.#memory.save({
           cluster: decision.cluster,
           pledge: undefined,
           copyOf: undefined,
@@ -462,7 +437,7 @@ export class Agent {
       case "forget":
         assert(!this.#hasData, "a host with data forgets its cluster");
         logger.warn("the cluster has lost all its members; looking for the restored one");
-        return this.#save({ cluster: undefined, memberUrls: undefined });
+        return this.#memory.save({ cluster: undefined, memberUrls: undefined });
       case "restart":
         this.#isClosed = true;
         return host.restart();
@@ -476,7 +451,7 @@ export class Agent {
     assert(start.kind === "resume" || !this.#hasData, "new member over existing data", start.kind);
     if (start.kind === "bootstrap") {
       assert(this.#cluster() === undefined, "bootstrap by a host in a cluster");
-      assert(this.#state.pledge === undefined, "bootstrap by a host that has pledged");
+      assert(this.#memory.state.pledge === undefined, "bootstrap by a host that has pledged");
     }
     this.#hasData = true;
     this.#holdings = undefined;
@@ -510,7 +485,7 @@ export class Agent {
       if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
     });
     await this.#readDirectory();
-    await this.#remember();
+    await this.#memory.remember(this.hosts());
   }
 
   async #stopMember(): Promise<void> {
@@ -530,48 +505,13 @@ export class Agent {
     logger.warn("moved this host's former member data aside", { reason, directory });
     await this.#readDirectory();
     this.#isRemoved = false;
-    await this.#save({ replacedBy: undefined });
+    await this.#memory.save({ replacedBy: undefined });
   }
 
   async #readDirectory(): Promise<void> {
     this.#setAside = (await this.#storage.listAside()).slice(-ASIDE_REPORTED_MAX);
     this.#stored = await this.#storage.storedMember();
     this.#hasData = await this.#storage.hasData();
-  }
-
-  async #rememberIdentity(): Promise<void> {
-    const { usesMachineId, peerUrls } = this.#options.settings;
-    const [url = ""] = peerUrls;
-    const { ownUrls = [] } = this.#state;
-    await this.#save({
-      ...splitRemembered(this.#state, this.#stored, { peerUrls, listed: this.#listed() }),
-      usesMachineId,
-      ownUrls: [...ownUrls.filter((other) => other !== url), url].slice(-OWN_URLS_MAX),
-    });
-  }
-
-  /** Saves the cluster's identity and the peers' URLs, for when the --join list is out of date. */
-  async #remember(): Promise<void> {
-    const [self, ...others] = this.hosts();
-    const { cluster, neighbors } = self;
-    const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
-    const isCopy = self.member === undefined && unconfirmed.includes(this.#state.copyOf ?? "");
-    await this.#save({ unconfirmed, copyOf: isCopy ? this.#state.copyOf : undefined });
-    const leader = leaderAmong(others.filter((host) => isSameCluster(host.cluster, cluster)));
-    const listed = leader?.member?.members.flatMap((row) => row.peerUrls.slice(0, 1));
-    await this.#save({ memberUrls: self.hasData ? undefined : (listed ?? this.#state.memberUrls) });
-    const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
-    if (isNewPeer) await this.#save({ peerUrls: neighbors });
-    if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
-    await this.#save({ cluster, pledge: undefined });
-  }
-
-  /** Saves the host's state. A change appears in the host's report only once it is durable. */
-  async #save(changes: Partial<HostState>): Promise<void> {
-    const state = { ...this.#state, ...changes };
-    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
-    await this.#storage.save(state);
-    this.#state = state;
   }
 
   #setNote(note: string | undefined): void {
