@@ -122,8 +122,6 @@ export class LocalMember {
       clusterVersion,
       keptMinorVersion: fleet.keptMinorVersion,
       isServing: this.#isPublished && !this.isQuarantined,
-      // A quarantined member may wait for its repair, and not for its disk.
-      diskStalledMs: this.isQuarantined ? 0 : Math.floor(fleet.diskStalledMs()),
       ...fleet.fitness(),
       hasLostData: fleet.hasLostData() || undefined,
       lagMs: lagMs && Math.floor(lagMs),

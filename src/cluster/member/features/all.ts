@@ -28,7 +28,7 @@ export function openFeatures(core: Core) {
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),
-    fleet: openFleet(core, priorities.port, files.service, capacity.service),
+    fleet: openFleet(core, priorities.port, { files: files.service, capacity: capacity.service }),
     replica: openReplica(core),
   } satisfies Record<string, Feature>;
   const ports: Ports = {

@@ -1,12 +1,11 @@
 /** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
 import { type ApplyResponse, STORED_FEATURES } from "#apply";
-import { storePassMsMax } from "#base";
 import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import type { Waiter } from "../../core/common/types.ts";
 import type { OwnWrites } from "../../core/log/own-writes.ts";
-import { StallClock } from "./stall-clock.ts";
+import { type DiskChecks, Fitness, type FitnessReport } from "./fitness.ts";
 
 export interface LogPosition {
   readonly committed: number;
@@ -14,16 +13,6 @@ export interface LogPosition {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }
-
-type DiskFault = "unwritable" | "slow";
-
-/** The fields of the same names in a fleet's member report. */
-interface Fitness {
-  readonly isStalled?: true;
-  readonly diskFault?: { readonly kind: DiskFault; readonly forMs: number };
-}
-
-const DISK_CHECK_MS = 1_000;
 
 export interface FleetAccess {
   /** The etcd minor version that this member keeps from an import, if any. */
@@ -35,9 +24,7 @@ export interface FleetAccess {
   record(): string | undefined;
   /** The size of the store's file. */
   storeBytes(): number;
-  /** For how long entries have waited for the WAL or the store without any progress; else 0. */
-  diskStalledMs(): number;
-  fitness(): Fitness;
+  fitness(): FitnessReport;
   /** The member knows that its disk lacks what it once promised, and takes no part in Raft. */
   hasLostData(): boolean;
   isConnected(id: bigint): boolean;
@@ -73,20 +60,11 @@ export interface FleetAccess {
 export function openFleet(
   core: Core,
   transfers: { allows: (id: bigint) => boolean },
-  files: { readonly isUnwritable: boolean },
-  capacity: { readonly isDiskSlow: boolean },
+  disk: DiskChecks,
 ): Feature<FleetAccess> {
   const { id: self, raft, state, network, proposer, cluster } = core;
-  const [wal, store] = [new StallClock(), new StallClock()];
+  const fitness = new Fitness({ ...core, ...disk });
   const storeBytes = (): number => state.current.backend.sizeBytes().total;
-  let fault: { readonly kind: DiskFault; readonly sinceMs: number } | undefined;
-  let checkedMs = 0;
-  const checkDisk = (nowMs: number): void => {
-    checkedMs = nowMs;
-    const slow = capacity.isDiskSlow ? "slow" : undefined;
-    const kind = files.isUnwritable ? "unwritable" : slow;
-    if (kind !== fault?.kind) fault = kind && { kind, sinceMs: nowMs };
-  };
   const service: FleetAccess = {
     keptMinorVersion: core.owner.keptMinorVersion,
     writes: core.writes,
@@ -96,19 +74,7 @@ export function openFleet(
     },
     record: () => state.current.machine.stored.fleet.text,
     storeBytes,
-    // Maintenance that passes over the whole store may hold back applying for that long.
-    diskStalledMs: () => Math.max(wal.stalledMs, store.stalledMs - storePassMsMax(storeBytes())),
-    fitness: () => {
-      const obstacle = core.serving.lastingObstacle;
-      return {
-        ...((obstacle === "not applying" || obstacle === "reads unconfirmed") && {
-          isStalled: true,
-        }),
-        ...(fault && {
-          diskFault: { kind: fault.kind, forMs: Math.floor(checkedMs - fault.sinceMs) },
-        }),
-      };
-    },
+    fitness: () => fitness.report(),
     hasLostData: () => core.repair.rollbackEvidence !== undefined,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
@@ -134,13 +100,7 @@ export function openFleet(
   return {
     service,
     stored: STORED_FEATURES.fleet,
-    tick: (nowMs) => {
-      const { durableIndex, lastIndex, applied, committed } = raft;
-      if (nowMs - checkedMs >= DISK_CHECK_MS) checkDisk(nowMs);
-      const { isInstalling } = core.snapshots;
-      wal.observe(durableIndex, durableIndex < lastIndex && !isInstalling, nowMs);
-      store.observe(applied, applied < committed && !isInstalling, nowMs);
-    },
+    tick: (nowMs) => fitness.tick(nowMs),
     storeReplaced: undefined,
     close: undefined,
     findings: undefined,

@@ -1,0 +1,63 @@
+/** What a member tells its fleet about its fitness to be a voter. */
+import { storePassMsMax } from "#base";
+import type { Core } from "../../core/core.ts";
+import { StallClock } from "./stall-clock.ts";
+
+type DiskFault = "unwritable" | "slow";
+
+/** The fields of the same names in a fleet's member report. */
+export interface FitnessReport {
+  readonly diskStalledMs: number;
+  readonly isStalled?: true;
+  readonly diskFault?: { readonly kind: DiskFault; readonly forMs: number };
+}
+
+export interface DiskChecks {
+  readonly files: { readonly isUnwritable: boolean };
+  readonly capacity: { readonly isDiskSlow: boolean };
+}
+
+type FitnessOptions = DiskChecks & Pick<Core, "raft" | "serving" | "snapshots" | "state">;
+
+const DISK_CHECK_MS = 1_000;
+
+export class Fitness {
+  readonly #options: FitnessOptions;
+  readonly #wal = new StallClock();
+  readonly #store = new StallClock();
+  #fault: { readonly kind: DiskFault; readonly sinceMs: number } | undefined;
+  #checkedMs = 0;
+
+  constructor(options: FitnessOptions) {
+    this.#options = options;
+  }
+
+  tick(nowMs: number): void {
+    const { raft, snapshots, files, capacity } = this.#options;
+    const { durableIndex, lastIndex, applied, committed } = raft;
+    this.#wal.observe(durableIndex, durableIndex < lastIndex && !snapshots.isInstalling, nowMs);
+    this.#store.observe(applied, applied < committed && !snapshots.isInstalling, nowMs);
+    if (nowMs - this.#checkedMs < DISK_CHECK_MS) return;
+    this.#checkedMs = nowMs;
+    const slow = capacity.isDiskSlow ? "slow" : undefined;
+    const kind = files.isUnwritable ? "unwritable" : slow;
+    if (kind !== this.#fault?.kind) this.#fault = kind && { kind, sinceMs: nowMs };
+  }
+
+  report(): FitnessReport {
+    const { serving, state } = this.#options;
+    const obstacle = serving.lastingObstacle;
+    // Maintenance that passes over the whole store may hold back applying for that long.
+    const passMs = storePassMsMax(state.current.backend.sizeBytes().total);
+    const stalledMs = Math.max(this.#wal.stalledMs, this.#store.stalledMs - passMs);
+    const fault = this.#fault;
+    return {
+      // A quarantined member may wait for its repair, and not for its disk.
+      diskStalledMs: obstacle === "quarantined" ? 0 : Math.floor(stalledMs),
+      ...((obstacle === "not applying" || obstacle === "reads unconfirmed") && { isStalled: true }),
+      ...(fault && {
+        diskFault: { kind: fault.kind, forMs: Math.floor(this.#checkedMs - fault.sinceMs) },
+      }),
+    };
+  }
+}
