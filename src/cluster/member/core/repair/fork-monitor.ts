@@ -14,10 +14,17 @@ const SILENT_TIMEOUTS = 5;
 /** Most peers that are remembered. Further ones are not reported. */
 const PEERS_MAX = 32;
 
+type State = CurrentState<"alarmSet" | "machine">["current"];
+
 export interface ForkMonitorOptions {
   readonly name: string;
   readonly place?: Place | undefined;
-  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly state: {
+    readonly current: {
+      readonly alarmSet: Pick<State["alarmSet"], "list">;
+      readonly machine: Pick<State["machine"], "isRemovedMember" | "members">;
+    };
+  };
   readonly writes: Pick<OwnWrites, "applied">;
   readonly raft: Pick<RaftStatus, "isLeader">;
   readonly settings: Pick<MemberSettings, "electionTimeoutMs">;

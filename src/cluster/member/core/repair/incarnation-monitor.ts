@@ -28,6 +28,7 @@ import {
 } from "../cluster/discovery.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
+import { clusterToRejoin, isOtherOrigin, isRelated } from "./rejoin-choice.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
 /** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
@@ -107,11 +108,9 @@ export class IncarnationMonitor {
     return filter.admits(id, incarnation) && !isOtherOrigin;
   }
 
-  /** Whether exactly one of the two clusters was restored. False if both have incarnation IDs. */
-  #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
-    const { own, origin: ownOrigin } = this.#options;
-    if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
-    return origin !== (ownOrigin() ?? origin);
+  #isOtherOrigin(peer: Pick<PeerCaller, "incarnation" | "origin">): boolean {
+    const { own, origin } = this.#options;
+    return isOtherOrigin({ incarnation: own(), origin: origin() }, peer);
   }
 
   tick(nowMs: number): void {
@@ -190,36 +189,13 @@ export class IncarnationMonitor {
     });
   }
 
-  /** Whether the peer has this member's cluster ID or token. Earlier releases report no tokens. */
-  #isRelated({ clusterId, tokenIds }: PeerReport): boolean {
-    const { tokenId } = this.#options;
-    if (clusterId === this.#options.clusterId || tokenIds === undefined) return true;
-    return tokenId !== undefined && tokenIds.includes(tokenId);
-  }
-
-  /** The status reported by a peer whose cluster this member should join if it has no data. */
-  #clusterToJoin(reports: readonly PeerReport[], urls: readonly string[]): PeerReport | undefined {
-    const { id, clusterId, own, origin, state } = this.#options;
-    const awaits = (one: PeerReport): boolean =>
-      one.origin === "restored" && this.#isRelated(one) && isRestoredAndAwaits(one, urls);
-    const restored = origin() === "empty" ? bestReport(reports.filter(awaits)) : undefined;
-    if (restored !== undefined) return restored;
-    const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
-    if (report?.isLeader !== true) return undefined;
-    // This member has already joined a restored member, and is only waiting for its data.
-    if (origin() === "restored" && report.origin === "empty") return undefined;
-    // A member that is listed under its own ID and has no incarnation ID yet only has to catch up.
-    const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
-    if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
-    // If two empty clusters list each other's members, the one with fewer members joins the other.
-    const isLarger = report.members.length > state.current.machine.members().length;
-    return holdsData(report) || own() === undefined || isLarger ? report : undefined;
-  }
-
   async #rejoinIfEmpty(reports: readonly PeerReport[], urls: readonly string[]): Promise<void> {
-    const { id, own, dataDirectory, disk, clock, logger } = this.#options;
+    const { id, clusterId, tokenId, own, origin, state, dataDirectory, disk, clock, logger } =
+      this.#options;
     if (this.#isDone || this.#options.isBeingReplaced() || !this.#isEmpty()) return;
-    const report = this.#clusterToJoin(reports, urls);
+    const self = { id, clusterId, tokenId, incarnation: own(), origin: origin(), peerUrls: urls };
+    const memberCount = state.current.machine.members().length;
+    const report = clusterToRejoin({ ...self, memberCount }, reports);
     const row = report && rowAt(report, urls);
     if (report === undefined || row === undefined) return;
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
@@ -285,7 +261,7 @@ export class IncarnationMonitor {
     };
     // Clusters that began empty with different tokens only conflict if each lists the other.
     const isStranger = (one: PeerReport): boolean =>
-      !this.#isRelated(one) &&
+      !isRelated(this.#options, one) &&
       one.origin === "empty" &&
       origin() === "empty" &&
       (rowsOf([one]).length === 0 || rowAt(one, discovery?.peerUrls ?? []) === undefined);
@@ -304,7 +280,7 @@ export class IncarnationMonitor {
     };
     // Peers with another cluster token are unrelated, unless they were restored from this cluster.
     const isRival = (one: PeerReport): boolean =>
-      this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
+      isRelated(this.#options, one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);
     return [...groups].map(([other, reports]) => ({
       ours: { ...ours, ...listing(here, bestReport(reports)?.members ?? here) },
