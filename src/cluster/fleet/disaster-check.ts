@@ -1,6 +1,6 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
 import { quorumSize } from "#base";
-import { coverage, isMissingWrites, type Lineage, standing } from "#lineage";
+import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
 import {
   type BackupSide,
   isUnreplaced,
@@ -10,14 +10,7 @@ import {
   revisionOf,
 } from "./disaster-sides.ts";
 import { succeeds } from "./host/decide.ts";
-import {
-  areRelated,
-  areTwins,
-  hasOwnWrites,
-  holdingsIn,
-  stakeOf,
-  withoutForks,
-} from "./host/forks.ts";
+import { areRelated, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./host/forks.ts";
 import { isTakenForCopy } from "./host/unconfirmed.ts";
 import { type ClusterRef, hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
 import { type HostReport, isLeader, type MemberReport, namesOf } from "./report.ts";
@@ -85,13 +78,9 @@ export function checkDisaster(
   const saved = typeof backups === "string" ? [] : backups;
   // Backups without a lineage cannot be waived.
   const newer = newerBackups(self, saved).filter(({ lineage }) => !hasLeader || lineage);
-  // A twin has no write to waive, and gives way only to a new incarnation.
-  const twins = related.filter(
-    (other) => areTwins(self, other) && hasOwnWrites(self, other) && !hasOwnWrites(other, self),
-  );
+  const isKept = hasLeader && !related.some((other) => leadsIdleSide(other, self));
   const rivals = related.filter((other) => {
-    if (hasLeader)
-      return hasOwnWrites(other, self) || isUnreplaced(other, self) || twins.includes(other);
+    if (isKept) return hasOwnWrites(other, self) || isUnreplaced(other, self);
     return !isCopy || isOtherCopy(other, self);
   });
   const refusal = hasLeader ? undefined : refusalOf(hosts);
@@ -99,7 +88,7 @@ export function checkDisaster(
   if (hasLeader && rivals.length + newer.length === 0) return { text: "", refusal: HAS_LEADER };
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
   const plan: DisasterPlan = {
-    kind: hasLeader && twins.length === 0 ? "keep" : "recover",
+    kind: isKept ? "keep" : "recover",
     // A copy does not replace its original, so it gives up none of its backups.
     shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
     replaces: sides.replaces,
@@ -110,11 +99,24 @@ export function checkDisaster(
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),
     ...(newer.length > 0 && self.originalAt === undefined ? [NEWER_BACKUPS_NOTE] : []),
+    ...(hasLeader ? [] : self.servers).map(
+      (url) => `WARNING: a member without an agent runs at ${url}, and may hold newer data.`,
+    ),
     ...(typeof backups === "string"
       ? [`WARNING: the backup location cannot be read (${backups}), and may hold newer data.`]
       : []),
   ];
   return { text: `${lines.join("\n")}\n`, plan };
+}
+
+/** Such a side has no write to waive, and gives way only to a new incarnation. */
+function leadsIdleSide(other: HostReport, self: HostReport): boolean {
+  return (
+    isLeader(other) &&
+    isSameCluster(other.cluster, self.cluster) &&
+    hasOwnWrites(self, other) &&
+    !isWithout(self.lineage, other.lineage)
+  );
 }
 
 function isOtherCopy({ unconfirmed = [], member }: HostReport, self: HostReport): boolean {

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rows, stopped, successor, urlsOf, voter } from "../../../test/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../test/fixtures/lineage.ts";
+import { checkDisaster } from "./disaster-check.ts";
+
+const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
+const LEADER = voter("a", FORKED, { leader: "a" });
+
+test("checkDisaster: a fork → either side may be kept, and is shown the other's writes", () => {
+  const kept = checkDisaster([LEADER, voter("c", LATE)], 0);
+  assert.deepEqual([kept.plan?.kind, kept.plan?.shown], ["keep", [LATE]]);
+  assert.match(kept.text, /c is at .* 4 writes that a lacks/);
+  const { plan } = checkDisaster([voter("c", LATE), LEADER], 0);
+  assert.deepEqual([plan?.kind, plan?.shown, plan?.isContested], ["recover", [FORKED], true]);
+  assert.match(checkDisaster([LEADER, voter("c", EARLY)], 0).refusal ?? "", /has a leader/);
+});
+
+test("checkDisaster: the other side has a leader but no write of its own → recovers", () => {
+  const idle = voter("b", EARLY, { leader: "b", applied: 20, members: rows("abd") });
+  assert.equal(checkDisaster([LEADER, idle], 0).plan?.kind, "recover");
+  const deposed = voter("b", EARLY, { leader: "b" });
+  assert.match(checkDisaster([LEADER, deposed], 0).refusal ?? "", /has a leader/);
+});
+
+test("checkDisaster: on a replaced host → replaces the successor only if that lacks its writes", () => {
+  const other = successor("c", chosenOver(EARLY));
+  const held = stopped(voter("a", LATE), { replacedBy: other.cluster });
+  assert.deepEqual(checkDisaster([held, other], 0).plan?.replaces, [other.cluster]);
+  const { refusal = "" } = checkDisaster([{ ...held, lineage: EARLY }, other], 0);
+  assert.match(refusal, /already recovered on c/);
+});
+
+test("checkDisaster: newer backups, or a member without an agent → names them", () => {
+  const backup = { name: "1-a", incarnation: "1", lineage: LATE, revision: 10 };
+  const { text, plan } = checkDisaster([{ ...voter("c", EARLY), servers: urlsOf("b") }], 0, [
+    backup,
+  ]);
+  assert.match(text, /backups in 1-a reach revision 10[^]*without an agent runs at http:\/\/b:/);
+  assert.doesNotMatch(text, /newest data/);
+  assert.deepEqual([plan?.shown, plan?.revisionSeen], [[LATE], 10]);
+});
