@@ -60,15 +60,12 @@ export function areRelated(a: HostReport, b: HostReport): boolean {
     return true;
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
   if (first?.id !== second?.id || !knowsPartOf(a.lineage, b.lineage)) return false;
+  // A replaced host reports no member list, and its successor may have been restored since.
+  if (a.replacedBy !== undefined || b.replacedBy !== undefined) return true;
   // A cluster that was restored on other hosts is a copy too.
   const lists = ({ member }: HostReport, { peerUrls }: HostReport): boolean =>
     (member?.members ?? []).some((row) => peerUrls.some((url) => hasAddress(row.peerUrls, url)));
   return lists(a, b) || lists(b, a);
-}
-
-/** Both lead as the same member, as the copies of a single voter do. */
-export function areTwins(a: HostReport, b: HostReport): boolean {
-  return isLeader(a) && isLeader(b) && a.member?.id === b.member?.id;
 }
 
 /** Whether `other` has writes that `host`, which has a leader, lacks and will never get by Raft. */
@@ -79,7 +76,8 @@ export function hasOwnWrites(other: HostReport, host: HostReport): boolean {
   return (
     !isSameCluster(cluster, host.cluster) ||
     areForked(host.lineage, lineage) ||
-    areTwins(host, other) ||
+    // A leader gets no entries from a copy of itself.
+    (isLeader(host) && host.member?.id === member.id) ||
     host.member?.removed.includes(member.id) === true ||
     // The host has applied other entries in their place.
     (host.member?.applied ?? 0) >= (lineage?.spans.at(-1)?.index ?? 0) ||
