@@ -2,7 +2,7 @@
  * A machine that is cloned with its data directory gives two hosts the data of one member. Decides
  * which of them runs it: the one at the address in the member list. Pure.
  */
-import { mayHaveWrittenAlone } from "#lineage";
+import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
 import { isSameCluster } from "../record.ts";
 import {
   type HostReport,
@@ -11,6 +11,8 @@ import {
   preferredHost,
   sharesUrl,
 } from "../report.ts";
+import { holdingsIn } from "./forks.ts";
+import { isTakenForCopy } from "./unconfirmed.ts";
 
 export type CopyDecision =
   /** Stops the member and keeps its data. */
@@ -55,10 +57,8 @@ export function decideCopy(
     return running && { kind: "wait", reason: reasonFor(running) };
   }
   const reason = reasonFor(preferred);
-  if (self.member !== undefined) {
-    // Two copies of a single voter may both have accepted writes. Only an operator can choose.
-    return isLeader(self) && isLeader(preferred) ? undefined : { kind: "suspend", reason };
-  }
+  if (self.member !== undefined)
+    return keepsServing(self, preferred) ? undefined : { kind: "suspend", reason };
   const { isServing, leader, members = [] } = preferred.member ?? {};
   const voters = members.filter((row) => !row.isLearner).length;
   const mayHaveOwnWrites =
@@ -68,6 +68,22 @@ export function decideCopy(
   return isSettled && !mayHaveOwnWrites ? { kind: "give-up-copy" } : { kind: "wait", reason };
 }
 
+/** A cluster that works does not stop for a copy that cannot take its place. */
+function keepsServing(self: HostReport, preferred: HostReport): boolean {
+  if (self.member?.leader === undefined) return false;
+  // Two copies of a single voter may both be accepting writes. Only an operator can choose.
+  if (isLeader(self) && isLeader(preferred)) return true;
+  if (coverage(preferred.lineage, self.lineage) === "lacks") return true;
+  return preferred.member?.leader === undefined && !isTakenForCopy(self);
+}
+
+/** Copies that ran apart have counted different entries, so their writes come before the index. */
 function newestMember(hosts: readonly HostReport[]): MemberReport | undefined {
-  return hosts.flatMap(({ member }) => member ?? []).sort((a, b) => b.applied - a.applied)[0];
+  const running = hosts.filter(({ member }) => member !== undefined);
+  return running
+    .filter((host) =>
+      running.every((other) => standing(holdingsIn(host), holdingsIn(other)) !== "behind"),
+    )
+    .flatMap(({ member }) => member ?? [])
+    .sort((a, b) => b.applied - a.applied)[0];
 }
