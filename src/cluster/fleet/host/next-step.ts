@@ -61,12 +61,15 @@ function stepOf(...[self, others, propose]: Parameters<typeof nextStep>): HostSt
     return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(self.replacedBy));
   }
   const own = others.filter(isOwn);
-  if (self.isRemoved === true) return leaveFor(removerOf(self, own), self, "removed");
+  // No host knows of a removal that was rolled back.
+  if (self.isRemoved === true) return leaveFor(removerOf(self, own) ?? leader, self, "removed");
   if (decision.kind === "give-up-copy") {
     const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
     return leaveFor(leader ?? twin, self, "copy");
   }
-  if (decision.kind !== "retire") return decision;
+  const isOut =
+    decision.kind === "retire" || (decision.kind === "none" && isLeftOver(self, leader));
+  if (!isOut) return decision;
   const mayLeave = leaveFor(removerOf(self, own), self, "removed").kind === "leave";
   return { kind: mayLeave ? "stop-removed" : "none" };
 }
@@ -85,6 +88,20 @@ function successorOf(
     ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
   ];
   return found.find(({ lineage }) => coverage(lineage, stakeOf(self)) !== "lacks") ?? found[0];
+}
+
+/**
+ * Whether the member was added in a history that has ended, as after a rollback of the others. No
+ * leader will remove it. One with a write that the member lacks is not merely unaware of it yet.
+ */
+function isLeftOver({ member, lineage }: HostReport, leader: HostReport | undefined): boolean {
+  if (member === undefined || member.leader !== undefined) return false;
+  // A member gives its name to the cluster once it has applied its own addition.
+  return (
+    member.members.some(({ id, name }) => id === member.id && name !== "") &&
+    leader?.member?.members.every(({ id }) => id !== member.id) === true &&
+    coverage(lineage, leader.lineage) === "lacks"
+  );
 }
 
 /** Of the hosts whose member list lacks this host's member: the leader, or the furthest. */

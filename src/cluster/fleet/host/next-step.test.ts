@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  rows,
+  stopped,
+  successor,
+  urlsOf,
+  voter,
+} from "../../../../test/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../../test/fixtures/lineage.ts";
+import type { HostReport } from "../report.ts";
+import { decideHost } from "./decide.ts";
+import { nextStep } from "./next-step.ts";
+
+const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
+const OMITTED = { lineage: undefined, omitsLineage: true };
+
+function step(self: HostReport, ...others: HostReport[]): string {
+  return nextStep(self, others, (side) => decideHost(self, side, undefined)).kind;
+}
+
+test("nextStep: the cluster was replaced → stops, and leaves only once its whole log is covered", () => {
+  const [lacking, waiving] = [
+    successor("c", chosenOver(EARLY)),
+    successor("c", chosenOver(EARLY, LATE)),
+  ];
+  const held = stopped(voter("a", LATE), { replacedBy: lacking.cluster });
+  assert.equal(step(voter("a", LATE), lacking), "set-replaced");
+  assert.equal(step({ ...held, ...OMITTED }, waiving), "inspect");
+  assert.equal(step(held), "wait");
+  assert.equal(step(held, lacking), "wait");
+  assert.equal(step(held, { ...waiving, ...OMITTED }), "wait");
+  assert.equal(step({ ...held, logged: lineageOf("a:10") }, waiving), "wait");
+  assert.equal(step(held, waiving), "leave");
+});
+
+test("nextStep: a removal → counts only from a side that has the member's writes", () => {
+  const removal = { leader: "a", members: rows("abd"), removed: ["c"] };
+  const steps = [EARLY, FORKED, LATE].map((one) =>
+    step(voter("c", LATE), voter("a", one, removal)),
+  );
+  assert.deepEqual(steps, ["none", "none", "stop-removed"]);
+});
+
+test("nextStep: the removal was rolled back → leaves for a leader that has its writes", () => {
+  const removed = stopped(voter("c", LATE), { isRemoved: true });
+  assert.equal(step(removed, voter("a", LATE, { leader: "a" })), "leave");
+  assert.equal(step(removed, voter("a", EARLY, { leader: "a" })), "wait");
+});
+
+test("nextStep: the member's addition was rolled back → stops once the leader has gone on", () => {
+  const added = voter("d", EARLY, { members: rows("abd") });
+  assert.equal(step(added, voter("a", EARLY, { leader: "a" })), "none");
+  const leader = voter("a", FORKED, { leader: "a" });
+  assert.equal(step(added, leader), "stop-removed");
+  assert.equal(step({ ...added, lineage: LATE }, leader), "none");
+  const members = rows("abd").map((row) => ({ ...row, name: "" }));
+  assert.equal(step(voter("d", EARLY, { members }), leader), "none", "it is still joining");
+});
+
+test("nextStep: a copy serves → stops only for an original that has its writes", () => {
+  const copy = voter("x", LATE, { id: "a", leader: "a" });
+  assert.equal(step(copy, stopped(voter("a", LATE))), "suspend");
+  assert.equal(step(copy, stopped(voter("a", EARLY))), "none");
+});
+
+test("nextStep: a copy without a leader has a higher index → it stops, and not the original", () => {
+  const members = rows("abc").map((row) =>
+    row.id === "a" ? { ...row, peerUrls: urlsOf("x") } : row,
+  );
+  const copy = voter("x", EARLY, { id: "a", applied: 99, members });
+  assert.equal(step(voter("a", EARLY, { leader: "b" }), copy), "none");
+  assert.equal(step(copy, voter("a", LATE, { leader: "b" })), "suspend");
+});
