@@ -122,6 +122,12 @@ const SIMULATED_STAGES: readonly Stage[] = [
     summary: /^seed /,
     failure: /^seed /,
   })),
+  {
+    name: "histories",
+    command: "test/explore/main.ts histories --large",
+    summary: /^[\w-]+: \d+ states|^breach: /,
+    failure: /^breach: |^ +\d+\. /,
+  },
 ];
 /** These demand the speed of an idle machine, so they run after all others, one at a time. */
 const IDLE_STAGES: readonly Stage[] = [

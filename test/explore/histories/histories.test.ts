@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HISTORY_SCOPES } from "./scopes.ts";
+import { breachText, exploreHistories } from "./search.ts";
+
+for (const scope of HISTORY_SCOPES) {
+  test(`explore histories, ${scope.name}: every order of mishaps → no breach`, (t) => {
+    const { states, breaches } = exploreHistories(scope, scope.small);
+    t.diagnostic(`${states} states`);
+    assert.ok(breaches.length === 0, breaches.map(breachText).join("\n"));
+    assert.ok(states > 50);
+  });
+}
+
+for (const [name, loss] of [
+  ["backups", "a write is lost (disaster)"],
+  ["backups", "disaster is silent about newer backups"],
+  ["fleet", "a write is lost (removed)"],
+  ["single", "a write is lost (copy)"],
+]) {
+  test(`explore histories without the gate: finds that ${loss}`, () => {
+    const scope = HISTORY_SCOPES.find((one) => one.name === name)!;
+    const { breaches } = exploreHistories(scope, scope.small, false);
+    assert.ok(breaches.some(({ text }) => text === loss));
+  });
+}

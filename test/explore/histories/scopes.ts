@@ -1,0 +1,166 @@
+/** The clusters that the search starts from, and what may happen to each. */
+import { append, newCluster, writeTo } from "./log.ts";
+import type { Mishap } from "./mishaps.ts";
+import { type Bounds, changed, type Host, started, type World } from "./world.ts";
+
+/** Hosts are named by the letters a to f, and a string lists several. */
+export interface Scope {
+  readonly name: string;
+  readonly voters: string;
+  readonly replicas?: string;
+  readonly empty?: string;
+  readonly withoutAgent?: string;
+  /** Hosts that run 0.5.0. */
+  readonly old?: string;
+  /** All hosts have just been upgraded from 0.5.0. */
+  readonly isUpgraded?: boolean;
+  readonly hasStaleReports?: boolean;
+  /** Leaders commit entries that are no writes, and keep their members. */
+  readonly hasHousekeeping?: boolean;
+  readonly mishaps: readonly Mishap[];
+  /** For CI. */
+  readonly small: Bounds;
+  /** For the qualification. */
+  readonly large: Bounds;
+}
+
+function upTo(mishaps: number, writes: number, changes: number, uploads = 0): Bounds {
+  return { mishaps, writes, changes, uploads };
+}
+
+const FLEET: readonly Mishap[] = ["wipe", "rollback", "wrong-join", "disaster"];
+const FLAGS: readonly Mishap[] = ["force-new-cluster", "accept-rollback", "join-incarnation"];
+
+export const HISTORY_SCOPES: readonly Scope[] = [
+  {
+    name: "fleet",
+    voters: "abc",
+    empty: "d",
+    mishaps: ["wipe", "rollback"],
+    small: upTo(1, 1, 1),
+    large: upTo(1, 2, 1),
+  },
+  {
+    name: "choices",
+    voters: "abc",
+    mishaps: ["rollback", "disaster"],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
+    name: "copies",
+    voters: "ab",
+    empty: "de",
+    hasHousekeeping: true,
+    mishaps: ["copy"],
+    small: upTo(1, 1, 0),
+    large: upTo(1, 1, 1),
+  },
+  {
+    name: "clone",
+    voters: "abc",
+    empty: "d",
+    hasStaleReports: true,
+    mishaps: ["copy"],
+    small: upTo(1, 1, 0),
+    large: upTo(1, 2, 0),
+  },
+  {
+    name: "single",
+    voters: "a",
+    empty: "b",
+    mishaps: [...FLEET, "copy"],
+    small: upTo(2, 2, 0),
+    large: upTo(3, 2, 1),
+  },
+  {
+    name: "replicas",
+    voters: "a",
+    replicas: "bc",
+    mishaps: FLEET,
+    small: upTo(1, 2, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
+    name: "stale",
+    voters: "abc",
+    empty: "d",
+    hasStaleReports: true,
+    mishaps: ["rollback", "disaster"],
+    small: upTo(1, 2, 0),
+    large: upTo(1, 2, 1),
+  },
+  {
+    name: "backups",
+    voters: "abc",
+    mishaps: ["disaster", "restore"],
+    small: upTo(1, 1, 0, 1),
+    large: upTo(2, 1, 0, 2),
+  },
+  {
+    name: "bootstrap",
+    voters: "",
+    empty: "abc",
+    mishaps: ["wipe", "disaster"],
+    small: upTo(1, 1, 1),
+    large: upTo(2, 1, 2),
+  },
+  {
+    name: "no-agents",
+    voters: "abc",
+    withoutAgent: "abc",
+    mishaps: ["rollback", "empty-start", ...FLAGS],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 1),
+  },
+  {
+    name: "some-agents",
+    voters: "abc",
+    empty: "d",
+    withoutAgent: "ab",
+    mishaps: ["rollback", "disaster", ...FLAGS],
+    small: upTo(1, 1, 0),
+    large: upTo(1, 2, 1),
+  },
+  {
+    name: "old-hosts",
+    voters: "abc",
+    old: "c",
+    mishaps: ["upgrade", "disaster"],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
+    name: "upgraded",
+    voters: "abc",
+    empty: "d",
+    isUpgraded: true,
+    mishaps: ["rollback", "disaster"],
+    small: upTo(1, 2, 0),
+    large: upTo(1, 2, 1),
+  },
+];
+
+export function firstWorld(scope: Scope, hasGate: boolean): World {
+  const { voters, replicas = "", empty = "", withoutAgent = "", old = "", isUpgraded } = scope;
+  const seats = (voters + replicas)
+    .split("")
+    .map((host) => ({ id: host, host, isLearner: replicas.includes(host) }));
+  const created = newCluster("c0", "c0", seats);
+  const log = append(created, writeTo(created, 1));
+  const hosts = (voters + replicas + empty).split("").map((name, at) => {
+    const host: Host = {
+      name,
+      hasAgent: !withoutAgent.includes(name),
+      release: hasGate ? (old.includes(name) ? "0.5.0" : "current") : "ungated",
+      bootstrapExpect: voters === "" ? 2 : 0,
+      ticket: 0,
+    };
+    if (empty.includes(name)) return host;
+    return changed(
+      started(host, log, name),
+      isUpgraded ? { upgradedAt: log } : { isInOffice: at === 0 },
+    );
+  });
+  return { hosts, backups: scope.mishaps.includes("restore") ? [log] : [], used: upTo(0, 0, 0) };
+}
