@@ -2,6 +2,7 @@
 import { AUTH } from "./auth.ts";
 import { CLIENT_LIBRARY } from "./client.ts";
 import { CONSENSUS } from "./consensus.ts";
+import { HISTORIES } from "./histories.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
@@ -12,6 +13,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AUTH,
   ...CONSENSUS,
   ...MEMBER,
+  ...HISTORIES,
   ...STORE,
   ...WATCH,
   ...LOCKS,

@@ -26,6 +26,8 @@ export type Trial =
     }
   /** Exhaustive exploration of the states of three Raft nodes. */
   | { readonly kind: "explore"; readonly scope: string }
+  /** Exhaustive exploration of forks and recoveries, within the bounds of CI. */
+  | { readonly kind: "histories"; readonly scope: string }
   /** A test file, or only its tests whose names match the pattern `name`. */
   | { readonly kind: "test"; readonly file: string; readonly name?: string };
 

@@ -4,6 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { explore } from "../explore/explorer.ts";
+import { HISTORY_SCOPES } from "../explore/histories/scopes.ts";
+import { breachText, exploreHistories } from "../explore/histories/search.ts";
 import { SCOPES } from "../explore/scopes.ts";
 import { makePlan } from "../sim/plan.ts";
 import { simulate } from "../sim/simulate.ts";
@@ -67,6 +69,18 @@ function explored(scope: string): Found {
   };
 }
 
+function exploredHistories(name: string): Found {
+  const scope = HISTORY_SCOPES.find((one) => one.name === name);
+  if (scope === undefined) throw new Error(`there is no scope "${name}"`);
+  const { breaches, states } = exploreHistories(scope, scope.small);
+  return {
+    isCaught: breaches.length > 0,
+    check: `explorer: ${breaches.map(({ text }) => text).join("; ")}`,
+    text: breaches.map(breachText).join("\n"),
+    tried: `${states} states`,
+  };
+}
+
 function tested({ file, name }: Extract<Trial, { kind: "test" }>): Found {
   // Remove NODE_TEST_CONTEXT, so that the child test runner does not report to ours.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
@@ -82,6 +96,7 @@ async function main([name = "", first = "1", count = "100"]: string[]): Promise<
   const { trial } = mutantNamed(name);
   let found: Found;
   if (trial.kind === "simulate") found = await simulated(trial, Number(first), Number(count));
+  else if (trial.kind === "histories") found = exploredHistories(trial.scope);
   else found = trial.kind === "explore" ? explored(trial.scope) : tested(trial);
   console.log(JSON.stringify({ ...found, text: found.text.slice(0, 1_000) }));
   process.exit(0);

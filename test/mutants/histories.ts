@@ -1,0 +1,95 @@
+/** Mutants in the comparison of histories and its gate, at least one for each invariant. */
+import type { Mutant } from "./mutant.ts";
+
+const GATE = "src/state/lineage/gate.ts";
+const NEXT_STEP = "src/cluster/fleet/host/next-step.ts";
+
+export const HISTORIES: readonly Mutant[] = [
+  {
+    name: "history-given-up-uncovered",
+    story:
+      "Holdfast 0.5: a majority moved its data aside for a recovered voter that lacked its writes.",
+    patches: [
+      {
+        file: GATE,
+        search: 'if (found !== "lacks") return',
+        replace: "if (heir?.spans.length !== 0) return",
+      },
+    ],
+    trial: { kind: "histories", scope: "replicas" },
+  },
+  {
+    name: "history-begun-beside-newer-backups",
+    story: "Holdfast 0.5: `disaster` called a host's data the newest while its backups held more.",
+    patches: [
+      {
+        file: "src/cluster/fleet/disaster-check.ts",
+        search: "newerBackups(self, saved)",
+        replace: "newerBackups(self, [])",
+      },
+    ],
+    trial: { kind: "histories", scope: "backups" },
+  },
+  {
+    name: "history-consent-covers-later-writes",
+    story: "A waiver also covers what the other side wrote after the operator was asked.",
+    patches: [
+      {
+        file: "src/state/lineage/compare.ts",
+        search: "reaches(holder.waived, mark)",
+        replace: "reaches(holder.waived, { ...mark, index: 0 })",
+      },
+    ],
+    trial: { kind: "histories", scope: "single" },
+  },
+  {
+    name: "history-forked-peers-replicate",
+    story:
+      "Holdfast 0.5: two logs with different entries at one term and index were taken for one.",
+    patches: [
+      {
+        file: "src/cluster/integrity/fork-filter.ts",
+        search: "this.#forked.add(from)",
+        replace: "this.#forked.delete(from)",
+      },
+    ],
+    trial: { kind: "histories", scope: "stale" },
+  },
+  {
+    name: "history-address-overrides-gate",
+    story:
+      "Holdfast 0.5: a copy gave up its own writes, because its twin was at the listed address.",
+    patches: [
+      {
+        file: NEXT_STEP,
+        search: 'leaveFor(leader ?? twin, self, "copy")',
+        replace: 'leaveFor(self, self, "copy")',
+      },
+    ],
+    trial: { kind: "histories", scope: "single" },
+  },
+  {
+    name: "history-silence-overrides-gate",
+    story: "A report that omits the lineage is taken for one of a release that has none.",
+    patches: [{ file: NEXT_STEP, search: "heir.omitsLineage === true", replace: "false" }],
+    trial: { kind: "histories", scope: "stale" },
+  },
+  {
+    name: "history-fork-unreported",
+    story: "`health` passes while a stopped host holds the only copy of a write.",
+    patches: [
+      {
+        file: "src/cluster/fleet/host/forks.ts",
+        search: "member.hasLostData === true) return true;",
+        replace: "member.hasLostData === true) return false;",
+      },
+    ],
+    trial: { kind: "histories", scope: "replicas" },
+  },
+  {
+    name: "history-waived-data-pruned",
+    story: "Data that an operator gave up is deleted like the leftovers of a repair.",
+    patches: [{ file: GATE, search: "new Permit(true)", replace: "new Permit(false)" }],
+    trial: { kind: "histories", scope: "no-agents" },
+  },
+];
