@@ -47,9 +47,11 @@ export const STORE: readonly Mutant[] = [
     patches: [
       {
         file: "src/state/apply/machine.ts",
-        search: `    this.#backend.setApplied({ index, term });
+        search: `this.#assertRevision(revision, outcome);
+    this.#setApplied(index, term, request);
     return outcome;`,
-        replace: `    if (request.operation.kind !== "alarm") this.#backend.setApplied({ index, term });
+        replace: `this.#assertRevision(revision, outcome);
+    if (request.operation.kind !== "alarm") this.#setApplied(index, term, request);
     return outcome;`,
       },
     ],
