@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fleetFindings } from "./findings.ts";
+import { EMPTY_LINEAGE, type Lineage } from "#lineage";
+import { host, member } from "../../../test/fixtures/fleet-reports.ts";
+import { fleetFindings, forkFindings } from "./findings.ts";
 import { blocked } from "./plan/step.ts";
 
 const CONVERGED = { state: "converged", text: "3 of 3 voters are healthy" } as const;
@@ -21,6 +23,29 @@ test("fleet findings: a restart has stopped → reported until the remaining hos
   assert.equal(found?.state, "fleet-restart-stopped");
   assert.match(found.problem, /before m2: m1 did not come back/);
   assert.deepEqual(fleetFindings({ plan: CONVERGED, restart }, [{ boot: "new" }], []), []);
+});
+
+test("fork findings: a removed host has a report from before its last writes → no fork", () => {
+  const data = { hasData: true, cluster: { id: "1", incarnation: "1" } };
+  const upTo = (index: number): Lineage => ({
+    ...EMPTY_LINEAGE,
+    spans: [{ name: "1", index, writes: index }],
+  });
+  const removed = host("b", {
+    ...data,
+    lineage: upTo(12),
+    stored: { memberId: "b", peerUrls: [] },
+  });
+  const leader = (applied: number, ids: string[] = []) =>
+    host("a", {
+      ...data,
+      lineage: upTo(9),
+      member: member("a", { leader: "a", applied, removed: ids }),
+    });
+  assert.deepEqual(forkFindings([removed, leader(9)]), []);
+  assert.equal(forkFindings([removed, leader(12)]).length, 1, "other entries in their place");
+  assert.equal(forkFindings([removed, leader(10, ["b"])]).length, 1, "removed without them");
+  assert.equal(forkFindings([leader(9), removed]).length, 1, "a leader knows what it has");
 });
 
 test("fleet findings: two hosts share an ID → reported", () => {

@@ -1,5 +1,5 @@
 /** What `holdfast health` says about the fleet, as its leader sees it. Pure. */
-import { forkSides } from "#lineage";
+import { coverage, forkSides } from "#lineage";
 import { diagnose, type Finding } from "#runbook";
 import { hasOwnWrites, stakeOf } from "./host/forks.ts";
 import { type HostReport, isLeader } from "./report.ts";
@@ -25,6 +25,20 @@ export function fleetFindings(
 }
 
 /**
+ * Whether a leader's report may only be older than the last writes that it sent to `host`, as just
+ * after a removal. If it does lack them, it reports that itself.
+ */
+function mayBeOutdated({ member, lineage }: HostReport, host: HostReport): boolean {
+  const id = host.member?.id ?? host.stored?.memberId;
+  return (
+    member !== undefined &&
+    !member.removed.some((removed) => removed === id) &&
+    member.applied < (host.lineage?.spans.at(-1)?.index ?? 0) &&
+    coverage(host.lineage, lineage) === "holds"
+  );
+}
+
+/**
  * A leader reports the hosts with writes that it lacks. A member without a leader reports the
  * leaders that lack writes of its own, since it may be the only endpoint that an operator asks.
  */
@@ -34,7 +48,9 @@ export function forkFindings([self, ...others]: readonly [HostReport, ...HostRep
   const [own, ...apart] = [
     self,
     ...others.filter((other) =>
-      self.member?.leader === undefined ? lacks(other, self) : lacks(self, other),
+      self.member?.leader === undefined
+        ? lacks(other, self) && !mayBeOutdated(other, self)
+        : lacks(self, other),
     ),
   ].flatMap((host) => {
     const lineage = stakeOf(host);
