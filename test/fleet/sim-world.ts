@@ -9,6 +9,7 @@
 import assert from "node:assert/strict";
 import type { FleetCommand, FleetStatus } from "#fleet";
 import { quorumSize } from "#base";
+import { AlarmType } from "#wire";
 import { Cluster } from "../cluster/harness.ts";
 import type { NodeImage } from "../cluster/node.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";
@@ -212,7 +213,7 @@ export class SimulatedFleet implements World {
       else this.#data.set(host, member.id);
       if (cluster?.incarnation !== undefined)
         this.#clusters.add(`${cluster.id}/${cluster.incarnation}`);
-      if (member.applied > this.#config.applied) this.#adopt(member.applied, member.members);
+      if (member.applied > this.#config.applied) this.#adopt(host, member.applied, member.members);
     }
     assert.ok(this.#clusters.size <= 1, `two clusters: ${[...this.#clusters]}`);
     const voters = this.#voters();
@@ -220,9 +221,12 @@ export class SimulatedFleet implements World {
   }
 
   /** Checks a sampled member list. Samples are more frequent than the steps that add a host. */
-  #adopt(applied: number, rows: readonly Row[]): void {
+  #adopt({ node }: SimulatedHost, applied: number, rows: readonly Row[]): void {
     const learners = rows.filter(({ isLearner }) => isLearner);
-    assert.ok(this.#hasVoterZones || learners.length <= 1, "two learners at once");
+    // A rolled-back member replaces itself with a learner, beside the one that the fleet adds.
+    const repairs =
+      node.member?.alarms().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL) ?? [];
+    assert.ok(this.#hasVoterZones || learners.length <= 1 + repairs.length, "two learners at once");
     const known = new Set(this.#config.rows.map(({ id }) => id));
     const unannounced = rows.filter(({ id, isLearner }) => !isLearner && !known.has(id));
     assert.ok(known.size === 0 || unannounced.length === 0, "a voter was never a learner");
