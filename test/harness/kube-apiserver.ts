@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:https";
+import { type ClientHttp2Session, connect } from "node:http2";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { SKIP_UNLESS_LONG } from "./long-suite.ts";
@@ -55,17 +55,23 @@ export async function startApiserver(
   ];
   const server = spawn("kube-apiserver", flags, { stdio: "ignore" });
   t.after(() => void server.kill("SIGKILL"));
+  // One connection, as Kubernetes' clients have: a handshake for each waiting call would swamp it.
+  let session: ClientHttp2Session | undefined;
+  t.after(() => session?.destroy());
   const call: KubeCall = (path, body, method = body === undefined ? "GET" : "POST") =>
     new Promise((resolve) => {
+      const fail = (error: Error): void => resolve({ status: 0, body: error.message });
+      if (session === undefined || session.closed || session.destroyed) {
+        session = connect(`https://127.0.0.1:${port}`, { ca: readFileSync(pki.caFile) });
+        session.on("error", fail);
+      }
       const headers = { authorization: "Bearer secret", "content-type": "application/json" };
-      const options = { method, headers, ca: readFileSync(pki.caFile) };
-      request(`https://127.0.0.1:${port}${path}`, options, (response) => {
-        const { statusCode: status = 0 } = response;
-        const { warning } = response.headers;
-        void text(response).then((answer) => resolve({ status, body: answer, warning }));
-      })
-        .on("error", (error) => resolve({ status: 0, body: error.message }))
-        .end(JSON.stringify(body));
+      const head = { ...headers, ":method": method, ":path": path };
+      const stream = session.request(head, { endStream: body === undefined });
+      stream.on("error", fail).on("response", ({ ":status": status = 0, warning }) => {
+        text(stream).then((answer) => resolve({ status, body: answer, warning }), fail);
+      });
+      if (body !== undefined) stream.end(JSON.stringify(body));
     });
   const isReady = async () => (await call("/readyz")).status === 200;
   await poll("kube-apiserver is ready", isReady, 180_000);
