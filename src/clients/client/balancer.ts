@@ -136,7 +136,7 @@ export class Balancer implements LinkEvents {
         return link;
       }
       // A member that has refused a call may serve the next, while a silent one would swallow it.
-      if (second < 0 || this.#links[second]?.client?.isSilent === true) second = at;
+      if (second < 0 || this.#links[second]?.client?.isLate === true) second = at;
     }
     if (second < 0) return undefined;
     this.#nextIndex = second + 1;
@@ -165,10 +165,7 @@ export class Balancer implements LinkEvents {
   }
 
   hasReadyAlternativeTo(link: Link): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    return this.#links.some(
-      (other) => other !== link && other.client !== undefined && !other.isSuspect(nowMs),
-    );
+    return this.#links.some((other) => other !== link && other.client?.isLate === false);
   }
 
   /** Queues a call until an endpoint connects. The call may be failed before this returns. */

@@ -96,3 +96,27 @@ test("getStream: refused → tries each endpoint once", async (t) => {
   await assert.rejects(world.end(world.client.kv.getStream("k")), refusal);
   for (const { asked } of world.servers) assert.deepEqual(asked, ["RangeStream"]);
 });
+
+test("Link: the leader falls silent, and the others refuse for a while → few calls are lost", async (t) => {
+  const world = await connected(t, 3);
+  const refusal = { code: Code.UNAVAILABLE, message: "there is no connection available" };
+  const startMs = world.time.monotonicMs();
+  for (const server of world.servers) {
+    server.behavior = () => {
+      const ms = world.time.monotonicMs() - startMs;
+      return ms > 300 && ms < 1_500 ? refusal : headerAnswer();
+    };
+  }
+  world.server(0).isStopped = true;
+  const done = { get: 0, put: 0 };
+  const calls: Promise<unknown>[] = [];
+  for (let count = 0; count < 40; count += 1) {
+    calls.push(world.client.kv.get("k").then(() => (done.get += 1)));
+    calls.push(world.client.kv.put("k", "v").then(() => (done.put += 1)));
+    await world.pass(50);
+  }
+  await world.pass(1_000);
+  assert.ok(done.get === 40 && done.put >= 38, JSON.stringify(done));
+  world.client.close();
+  await Promise.allSettled(calls);
+});

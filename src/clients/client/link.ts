@@ -43,7 +43,7 @@ export interface LinkOptions {
 export interface LinkEvents {
   /** The number of configured endpoints. */
   readonly size: number;
-  /** Whether another endpoint could take a call at once. */
+  /** Whether another endpoint is connected and responds. */
   hasReadyAlternativeTo(link: Link): boolean;
   linkReady(link: Link): void;
   linkFailed(link: Link): void;
@@ -101,7 +101,7 @@ export class Link {
 
   /** Whether to prefer other endpoints, because this one failed recently or is unresponsive. */
   isSuspect(nowMs: number): boolean {
-    if (this.suspectUntilMs > nowMs || this.client?.isSilent === true) return true;
+    if (this.suspectUntilMs > nowMs || this.client?.isLate === true) return true;
     return this.#calls > 0 && nowMs - this.#lastResponseMs > SILENT_MS;
   }
 

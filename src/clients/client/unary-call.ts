@@ -59,6 +59,8 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   /** Without those that a rate quota refused. */
   #attempts = 0;
   #rateRefusals = 0;
+  /** Silent servers that it has left. Limited, since the call itself may be what stalls them. */
+  #moves = 0;
   #quotaEndMs = Number.POSITIVE_INFINITY;
   /** The attempt in flight asks a member without a leader to refuse it. */
   #seeksLeader = false;
@@ -243,7 +245,8 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
 
   /** No write is, even a repeatable one: a server that has only paused would apply it late. */
   get #isMovable(): boolean {
-    return this.endpoint === undefined && (this.#method.repeat === "read" || this.#isLogin);
+    if (this.endpoint !== undefined || this.#moves >= this.#core.balancer.size - 1) return false;
+    return this.#method.repeat === "read" || this.#isLogin;
   }
 
   #succeed(bytes: Buffer): void {
@@ -274,6 +277,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     const isTurnedAway = this.#seeksLeader && text === errors.NoLeader.message;
     const hadNoEffect = effect === "none" || isTurnedAway;
     if (!hadNoEffect) this.#noteUnknownOutcome();
+    if (link.client?.isLate === true) this.#moves += 1;
     if (remedy === "failover") core.balancer.suspect(link);
     if (core.isClosed || this.#attempts >= ATTEMPTS_MAX) this.#fail(error);
     else if (needsToken(remedy)) this.#renewToken(error, remedy, link);

@@ -37,7 +37,7 @@ export interface ClientOptions {
     readonly timeoutMs: number;
     readonly permitWithoutStream: boolean;
   };
-  /** If absent, `isSilent` stays false. */
+  /** If absent, `isLate` stays false. */
   readonly silence?: {
     /** What the open calls wait for. Undefined if the server need not be probed. */
     readonly awaited: () => "call" | "stream" | undefined;
@@ -161,9 +161,9 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     return this.http2.isGoingAway;
   }
 
-  /** The server has left a probe unanswered, and has sent nothing since. */
-  get isSilent(): boolean {
-    return this.#silence.isSilent;
+  /** The response to a probe is overdue, so the server may have fallen silent. */
+  get isLate(): boolean {
+    return this.#silence.isLate;
   }
 
   /** Ends the calls that are marked `isMovable` with UNAVAILABLE. */
@@ -330,7 +330,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     const { silence } = this.#options;
     const awaited = http2.streamCount > 0 ? silence?.awaited() : undefined;
     if (this.#silence.tick(nowMs, http2.receivedMs, awaited)) http2.sendEmptySettings();
-    if (awaited !== undefined && this.isSilent) silence?.onSilent();
+    if (awaited !== undefined && this.#silence.isSilent) silence?.onSilent();
   }
 
   #calls(): ClientCall[] {

@@ -7,17 +7,22 @@ import { TICK_MS } from "./limits.ts";
 
 /** A server is probed after this long without a byte: while a response is due, or else. */
 const QUIET_MS = { call: 100, stream: 600 } as const;
-/** A probe may take this long, plus the last probe's time up to the same again. */
-const PROBE_MS = 500;
+/** A server is late, and then silent, when a probe takes this much longer than the last one. */
+const LATE_MS = 150;
+const SILENT_MS = 500;
 
 export class Silence {
   #probedMs: number | undefined = undefined;
   /** Counted in ticks, so that a pause of this process is not taken for one of the server. */
   #waitedMs = 0;
-  #allowedMs = PROBE_MS;
+  #lastProbeMs = 0;
+
+  get isLate(): boolean {
+    return this.#waitedMs >= this.#lastProbeMs + LATE_MS;
+  }
 
   get isSilent(): boolean {
-    return this.#waitedMs >= this.#allowedMs;
+    return this.#waitedMs >= this.#lastProbeMs + SILENT_MS;
   }
 
   /** Call it every TICK_MS. Returns whether to probe now. `awaited` is what the client has open. */
@@ -27,7 +32,7 @@ export class Silence {
         this.#waitedMs += TICK_MS;
         return false;
       }
-      this.#allowedMs = PROBE_MS + Math.min(this.#waitedMs, PROBE_MS);
+      this.#lastProbeMs = Math.min(this.#waitedMs, SILENT_MS);
       this.#probedMs = undefined;
       this.#waitedMs = 0;
     }
