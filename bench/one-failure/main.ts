@@ -90,10 +90,11 @@ function isWithinLimits({ fault, options }: Row, noticed: Noticed): boolean {
 }
 
 function describe(noticed: Noticed): string {
-  const { requests, slow, watchGapMs, lostLocks, failures } = noticed;
+  const { requests, slow, watchGapMs, lostLocks, lockErrors = [], failures } = noticed;
   const gap = watchGapMs === undefined ? "" : `, watch gap ${(watchGapMs / 1_000).toFixed(1)} s`;
   const locks = lostLocks === undefined ? "" : `, ${lostLocks} locks lost`;
   const errors = Object.entries(failures).map(([text, count]) => `\n    ${count} × ${text}`);
+  errors.push(...lockErrors.map((text) => `\n    ${text}`));
   return `${failedOf(noticed)} of ${requests} failed, ${slow} slow${gap}${locks}${errors.join("")}`;
 }
 

@@ -44,6 +44,7 @@ var (
 		Failures   map[string]int `json:"failures"`
 		WatchGapMs int64          `json:"watchGapMs"`
 		LostLocks  *int           `json:"lostLocks,omitempty"`
+		LockErrors []string       `json:"lockErrors,omitempty"`
 	}
 	lastEvents [streams]time.Time
 )
@@ -104,13 +105,16 @@ func holdLocks(client *etcd.Client) {
 		waited := make(chan error)
 		go func() { waited <- concurrency.NewMutex(sessions[streams+number], name).Lock(ctx) }()
 		go func() {
+			reason := "a holder's session ended"
 			select {
 			case <-holder.Done():
-			case <-waited:
+			case err := <-waited:
+				reason = fmt.Sprintf("a waiter returned: %v", err)
 			}
 			mutex.Lock()
 			defer mutex.Unlock()
 			*result.LostLocks++
+			result.LockErrors = append(result.LockErrors, time.Now().Format("15:04:05 ")+reason)
 		}()
 	}
 }

@@ -12,6 +12,7 @@ export interface Noticed {
   /** The longest time for which a watch got no event. */
   watchGapMs?: number;
   lostLocks?: number;
+  lockErrors?: string[];
 }
 
 /** Resolves once the load runs, with a function that ends it. */
