@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { Code } from "#errors";
 import { headerAnswer, World } from "../../../test/fixtures/client.ts";
+import { METHODS } from "./methods.ts";
 
 async function connected(t: TestContext, count: number): Promise<World> {
   const world = new World(count);
@@ -58,6 +59,18 @@ test("Link: a host pauses → its write and its pinned read wait, and are sent o
   world.server(0).isStopped = false;
   await world.end(Promise.all(calls));
   assert.deepEqual(world.asked, ["Put", "Range", "Put"]);
+});
+
+test("Link: a host pauses → an idempotent command is not sent twice", async (t) => {
+  const world = await connected(t, 2);
+  const command = { ...METHODS.status, repeat: "idempotent" } as const;
+  for (const server of world.servers) server.behavior = () => headerAnswer();
+  world.server(0).isStopped = true;
+  const calls = [world.client.unary(command, {}), world.client.unary(command, {})];
+  await world.pass(4_000);
+  world.server(0).isStopped = false;
+  await world.end(Promise.all(calls));
+  assert.equal(world.asked.length, 2);
 });
 
 test("Link: a slow read stays on a server that responds to probes", async (t) => {

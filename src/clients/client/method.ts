@@ -1,8 +1,9 @@
 /**
  * A method's retry policy (FR-34). "read": safe to repeat, so it is retried on any UNAVAILABLE.
+ * "idempotent": the same, but it changes something, so it is not taken from a silent server.
  * "write": retried only if it was certainly not processed.
  */
-export type Repeat = "read" | "write";
+export type Repeat = "read" | "idempotent" | "write";
 
 /** A call of one request and one response. */
 export interface UnaryMethod<Q, R> {

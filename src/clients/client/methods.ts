@@ -276,7 +276,7 @@ export const METHODS = {
   alarm: unary(
     "Maintenance/Alarm",
     // Setting or clearing an alarm is idempotent.
-    "read",
+    "idempotent",
     (request: AlarmRequest) => marshal(encodeAlarmRequest, request),
     (bytes): t.AlarmResponse => {
       const alarms = decodeAlarmResponse(bytes).map(({ memberId, alarm }) => {

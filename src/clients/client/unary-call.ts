@@ -240,7 +240,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   }
 
   get #isRepeatable(): boolean {
-    return this.#method.repeat === "read" || this.#options.isRepeatable === true;
+    return this.#method.repeat !== "write" || this.#options.isRepeatable === true;
   }
 
   /** No write is, even a repeatable one: a server that has only paused would apply it late. */
