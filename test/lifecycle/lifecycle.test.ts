@@ -85,6 +85,16 @@ const LONG_PLANS: readonly Plan[] = [
       "recover=empty-hosts-return",
     ],
   },
+  {
+    seed: 20,
+    setup: { program: "0.4.0", members: 3, features: ["fleet"] },
+    steps: ["upgrade", "restart", "replace", "grow", "shrink"].map((work) => `slow-copies=${work}`),
+  },
+  {
+    seed: 21,
+    setup: { program: "current", members: 3, features: ["fleet", "replicas"] },
+    steps: ["slow-copies=switchover"],
+  },
 ];
 
 describe("lifecycle", { skip, concurrency: 2 }, () => {

@@ -7,6 +7,7 @@ import { DRIFT } from "./drift.ts";
 import { BACKUPS, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
 import { logLongLines, MISHAPS } from "./mishaps.ts";
 import { MIXED_MIGRATION } from "./mixed.ts";
+import { unnoticed } from "./planned-work.ts";
 import * as procedures from "./procedures.ts";
 import { REPLICA_MISHAPS } from "./replica-mishaps.ts";
 import { FAILED_MIGRATION, RESOURCES } from "./resources.ts";
@@ -177,6 +178,17 @@ const possibleAmong = (names: readonly string[], setup: Setup): string[] =>
   names.filter((name) => formsOf(name, setup).length > 0);
 
 const COMBINED: Steps = {
+  "slow-copies": {
+    isForAll: true,
+    applies: (setup) => toleratesLoss(setup) && !has(setup, "storage-quota", "quotas"),
+    variants(setup) {
+      if (setup.program !== "current") return setup.program === "0.4.0" ? ["upgrade"] : [];
+      // Without a fleet, `replace` begins with the loss of a member.
+      const drain = has(setup, "fleet") ? ["replace"] : [];
+      return possibleAmong(["restart", "grow", "shrink", "switchover", ...drain], setup);
+    },
+    take: (site, { variant, random }) => unnoticed(site, () => take(site, variant, random)),
+  },
   interrupt: {
     isForAll: true,
     weight: 3,
