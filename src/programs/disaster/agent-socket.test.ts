@@ -21,7 +21,7 @@ test("agent socket: the other side writes while the operator reads → only what
       checks += 1;
       return { text: "", plan: { kind: "keep", shown: [checks], revisionSeen: checks } };
     },
-    carryOut: async ({ shown }) => `gave up ${shown}`,
+    carryOut: async ({ shown }) => `gave up ${JSON.stringify(shown)}`,
   });
   t.after(() => server.close());
   const first = await askAgent(directory, "check");
@@ -30,5 +30,7 @@ test("agent socket: the other side writes while the operator reads → only what
     (await askAgent(directory, `recover ${first.offer.id}`)).refusal,
     /no longer current/,
   );
-  assert.deepEqual(await askAgent(directory, `recover ${second.offer.id}`), { text: "gave up 2" });
+  assert.deepEqual(await askAgent(directory, `recover ${second.offer.id}`), {
+    text: "gave up [2]",
+  });
 });
