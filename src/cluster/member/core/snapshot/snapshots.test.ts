@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
+import { permitWithoutData } from "#lineage";
 import { MaintenancePacer } from "#scheduler";
 import type { StoreFile } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
@@ -46,6 +47,7 @@ const IDLE: Omit<SnapshotsOptions, "state"> = {
   releaser: { hold: () => {}, unhold: () => {} },
   pacer: new MaintenancePacer(clock, timers),
   stateRepair: GATE,
+  repair: { permitToInstall: permitWithoutData },
   inbox: { offset: unreached, receive: unreached, remove: () => Promise.resolve() },
   disk: new SimulatedDisk(),
   paths: pathsOf("/data"),
@@ -150,7 +152,6 @@ test("Snapshots: sends bbolt format if the peer does not accept Holdfast's store
 test("Snapshots: a defragmentation waits for the store swap, then runs on the new store", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
-  await disk.makeDirectory(paths.incoming);
   const steps: string[] = [];
   const opened = Promise.withResolvers<void>();
   const storeOf = async (name: string) =>
@@ -170,6 +171,8 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
     state,
     disk,
     paths,
+    raft: { ...IDLE.raft, isInstalling: () => true },
+    inbox: { ...IDLE.inbox, receive: async () => "/data/snapshot" },
     openStore: async () => {
       opening.resolve();
       await opened.promise;
@@ -177,6 +180,7 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
     },
   });
   const metadata = { ...APPLIED, confState: emptyConfState() };
+  await snapshots.receive(await arrivalOn(disk, Buffer.alloc(0)), { receive: () => "taken" });
   const installed = snapshots.install(
     { data: Buffer.alloc(0), metadata },
     { allApplied: () => Promise.resolve() },
@@ -189,16 +193,24 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
   await snapshots.close();
 });
 
-/** A member under repair that has received a peer's store. `steps` records what happens. */
-async function healing(context = Buffer.from("resync")) {
-  const disk = new SimulatedDisk();
-  const paths = await openDataDirectory(disk, "/data");
+/** A peer's snapshot, which the inbox has stored as /data/snapshot. */
+async function arrivalOn(disk: SimulatedDisk, context: Buffer) {
   const sender = new MemoryBackend();
   sender.setApplied(APPLIED);
   const { snapshot: source } = await openBboltSnapshot({ backend: sender, timers });
   const chunks: Buffer[] = [];
   for await (const chunk of source.read(0)) chunks.push(Buffer.from(chunk));
   disk.place("/data/snapshot", Buffer.concat(chunks));
+  const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
+  const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
+  return { message, offset: 0, chunks: Readable.from([]), checksum: unreached };
+}
+
+/** A member under repair that has received a peer's store. `steps` records what happens. */
+async function healing(context = Buffer.from("resync")) {
+  const disk = new SimulatedDisk();
+  const paths = await openDataDirectory(disk, "/data");
+  const arrival = await arrivalOn(disk, context);
   const steps: string[] = [];
   const reached = Promise.withResolvers<void>();
   const opening = Promise.withResolvers<void>();
@@ -220,13 +232,10 @@ async function healing(context = Buffer.from("resync")) {
       return openLocalStore(backend);
     },
   });
-  const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
-  const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
   const offer = () => {
     steps.push("offered");
     return "taken" as const;
   };
-  const arrival = { message, offset: 0, chunks: Readable.from([]), checksum: unreached };
   const received = snapshots.receive(arrival, { receive: offer });
   return { snapshots, received, steps, reached, opening, opened, disk, paths };
 }
