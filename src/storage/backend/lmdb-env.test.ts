@@ -27,3 +27,26 @@ test("openEnvironment: the unused part of a new page leaks no process memory", a
     assert.ok(unused.length > 8_000 && unused.every((byte) => byte === 0), table);
   }
 });
+
+test("openEnvironment: no thread maps the lock file, which would block reads on a frozen file system", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-lock-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const backend = await openLmdbBackend({ directory });
+  for (const state of ["new", "defragmented"]) {
+    backend.put("cluster", Buffer.from("k"), Buffer.from(state));
+    await backend.commit();
+    const snapshot = await backend.openBboltSnapshot("exact");
+    const mapped = readFileSync("/proc/self/maps", "utf8")
+      .split("\n")
+      .filter((line) => line.includes(directory));
+    snapshot.close();
+    assert.ok(mapped.length > 0, "the store itself is mapped");
+    assert.deepEqual(
+      mapped.filter((line) => line.includes(".mdb-lock")),
+      [],
+      state,
+    );
+    await backend.defragment();
+  }
+  await backend.close();
+});

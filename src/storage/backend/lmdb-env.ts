@@ -1,6 +1,7 @@
 /** LMDB environment setup shared by all threads, which must use the same options. */
 import { open, type Database, type RootDatabase } from "lmdb";
 import type { Decompressor } from "./compressed-record.ts";
+import { detachLockTable } from "./lock-table.ts";
 import { checkHeader } from "./page-file.ts";
 import { checkedTree, fail, readTree, TREE_BYTES } from "./page-layout.ts";
 import type { TableRoot } from "./page-tree.ts";
@@ -89,6 +90,7 @@ export function openEnvironment(
     noSync: mode === "draft",
     ...{ noReadAhead: true, permissionsMode: FILE_MODE },
   });
+  if (mode === "write") detachLockTable(path);
   const tables = new Map<Table, BinaryDatabase>();
   for (const name of TABLE_NAMES) {
     const options = { name, cache: false, keyEncoder, encoder: valueEncoder };
