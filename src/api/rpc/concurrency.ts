@@ -144,7 +144,9 @@ async function contend(
       if (!turn.wasShared) break;
     } catch (error) {
       const txn = queue.withdrawal(place);
-      if (failedWith(error, errors.NoConnection)) withdrawLater(context, place.key, txn);
+      // A member that is stopping cannot wait to see whether the caller returns.
+      const mayReturn = failedWith(error, errors.NoConnection) && !context.failover.isClosed;
+      if (mayReturn) withdrawLater(context, place.key, txn);
       else await withdraw(context, place.key, txn);
       throw error;
     }

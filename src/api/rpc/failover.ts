@@ -106,6 +106,10 @@ export class Failover {
     call.atEnd(() => this.#streams.delete(call));
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** Runs `task` an election timeout after the member serves again, when retries have come in. */
   afterRecovery(task: () => void): void {
     this.#afterRecovery.push(task);
@@ -132,6 +136,7 @@ export class Failover {
   /** The member is stopping, so nothing waits for it to recover. */
   close(): void {
     this.#isClosed = true;
+    for (const task of this.#afterRecovery.splice(0)) task();
     const lockWaiters = [...this.#streams.keys()].filter((call) => call instanceof InternalCall);
     for (const call of [...this.#held.keys(), ...lockWaiters]) this.#sendOn(call);
   }
