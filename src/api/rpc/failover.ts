@@ -79,11 +79,13 @@ export class Failover {
     if (!(typeof isSentOn === "boolean" ? isSentOn : isSentOn(request))) return false;
     const ageMs = this.#ages.note(call, request, clock.monotonicMs());
     // Without a deadline, equal requests look like one, so their age proves nothing.
-    const isStuck =
-      Number.isFinite(call.deadlineMs) && ageMs >= EXPLAIN_ELECTION_TIMEOUTS * electionTimeoutMs;
+    const hasDeadline = Number.isFinite(call.deadlineMs);
+    const isStuck = hasDeadline && ageMs >= EXPLAIN_ELECTION_TIMEOUTS * electionTimeoutMs;
     if (isStuck && hasOwnError(obstacle)) return false;
     const holdMs = Math.min(HOLD_SHARE * ageMs, HOLD_ELECTION_TIMEOUTS_MAX * electionTimeoutMs);
-    if (holdMs < 1 || this.#isClosed) this.#sendOn(call);
+    // Such a call was never served by waiting, and one that polls would wait ever longer.
+    const isPoll = !hasDeadline && hasOwnError(obstacle);
+    if (holdMs < 1 || isPoll || this.#isClosed) this.#sendOn(call);
     else if (this.#heldBytes >= HELD_BYTES_MAX) return false;
     else this.#hold(call, holdMs, HELD_CALL_BYTES + request.length, () => admit(call, request));
     return true;
