@@ -10,6 +10,7 @@ import type { Clock, Timers } from "#io";
 import type { MemberServing, Obstacle } from "#member";
 import type { Requester } from "#scheduler";
 import { InternalCall } from "./caller-client.ts";
+import { wantsLeader } from "./gate.ts";
 import type { Policy, ServedMethods } from "./policy.ts";
 import { RetryAges } from "./retry-ages.ts";
 
@@ -27,9 +28,14 @@ const EXPLAIN_ELECTION_TIMEOUTS = 0.5;
 /** A connection's streams are ended at this many checks in a row. After that, they stay longer. */
 const QUICK_MOVES = 8;
 const SLOW_MOVE_ELECTION_TIMEOUTS = 2;
+/**
+ * After this long without a leader, a stream that requires one stays. The other members may have
+ * lost theirs at the same moment, and would refuse it for good before this one does (gate.ts).
+ */
+const LEADERLESS_MOVE_ELECTION_TIMEOUTS = 1.5;
 
 export interface FailoverOptions {
-  readonly member: { readonly serving: MemberServing };
+  readonly member: { readonly serving: MemberServing; readonly leader: bigint };
   readonly clock: Clock;
   readonly timers: Timers;
   readonly electionTimeoutMs: number;
@@ -53,6 +59,7 @@ export class Failover {
   readonly #streams = new Map<ServerCall, () => boolean>();
   #moves = new Map<string, Moves>();
   readonly #afterRecovery: (() => void)[] = [];
+  #leaderlessSinceMs: number | undefined;
   #isClosed = false;
 
   constructor(options: FailoverOptions, methods: ServedMethods) {
@@ -119,7 +126,9 @@ export class Failover {
 
   /** Call it at each of the member's checks. */
   check(): void {
-    const { member, timers, electionTimeoutMs } = this.#options;
+    const { member, clock, timers, electionTimeoutMs } = this.#options;
+    this.#leaderlessSinceMs =
+      member.leader === 0n ? (this.#leaderlessSinceMs ?? clock.monotonicMs()) : undefined;
     if (member.serving.obstacle === undefined) {
       this.#moves.clear();
       for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
@@ -178,7 +187,10 @@ export class Failover {
     const slowMs = SLOW_MOVE_ELECTION_TIMEOUTS * electionTimeoutMs;
     const before = this.#moves;
     this.#moves = new Map([...before].filter(([, { atMs }]) => nowMs - atMs < 2 * slowMs));
+    const leaderlessMs = nowMs - (this.#leaderlessSinceMs ?? nowMs);
+    const isLate = leaderlessMs >= LEADERLESS_MOVE_ELECTION_TIMEOUTS * electionTimeoutMs;
     for (const [call, gains] of [...this.#streams]) {
+      if (isLate && wantsLeader(call)) continue;
       const { count, atMs } = before.get(call.peer.address) ?? { count: 0, atMs: nowMs };
       if ((count >= QUICK_MOVES && nowMs - atMs < slowMs) || !gains()) continue;
       this.#moves.set(call.peer.address, { count: count + 1, atMs: nowMs });

@@ -115,7 +115,7 @@ export class Gate {
   }
 }
 
-function wantsLeader(call: ServerCall): boolean {
+export function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }
 
