@@ -36,8 +36,6 @@ import type { Service } from "./service.ts";
  * when it is read, and a follower forwards only a few hundred per second.
  */
 const KEEP_ALIVES_PENDING_MAX = 32;
-/** Heartbeats for which a renewal waits at a member that cannot serve, before its stream moves. */
-const RENEWAL_CHECKS_MAX = 3;
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
 
 const POLICY = {
@@ -130,7 +128,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   let isFull = false;
   /** Checks since the last answer. The leader answers renewals even if this member's disk hangs. */
   let checks = 0;
-  context.failover.moveWhen(call, () => pending > 0 && ++checks >= RENEWAL_CHECKS_MAX);
+  context.failover.moveWhen(call, () => pending > 0 && ++checks >= member.serving.patienceTicks);
   const resumeIfReady = () => {
     if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();
   };

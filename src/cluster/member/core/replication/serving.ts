@@ -20,6 +20,8 @@ export interface MemberServing {
   readonly obstacle: Obstacle | undefined;
   /** The same, but a stall counts only once it has outlasted an ordinary election. */
   readonly lastingObstacle: Obstacle | undefined;
+  /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
+  readonly patienceTicks: number;
   /** Calls `run` at each heartbeat with an obstacle, and when it ends. Returns the unsubscriber. */
   onCheck(run: () => void): () => void;
   /** Refuses the chosen clients' waiting reads, and those writes that Raft has never seen. */
@@ -132,7 +134,7 @@ export class Serving implements MemberServing {
     // The clients of an only member have nowhere else to go.
     if (driver.node.raft.tracker.ids.length === 1) return this.#recovered();
     const waits = this.#waits();
-    this.#checker.tick(waits, this.#patienceTicks);
+    this.#checker.tick(waits, this.patienceTicks);
     const { stall } = this.#checker;
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
@@ -147,7 +149,7 @@ export class Serving implements MemberServing {
     this.#announce();
   }
 
-  get #patienceTicks(): number {
+  get patienceTicks(): number {
     const { driver, settings } = this.#options;
     const local = Math.max(PATIENCE_HEARTBEATS, PATIENCE_ELECTION_TIMEOUTS * this.#electionTicks);
     return Math.round(local + (2 * driver.distance.roundTrips.requestMs) / settings.heartbeatMs);
