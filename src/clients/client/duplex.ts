@@ -166,6 +166,10 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     return this.#call.headers?.get(INCARNATION_FIELD);
   }
 
+  stayOnSilentHost(): void {
+    this.#call.isMovable = false;
+  }
+
   send(request: Q): Promise<void> {
     if (this.#end !== undefined) {
       const text = "the stream has ended";

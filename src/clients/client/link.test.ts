@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { Code } from "#errors";
-import { headerAnswer, World } from "../../../test/fixtures/client.ts";
+import { HEADER, headerAnswer, World } from "../../../test/fixtures/client.ts";
 import { METHODS } from "./methods.ts";
 
 async function connected(t: TestContext, count: number): Promise<World> {
@@ -28,15 +28,20 @@ test("Link: a host falls silent → its reads move within a second, and no write
 
 test("Link: a host falls silent → its idle watch resumes elsewhere, without a gap", async (t) => {
   const world = await connected(t, 2);
+  for (const server of world.servers) server.incarnation = "00112233445566aa";
   const watch = world.client.watch("k");
   await world.settle();
   const [other, silent] = world.servers.toSorted((a, b) => a.watches.length - b.watches.length);
   silent.watches[0].created(1, 10);
   await world.pass(60_000);
   assert.deepEqual([other.watches.length, silent.opened], [0, 1]);
+  // Other keys have changed meanwhile, and revision 11 may be compacted.
+  assert.ok(silent.watches[0].progressRequests > 0);
+  silent.watches[0].send({ watchId: -1, header: { ...HEADER, revision: 50 } });
+  await world.settle();
   silent.isStopped = true;
   await world.pass(1_250);
-  assert.equal(other.watches[0]?.creates[0]?.startRevision, 11);
+  assert.equal(other.watches[0]?.creates[0]?.startRevision, 51);
   watch.cancel();
 });
 

@@ -23,6 +23,9 @@ export interface WatchGroup {
   readonly endpoint: string | undefined;
 }
 
+/** How often quiet watches learn the revision from which they could resume on another member. */
+const PROGRESS_POLL_MS = 5_000;
+
 type WatchStream = DuplexCall<WatchRequest, WatchResponse>;
 
 interface Creation {
@@ -42,6 +45,9 @@ export class ClientWatchHub implements WatchHost {
   /** The incarnation ID (it changes at a wipe or restore) of the current stream's cluster. */
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
+  #progressPoll: Timer | undefined = undefined;
+  /** Who sent the last progress request, and whether a caller's is unanswered. */
+  #asker: "hub" | "caller" | "waiting caller" = "caller";
   #abort = new AbortController();
   #isRunning = false;
   #lastId = 0;
@@ -81,6 +87,7 @@ export class ClientWatchHub implements WatchHost {
 
   /** Asks the server for the revision up to which all watches have caught up (WA-13). */
   requestProgress(): void {
+    this.#asker = "waiting caller";
     this.#send({ kind: "progress" });
   }
 
@@ -121,6 +128,8 @@ export class ClientWatchHub implements WatchHost {
       const error = await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
       this.#incarnationPoll?.cancel();
+      this.#progressPoll?.cancel();
+      this.#asker = "caller";
       this.#byId.clear();
       this.#creating = [];
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
@@ -144,6 +153,7 @@ export class ClientWatchHub implements WatchHost {
       await stream.first();
       this.#incarnation = stream.incarnation || undefined;
       if (stream.incarnation === "") this.#pollIncarnation(stream, INCARNATION_POLLS_MAX);
+      this.#prepareToMove(stream);
       for await (const response of stream) {
         if (!response.canceled) this.#backoff.reset();
         this.#receive(response);
@@ -167,6 +177,21 @@ export class ClientWatchHub implements WatchHost {
     if (remedy !== "login" || subscription.isEstablished) return remedy === "stop";
     subscription.logins += 1;
     return subscription.logins > LOGINS_MAX;
+  }
+
+  /**
+   * A quiet watch that leaves a silent host must not resume from a revision that was compacted.
+   * Only Holdfast's progress responses can be relied on for that, so on etcd the stream stays.
+   */
+  #prepareToMove(stream: WatchStream): void {
+    if (stream.incarnation === undefined) return stream.stayOnSilentHost();
+    this.#progressPoll = this.#core.timers.after(PROGRESS_POLL_MS, () => {
+      if (this.#asker !== "waiting caller" && this.#core.balancer.size > 1) {
+        this.#asker = "hub";
+        this.#send({ kind: "progress" });
+      }
+      this.#prepareToMove(stream);
+    });
   }
 
   /** Polls for the incarnation ID, which a new cluster gets just after it begins to serve. */
@@ -217,7 +242,11 @@ export class ClientWatchHub implements WatchHost {
       return;
     }
     if (response.watchId === -1 && response.events.length === 0 && !response.canceled) {
-      for (const subscription of this.#byId.values()) subscription.tellProgress(response.header);
+      if (this.#asker === "waiting caller") this.#asker = "caller";
+      for (const subscription of this.#byId.values()) {
+        if (this.#stream?.incarnation !== undefined) subscription.advance(response.header);
+        if (this.#asker !== "hub") subscription.tellProgress(response.header);
+      }
       return;
     }
     const subscription = this.#byId.get(response.watchId);

@@ -246,9 +246,14 @@ export class Subscription implements Watch {
 
   /** All events up to the header's revision have been sent. */
   progress(header: ResponseHeader): void {
+    this.advance(header);
+    this.tellProgress(header);
+  }
+
+  /** As `progress`, without telling the reader. */
+  advance(header: ResponseHeader): void {
     this.history.advance(header.revision);
     this.nextRevision = Math.max(this.nextRevision, header.revision + 1);
-    this.tellProgress(header);
   }
 
   /**
