@@ -185,6 +185,18 @@ test("lock: a stopping member ends waiting calls with Unavailable", async () => 
   assert.equal((await waiter.ended()).code, Code.UNAVAILABLE);
 });
 
+test("lock: a stopping member sends a waiter of Go's client on → its key is deleted", async () => {
+  const service = await withLeases(1n, 2n);
+  await lock(service, 1n);
+  const waiter = service.stream("/v3lockpb.Lock/Lock", ["client-api-version", "3.7"]);
+  waiter.send(encodeMessage(LockRequestSchema, { name, lease: 2n }));
+  waiter.call.halfClose();
+  await service.pass(500);
+  service.rpc.drain();
+  assert.match((await waiter.ended()).message, /no connection available/);
+  assert.deepEqual(await queueOf(service), ["n/1"]);
+});
+
 test("election: observers see each leader and value once (EL-01, EL-02, EL-03, EL-04, EL-05)", async () => {
   const service = await withLeases(1n, 2n);
   const path = (method: string) => `/v3electionpb.Election/${method}`;

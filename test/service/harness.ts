@@ -244,8 +244,8 @@ export class Service {
     throw new Error(`${path} failed with code ${answer.code}: ${answer.message}`);
   }
 
-  stream(path: string): StreamRecord {
-    return new StreamRecord(this, this.client.stream(path));
+  stream(path: string, metadata: string[] = []): StreamRecord {
+    return new StreamRecord(this, this.client.stream(path, { metadata }));
   }
 
   put(request: Partial<PutRequest>): Promise<Answer> {

@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ManualTime } from "#fakes";
+import { Failover } from "./failover.ts";
+
+function setUp(obstacle: string) {
+  const time = new ManualTime();
+  const member = { leader: 0n, serving: { obstacle, withdraw: () => undefined } };
+  const failover = new Failover(
+    { member, clock: time, timers: time, electionTimeoutMs: 1_000 },
+    new Map(),
+  );
+  return { time, failover };
+}
+
+/** A call of Go's client, without a deadline. */
+function callWith(more = {}) {
+  const metadata = { "client-api-version": "3.7", ...more };
+  const call = {
+    path: "/etcdserverpb.KV/Range",
+    peer: { address: "client" },
+    deadlineMs: Number.POSITIVE_INFINITY,
+    isSentOn: false,
+    metadata: (name: string) => metadata[name],
+    atEnd: () => undefined,
+    fail: () => void (call.isSentOn = true),
+  };
+  return call;
+}
+
+test("Failover: a client polls a quarantined member → each poll is sent on at once", () => {
+  const { time, failover } = setUp("quarantined");
+  for (let poll = 0; poll < 5; poll += 1) {
+    const call = callWith();
+    failover.takes(
+      call,
+      { isSentOn: true, inQuarantine: "refused" },
+      Buffer.from("k"),
+      assert.fail,
+    );
+    assert.equal(call.isSentOn, true);
+    time.advance(1_000);
+  }
+});
+
+test("Failover: a slow election → only a stream that requires no leader is moved", () => {
+  const { time, failover } = setUp("cut off");
+  failover.check();
+  time.advance(2_000);
+  const calls = [callWith(), callWith({ hasleader: "true" })];
+  for (const call of calls) failover.moveWhen(call, () => true);
+  failover.check();
+  assert.deepEqual(
+    calls.map(({ isSentOn }) => isSentOn),
+    [true, false],
+  );
+});
