@@ -101,6 +101,20 @@ for (const kind of ["holdfast", "etcd"] as const) {
   });
 }
 
+test("utl diff: --since is after the revision where the histories parted → an error, not reversed marks", async (t) => {
+  const [old, now] = await Promise.all([scene(t, "holdfast"), scene(t, "holdfast")]);
+  for (const { kv } of [old, now]) await kv.put("common", "1");
+  await old.kv.put("given-up", "1");
+  await now.kv.put("kept", "1");
+  await old.server.stop();
+  const diff = `holdfast utl diff ${old.data}`;
+  assert.match(await now.expect(2, `${diff} --since 3`), /different writes at revision 3/);
+  assert.match(
+    await now.expect(1, `${diff} --since 2`),
+    /^lost +create +given-up .*\nlater +create +kept/,
+  );
+});
+
 test("utl diff, dump: authentication → strangers are refused, and no password is shown", async (t) => {
   const { server, expect } = await scene(t, "holdfast");
   const setup = [

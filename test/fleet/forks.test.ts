@@ -113,8 +113,9 @@ for (const kept of ["intact voter", "majority"]) {
         assert.deepEqual(aside(), []);
         const [leader] = withRole(await others[0].status(), "leader");
         const follower = others.find(({ name }) => name !== leader);
-        const { code, stderr } = await disaster(kept === "majority" ? follower : intact);
+        const { code, stdout, stderr } = await disaster(kept === "majority" ? follower : intact);
         assert.equal(code, 0, stderr);
+        assert.doesNotMatch(stdout, /--since/);
       },
     });
     await fleet.settled(3);

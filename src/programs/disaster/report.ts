@@ -163,11 +163,12 @@ function missingLines({
   return lines;
 }
 
-/** The summary printed after a recovery. */
-export function recoveredText(survivor: IntactSurvivor): string {
+/** The summary printed after a recovery. `isForked`: a side that was given up lacks kept writes. */
+export function recoveredText(survivor: IntactSurvivor, isForked = false): string {
   const { directory, log, store } = survivor;
   const mark = store.mark;
   const before = mark?.before;
+  const since = isForked ? "" : ` --since ${before?.revision}`;
   const kept = [mark?.keptDirectory, mark?.keptWalDirectory].filter((path) => path !== undefined);
   const rows = [
     ["cluster", `${formatId(log.clusterId)} (was ${formatId(before?.clusterId ?? 0n)})`],
@@ -176,7 +177,7 @@ export function recoveredText(survivor: IntactSurvivor): string {
     ["keys", `${before?.keys} (all preserved)`],
     ["revision", `${store.revision} (was ${before?.revision}); older revisions count as compacted`],
     ["kept", kept.join(", ")],
-    ["lost writes", `holdfast utl diff DATA-OF-A-LOST-HOST --since ${before?.revision}`],
+    ["lost writes", `holdfast utl diff DATA-OF-A-LOST-HOST${since}`],
   ] as const;
   const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
   return [`${directory} is now a single-member cluster.`, ...lines, ""].join("\n");

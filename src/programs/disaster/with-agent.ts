@@ -1,7 +1,7 @@
 /** Both sides of `holdfast disaster` when a fleet agent is running: the command and the agent. */
 import type { DisasterPlan } from "#fleet";
 import { hostDisk } from "#host";
-import { permitByConsent } from "#lineage";
+import { isWithout, permitByConsent } from "#lineage";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
 import { recover } from "./recover.ts";
 import { recoveredText } from "./report.ts";
@@ -73,6 +73,7 @@ export async function recoverStopped(
   const permit = permitByConsent(chosen.holdings.logged, plan.shown);
   await recover(chosen, { ...plan, disk: hostDisk, permit, zones, onStep: () => undefined });
   const recovered = await readSurvivor(place);
-  if (isIntact(recovered)) return recoveredText(recovered);
+  const isForked = plan.shown.some((other) => isWithout(other, chosen.holdings.logged));
+  if (isIntact(recovered)) return recoveredText(recovered, isForked);
   throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);
 }

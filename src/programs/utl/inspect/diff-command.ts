@@ -104,7 +104,18 @@ async function report(job: Job, state: LocalState, now: NewSide): Promise<number
         "give the revision from before the recovery raised it, or use a member that was ahead",
     );
   }
-  const { differences, sharedRevision } = await compare(state.store, now.pairs(), span, spool);
+  const { differences, sharedRevision, forkedRevision } = await compare(
+    state.store,
+    now.pairs(),
+    span,
+    spool,
+  );
+  if (given !== undefined && given >= forkedRevision) {
+    throw new CliError(
+      `${old.path} and ${now.name} have different writes at revision ${forkedRevision}, so they ` +
+        `do not share the history up to --since ${given}; leave out that flag`,
+    );
+  }
   const since = given ?? sharedRevision;
   const counts = await printDifferences(differences, since, output);
   const { lost, both, later } = counts;

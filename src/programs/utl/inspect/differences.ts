@@ -25,6 +25,8 @@ export interface Comparison {
   readonly differences: Iterable<Difference>;
   /** Both sides have the same history at least up to here. */
   readonly sharedRevision: number;
+  /** The lowest revision at which the two sides are seen to have different writes, or Infinity. */
+  readonly forkedRevision: number;
 }
 
 export async function compare(
@@ -34,16 +36,21 @@ export async function compare(
   spool: Spool,
 ): Promise<Comparison> {
   let sharedRevision = 0;
+  let forkedRevision = Infinity;
   async function* find(): AsyncGenerator<Difference> {
     for await (const { key, earlier: old, now } of joinPairs(pairsOf(store, span), newPairs)) {
       if (now !== undefined && now.modRevision > sharedRevision && hasHad(store, now)) {
         sharedRevision = now.modRevision;
       }
-      if (!isSame(old, now)) yield { key, old, now };
+      if (isSame(old, now)) continue;
+      if (now !== undefined && now.modRevision > store.compactRevision && !hasHad(store, now)) {
+        forkedRevision = Math.min(forkedRevision, now.modRevision);
+      }
+      yield { key, old, now };
     }
   }
   const differences = await spool.store(find(), bytesOf);
-  return { differences, sharedRevision };
+  return { differences, sharedRevision, forkedRevision };
 }
 
 /** `since` is the last revision that both sides have. */
