@@ -149,11 +149,30 @@ export const LEASE_GRANT_CODEC = entryCodec(
   (writer, { leaseGrant }) => encodeLeaseGrantRequest(writer, leaseGrant),
 );
 
-export const LEASE_REVOKE_CODEC = entryCodec(
+/** Tells a leader's expiry from a client's request. etcd and releases before 0.6.0 skip it. */
+const EXPIRY_TAG = 100 * 8;
+
+export const LEASE_REVOKE_CODEC = entryCodec<{
+  kind: "leaseRevoke";
+  leaseRevoke: LeaseRevokeRequest;
+  isExpiry?: boolean;
+}>(
   9,
-  () => ({ kind: "leaseRevoke" as const, leaseRevoke: { id: 0n } }),
-  (reader, { leaseRevoke }) => readLeaseId(reader, leaseRevoke),
-  (writer, { leaseRevoke }) => encodeLeaseRevokeRequest(writer, leaseRevoke),
+  () => ({ kind: "leaseRevoke", leaseRevoke: { id: 0n } }),
+  (reader, operation) => {
+    while (reader.pos < reader.end) {
+      const tag = reader.tag();
+      if (tag === 8) operation.leaseRevoke.id = reader.bigInt();
+      else if (tag === EXPIRY_TAG) operation.isExpiry = reader.bigInt() !== 0n;
+      else reader.skip(tag);
+    }
+  },
+  (writer, { leaseRevoke, isExpiry }) => {
+    encodeLeaseRevokeRequest(writer, leaseRevoke);
+    if (isExpiry !== true) return;
+    writer.uint(EXPIRY_TAG);
+    writer.uint(1);
+  },
 );
 
 export const CHECKPOINT_FIELD = 11;

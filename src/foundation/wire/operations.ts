@@ -18,7 +18,7 @@ import { QUOTA_CODEC, type QuotaOperation } from "./quota.ts";
 export type CodecOperation =
   | { kind: "compaction"; compaction: M.CompactionRequest }
   | { kind: "leaseGrant"; leaseGrant: M.LeaseGrantRequest }
-  | { kind: "leaseRevoke"; leaseRevoke: M.LeaseRevokeRequest }
+  | { kind: "leaseRevoke"; leaseRevoke: M.LeaseRevokeRequest; isExpiry?: boolean }
   | { kind: "leaseCheckpoint"; checkpoints: M.LeaseCheckpoint[] }
   | { kind: "alarm"; alarm: M.AlarmRequest }
   | ClusterVersionSet

@@ -48,12 +48,18 @@ test("LineageRecorder: a restart within a span continues it", () => {
   assert.deepEqual(member.reopen().apply(2, PUT), member.apply(2, PUT));
 });
 
+test("LineageRecorder: a client revokes a lease → a write", () => {
+  const member = store();
+  assert.equal(coverage(member.apply(2, PUT), member.apply(2, { kind: "leaseRevoke" })), "lacks");
+});
+
 test("LineageRecorder: what a cluster does by itself is no write", () => {
   const member = store();
   const before = member.apply(2, PUT);
   const after = member.apply(
     3,
-    ...["leaseRevoke", "leaseCheckpoint", "compaction", "alarm"].map((kind) => ({ kind })),
+    { kind: "leaseRevoke", isExpiry: true },
+    ...["leaseCheckpoint", "compaction", "alarm"].map((kind) => ({ kind })),
     { ...PUBLISH, fleet: "{}" },
     { kind: "v2", request: { method: "SYNC" } },
     { kind: "quota", action: "count" },

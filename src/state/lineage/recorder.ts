@@ -55,6 +55,8 @@ function isWrite(operation: RaftOperation): boolean {
     case "deleteRange":
     case "leaseGrant":
       return true;
+    case "leaseRevoke":
+      return operation.isExpiry !== true;
     case "auth":
       return !AUTH_READS.includes(operation.auth.type);
     case "quota":
@@ -66,7 +68,6 @@ function isWrite(operation: RaftOperation): boolean {
     case "compaction":
     case "downgradeInfoSet":
     case "leaseCheckpoint":
-    case "leaseRevoke":
     case "memberAttributesSet":
     case "range":
     case "unknown":

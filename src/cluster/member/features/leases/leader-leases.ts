@@ -71,7 +71,7 @@ export class LeaderLeases {
     const caller = systemCaller(this.#state.current.machine.auth);
     for (const id of expired)
       this.#proposer.proposeAsLeader(
-        { kind: "leaseRevoke", leaseRevoke: { id } },
+        { kind: "leaseRevoke", leaseRevoke: { id }, isExpiry: true },
         IGNORE_RESULT,
         caller,
       );

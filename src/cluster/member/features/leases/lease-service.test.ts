@@ -172,7 +172,8 @@ test("LeaseService: a new leader extends every lease beyond its full TTL (LE-09)
   depose(2n);
   world.leader = 1n;
   lessor.promote(time.monotonicMs(), 1_000);
-  const isRevoked = () => proposed.some(({ operation }) => operation.kind === "leaseRevoke");
+  const isRevoked = () =>
+    proposed.some(({ operation }) => operation.kind === "leaseRevoke" && operation.isExpiry);
   time.advance(TTL_SECONDS * 1_000);
   assert.equal(isRevoked(), false);
   time.advance(2_000);
