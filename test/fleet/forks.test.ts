@@ -85,26 +85,34 @@ test("fork: the lost hosts return with more writes, and are chosen while the rec
   assert.deepEqual(aside(), ["h1", "h3"]);
 });
 
+/** Leaves the first host down. Each side has one write that the other lacks. */
+async function rollBackMajority(t: TestContext, end: "kill" | "stop") {
+  const scene = await setUp(t);
+  const { fleet, put, keysOn } = scene;
+  const [intact, ...others] = fleet.hosts;
+  await put(intact, "/common");
+  // Images of different moments would show the rollback to each other.
+  await Promise.all(others.map((host) => host.kill()));
+  for (const host of others) {
+    execFileSync("cp", ["-a", "--sparse=always", host.directory, `${host.directory}.image`]);
+  }
+  await Promise.all(others.map((host) => keysOn(host.start())));
+  await put(intact, "/intact voter");
+  if (end === "kill") await intact.kill();
+  await Promise.all(others.map((host) => host.destroy()));
+  if (end === "stop") await intact.server.stop();
+  for (const host of others) {
+    renameSync(`${host.directory}.image`, host.directory);
+    host.start();
+  }
+  await put(others[0], "/majority");
+  return scene;
+}
+
 for (const kept of ["intact voter", "majority"]) {
   test(`fork: a rolled-back majority has taken writes → it serves on, and the ${kept} can be chosen`, async (t) => {
-    const { fleet, put, keysOn, disaster, aside } = await setUp(t);
+    const { fleet, put, keysOn, disaster, aside } = await rollBackMajority(t, "stop");
     const [intact, ...others] = fleet.hosts;
-    await put(intact, "/common");
-    // Images of different moments would show the rollback to each other.
-    await Promise.all(others.map((host) => host.kill()));
-    for (const host of others) {
-      execFileSync("cp", ["-a", "--sparse=always", host.directory, `${host.directory}.image`]);
-    }
-    await Promise.all(others.map((host) => keysOn(host.start())));
-    await put(intact, "/intact voter");
-    await Promise.all(others.map((host) => host.destroy()));
-    await intact.server.stop();
-    for (const host of others) {
-      renameSync(`${host.directory}.image`, host.directory);
-      host.start();
-    }
-    await put(others[0], "/majority");
-
     intact.start();
     await prove(new Operator(others.map(({ url }) => ({ address: url }))), "history-fork", {
       says: /h1 \(revision 3\) with 1 write that the other side lacks/,
@@ -123,3 +131,13 @@ for (const kept of ["intact voter", "majority"]) {
     assert.deepEqual(aside(), kept === "majority" ? ["h1"] : ["h2", "h3"]);
   });
 }
+
+test("fork: the intact voter crashed before it saved that its write is committed → it can be chosen", async (t) => {
+  const { fleet, keysOn, disaster } = await rollBackMajority(t, "kill");
+  const [intact] = fleet.hosts;
+  await intact.start().server.says("cannot serve");
+  await poll("the recovery", async () => (await disaster(intact)).code === 0, WAIT_MS);
+  await fleet.settled(3);
+  for (const host of fleet.hosts)
+    assert.deepEqual(await keysOn(host), ["/common", "/intact voter"]);
+});

@@ -276,7 +276,11 @@ function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
 }
 
 function isAhead(host: HostReport, than: HostReport): boolean {
-  const order = standing(holdingsIn(host), holdingsIn(than));
+  const [theirs, ours] = [holdingsIn(host), holdingsIn(than)];
+  // A rolled-back member may have acknowledged the entries that it lacks.
+  if (host.member?.hasLostData === true && coverage(theirs.logged, ours.logged) === "lacks")
+    return false;
+  const order = standing(theirs, ours);
   if (order !== "level") return order === "ahead";
   const [a, b] = [host.member, than.member];
   // Raft's order says which entries may have been acknowledged, unless a disk was rolled back.

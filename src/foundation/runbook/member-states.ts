@@ -145,8 +145,8 @@ export const MEMBER_STATES = {
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
       "start any stopped members; if there are none, " +
         (facts.place?.isFleet === true
-          ? "run `holdfast disaster` on the host with the highest revision, which may give up " +
-            "acknowledged writes (if that is refused, first stop the hosts that report a rollback)"
+          ? "run `holdfast disaster` on the host whose data you want to keep; it may give up " +
+            "acknowledged writes, and first shows what the other hosts would lose"
           : `restart ${name} once with --accept-rollback (of several rolled-back members, the one ` +
             `with the highest revision), which may give up acknowledged writes${flagsAt(facts.place)}`),
     ),
