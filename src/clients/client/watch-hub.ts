@@ -47,7 +47,7 @@ export class ClientWatchHub implements WatchHost {
   #incarnationPoll: Timer | undefined = undefined;
   #progressPoll: Timer | undefined = undefined;
   /** Who sent the last progress request, and whether a caller's is unanswered. */
-  #asker: "hub" | "caller" | "waiting caller" = "caller";
+  #progressFor: "hub" | "caller" | "waiting caller" = "caller";
   #abort = new AbortController();
   #isRunning = false;
   #lastId = 0;
@@ -87,7 +87,7 @@ export class ClientWatchHub implements WatchHost {
 
   /** Asks the server for the revision up to which all watches have caught up (WA-13). */
   requestProgress(): void {
-    this.#asker = "waiting caller";
+    this.#progressFor = "waiting caller";
     this.#send({ kind: "progress" });
   }
 
@@ -129,7 +129,7 @@ export class ClientWatchHub implements WatchHost {
       this.#stream = undefined;
       this.#incarnationPoll?.cancel();
       this.#progressPoll?.cancel();
-      this.#asker = "caller";
+      this.#progressFor = "caller";
       this.#byId.clear();
       this.#creating = [];
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
@@ -186,8 +186,8 @@ export class ClientWatchHub implements WatchHost {
   #prepareToMove(stream: WatchStream): void {
     if (stream.incarnation === undefined) return stream.stayOnSilentHost();
     this.#progressPoll = this.#core.timers.after(PROGRESS_POLL_MS, () => {
-      if (this.#asker !== "waiting caller" && this.#core.balancer.size > 1) {
-        this.#asker = "hub";
+      if (this.#progressFor !== "waiting caller" && this.#core.balancer.size > 1) {
+        this.#progressFor = "hub";
         this.#send({ kind: "progress" });
       }
       this.#prepareToMove(stream);
@@ -242,10 +242,10 @@ export class ClientWatchHub implements WatchHost {
       return;
     }
     if (response.watchId === -1 && response.events.length === 0 && !response.canceled) {
-      if (this.#asker === "waiting caller") this.#asker = "caller";
+      if (this.#progressFor === "waiting caller") this.#progressFor = "caller";
       for (const subscription of this.#byId.values()) {
         if (this.#stream?.incarnation !== undefined) subscription.advance(response.header);
-        if (this.#asker !== "hub") subscription.tellProgress(response.header);
+        if (this.#progressFor !== "hub") subscription.tellProgress(response.header);
       }
       return;
     }
