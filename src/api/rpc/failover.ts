@@ -10,8 +10,7 @@ import type { Clock, Timers } from "#io";
 import type { MemberServing, Obstacle } from "#member";
 import type { Requester } from "#scheduler";
 import { InternalCall } from "./caller-client.ts";
-import { wantsLeader } from "./gate.ts";
-import type { Policy, ServedMethods } from "./policy.ts";
+import { type Policy, type ServedMethods, wantsLeader } from "./policy.ts";
 import { RetryAges } from "./retry-ages.ts";
 
 /** A request that comes back waits for this share of its age, so its client's attempts last. */

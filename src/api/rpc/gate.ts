@@ -8,7 +8,7 @@ import type { ServerCall, ServerStream } from "#grpc";
 import type { Member } from "#member";
 import type { Timer, Timers } from "#io";
 import { quarantineErrorOf, failCall } from "./context.ts";
-import type { Policy } from "./policy.ts";
+import { type Policy, wantsLeader } from "./policy.ts";
 
 /** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
@@ -113,10 +113,6 @@ export class Gate {
     const ending = [...this.#streams].filter(([call, policy]) => shouldEnd(call, policy));
     for (const [call] of ending) failCall(call, error);
   }
-}
-
-export function wantsLeader(call: ServerCall): boolean {
-  return call.metadata("hasleader") === "true";
 }
 
 function isForLearner({ isServedByLearner }: Policy, request: Buffer): boolean {

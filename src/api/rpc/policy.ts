@@ -3,7 +3,7 @@
  * gateway read it from there, and keep no list of methods.
  */
 import type { MethodAudit } from "#audit/call-fields";
-import type { Method } from "#grpc";
+import type { Method, ServerCall } from "#grpc";
 
 /** "handler": anyone, unless the handler or the apply step denies it. */
 type Requirement = "handler" | "user" | "root";
@@ -72,3 +72,7 @@ export const ENDLESS_STREAM = {
 export type ServedMethod = Method & { readonly policy: Policy };
 /** By full path. */
 export type ServedMethods = ReadonlyMap<string, ServedMethod>;
+
+export function wantsLeader(call: ServerCall): boolean {
+  return call.metadata("hasleader") === "true";
+}
