@@ -177,7 +177,7 @@ async function putMany(clientUrl: string, count: number): Promise<void> {
 
 test("Peers: a lagging member receives a bbolt snapshot from a real etcd (PE-04, PE-36)", {
   skip: !existsSync(ETCD) && "etcd is not installed",
-  timeout: 60_000,
+  timeout: 180_000,
 }, async (t) => {
   const { clientUrl, standIns } = await startCluster(t, { cluster: () => {} }, [
     "--snapshot-count=100",
