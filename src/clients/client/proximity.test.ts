@@ -115,6 +115,7 @@ test("Proximity: a nearer endpoint recovers → calls return to it, and a health
   near.isDown = false;
   await world.pass(20_000);
   assert.deepEqual(await shares(world), [6, 0]);
-  assert.deepEqual([stream.progressRequests, stream.call.isOver, near.watches], [0, false, []]);
+  // The only progress requests are the regular ones, every 5 s.
+  assert.deepEqual([stream.progressRequests, stream.call.isOver, near.watches], [4, false, []]);
   world.client.close();
 });
