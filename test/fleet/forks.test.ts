@@ -37,7 +37,7 @@ async function setUp(t: TestContext) {
       (await kvOf(host).get("/", { prefix: true })).kvs.map(({ key }) => String(key)),
     disaster: (host: Host) =>
       new Shell(temporaryDirectory("shell"), {}).run(
-        `holdfast disaster ${host.directory} --yes`,
+        `printf 'yes\\nyes\\n' | holdfast disaster ${host.directory}`,
         WAIT_MS,
       ),
     aside: () =>
@@ -77,6 +77,7 @@ test("fork: the lost hosts return with more writes, and are chosen while the rec
         stdout,
         /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
       );
+      assert.match(stdout, /took more writes before it stopped/);
       assert.match(stdout, /revision +2\d{9} /);
     },
   });

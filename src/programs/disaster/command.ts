@@ -150,11 +150,14 @@ async function withAgent(
 ): Promise<number | undefined> {
   if (directories.length > 1) return undefined;
   const directory = resolve(directories[0] ?? (io.env?.["ETCD_DATA_DIR"] || AGENT_DATA_DIRECTORY));
-  const confirm = async (question: string) => flags.on("yes") || (await askYes(question));
+  // Ending a reader closes stdin, so all questions share one.
+  let lines: AsyncGenerator<string> | undefined;
+  const confirm = async (question: string) =>
+    flags.on("yes") || (await askYes(question, (lines ??= userLines(process.stdin, "stdin"))));
   const isRecovered = await recoverThroughAgent(directory, {
     stdout: (text) => io.stdout(text),
     confirm,
-  });
+  }).finally(() => lines?.return(undefined));
   if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
   if (directories.length > 0) return undefined;
   throw new FlagError(
@@ -162,11 +165,9 @@ async function withAgent(
   );
 }
 
-async function askYes(question: string): Promise<boolean> {
+async function askYes(question: string, lines: AsyncIterator<string>): Promise<boolean> {
   process.stdout.write(`${question} Type "yes": `);
-  const lines = userLines(process.stdin, "stdin");
   const { value } = await lines.next();
-  await lines.return(undefined);
   if (!process.stdin.isTTY) process.stdout.write("\n");
   return String(value).trim() === "yes";
 }
