@@ -98,3 +98,9 @@ test("LineageRecorder: a waiver is replicated, and counts as a write", () => {
   const after = kept.reopen().recorder.current;
   assert.deepEqual([coverage(after, other), coverage(before, after)], ["waived", "lacks"]);
 });
+
+test("LineageRecorder: known defect: a downgrade erases the waivers", () => {
+  const [kept, other] = [store(), store(1_000).apply(2, PUT)];
+  kept.apply(2, PUT, { ...PUBLISH, fleet: "{}", waived: JSON.stringify(other.spans) });
+  assert.equal(coverage(kept.reopen(0, 1).recorder.current, other), "unknown");
+});
