@@ -7,7 +7,7 @@
  * threads of this process share one LMDB environment, and so one table.
  */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
-import { bindNative, type NativeLibrary } from "#native";
+import { bindNative, IS_LINUX, type NativeLibrary } from "#native";
 import { BackendFailed } from "./errors.ts";
 
 const SIGNATURES = {
@@ -27,6 +27,7 @@ let library: NativeLibrary<keyof typeof SIGNATURES> | undefined;
  * right after the store is opened, before another thread uses it. Later calls do nothing.
  */
 export function detachLockTable(storePath: string): void {
+  if (!IS_LINUX) return;
   library ??= bindNative(SIGNATURES);
   if (library === undefined || !existsSync(MAPS)) return;
   const name = ` ${realpathSync(`${storePath}-lock`)}`;
