@@ -119,7 +119,7 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     watch,
     reads,
     barrier: new ReadBarrier(parts),
-    serving: new Serving({ ...parts, isCatchingUp: () => isCatchingUp(parts) }),
+    serving: new Serving({ ...parts, snapshots, isCatchingUp: () => isCatchingUp(parts) }),
     blockedLeader: new BlockedLeader(parts),
     obsoleteEntries: new ObsoleteEntries({ ...parts, durable }),
     maintenance: new Maintenance({ ...parts, snapshots }),

@@ -35,6 +35,7 @@ export interface ServingOptions {
   readonly lifecycle: Pick<Lifecycle, "isHalted" | "isStopped">;
   readonly cluster: { readonly voters: readonly bigint[]; readonly isRemoved: boolean };
   readonly repair: { readonly isQuarantined: boolean };
+  readonly snapshots: { readonly isArriving: boolean };
   /** This member is a learner that will get its vote without an operator. */
   readonly isCatchingUp: () => boolean;
   readonly settings: MemberSettings;
@@ -196,12 +197,13 @@ export class Serving implements MemberServing {
   }
 
   #announce(): void {
-    const { logger } = this.#options;
+    const { logger, snapshots } = this.#options;
     const isObstructed = this.obstacle !== undefined;
     if (!isObstructed && !this.#wasObstructed) return;
     this.#wasObstructed = isObstructed;
     const reason = this.#lastingStall;
-    if (reason !== undefined && !this.#hasWarned) {
+    // Waiting for a snapshot is ordinary work.
+    if (reason !== undefined && !this.#hasWarned && !snapshots.isArriving) {
       logger.warn("this member cannot serve; sending its clients to other members", { reason });
       this.#hasWarned = true;
     } else if (!isObstructed && this.#hasWarned) {
