@@ -154,11 +154,15 @@ async function withAgent(
   let lines: AsyncGenerator<string> | undefined;
   const confirm = async (question: string) =>
     flags.on("yes") || (await askYes(question, (lines ??= userLines(process.stdin, "stdin"))));
-  const isRecovered = await recoverThroughAgent(directory, {
-    stdout: (text) => io.stdout(text),
-    confirm,
-  }).finally(() => lines?.return(undefined));
-  if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
+  try {
+    const isRecovered = await recoverThroughAgent(directory, {
+      stdout: (text) => io.stdout(text),
+      confirm,
+    });
+    if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
+  } finally {
+    await lines?.return(undefined);
+  }
   if (directories.length > 0) return undefined;
   throw new FlagError(
     `no agent is running on ${directory}; name the data directory of an agent or of a stopped member`,
