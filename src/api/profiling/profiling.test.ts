@@ -114,6 +114,7 @@ test("ProfilePages: heap has live objects only, also after another member has cl
   const lines = linesOf((await ask(pages, "heap")).body).join("\n");
   const bytes = Number(/\bkept .* (\d+)$/m.exec(lines)?.[1]);
   assert.ok(Math.abs(bytes / (alive.length * 8) - 1) < 0.1, lines);
-  assert.doesNotMatch(lines, /dropped/);
+  // A sample may hit a small object that V8 keeps for the function. The array has 16 MB.
+  assert.doesNotMatch(lines, /\bdropped .* \d{8,}$/m);
   assert.equal((await ask(other, "heap")).status, 503);
 });
