@@ -1,4 +1,5 @@
 /** A simulated client that takes the members in turn, and retries as etcd's Go client. */
+import { quorumSize } from "#base";
 import { Code, errors } from "#errors";
 import { LocalCall, wholeMessages } from "#grpc";
 import { sleep } from "#io";
@@ -34,7 +35,7 @@ export class GoClient {
   async call(path: string, request: Buffer, timeoutMs = 5_000): Promise<string> {
     const cluster = this.#cluster;
     const endMs = cluster.nowMs + timeoutMs;
-    const quorum = Math.floor(this.#endpoints.length / 2) + 1;
+    const quorum = quorumSize(this.#endpoints.length);
     for (let attempt = 1; ; attempt += 1) {
       const leftMs = endMs - cluster.nowMs;
       if (leftMs <= 0) return errors.DeadlineExceeded.message;
