@@ -1,6 +1,6 @@
 /** The command line of `npm run bench`. */
 import { parseArgs } from "node:util";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { CASES, type CaseSpec, TYPICAL_CASES } from "./cases.ts";
 
 export type TargetName = "etcd" | "holdfast";

@@ -5,10 +5,16 @@
  *     npm run build && HOLDFAST_UNDER_TEST=dist/program/main.js node bench/auth.ts [requests]
  */
 import { dirname, join } from "node:path";
-import { AuthClient, authRequest, grant, READWRITE, request } from "../test/harness/auth.ts";
-import { METHODS } from "../test/harness/client.ts";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
-import { run, type Server, start } from "../test/harness/process.ts";
+import {
+  AuthClient,
+  authRequest,
+  grant,
+  READWRITE,
+  request,
+} from "../test/support/harness/auth.ts";
+import { METHODS } from "../test/support/harness/client.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
+import { run, type Server, start } from "../test/support/harness/process.ts";
 import { readCpuMicros } from "./process-stats.ts";
 
 const REQUESTS = Number(process.argv[2] ?? 50_000);

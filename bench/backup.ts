@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { connect } from "#client";
-import { poll, ROOT, run, start, temporaryDirectory } from "../test/harness/process.ts";
-import { startS3 } from "../test/harness/s3.ts";
+import { poll, ROOT, run, start, temporaryDirectory } from "../test/support/harness/process.ts";
+import { startS3 } from "../test/support/harness/s3.ts";
 import { type Pod, pods } from "./pods.ts";
 import { PeakWatch, readCpuMicros, readMemory } from "./process-stats.ts";
 

@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePort } from "../test/harness/ports.ts";
+import { freePort } from "../test/support/harness/ports.ts";
 import {
   decodeMessage,
   encodeMessage,

@@ -4,7 +4,7 @@
  */
 import { loadavg, tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
-import { flagsOf, misused, positive } from "../test/harness/arguments.ts";
+import { flagsOf, misused, positive } from "../test/support/harness/arguments.ts";
 import { PAGE_KEYS } from "./cases.ts";
 import { type KeyCosts, measureKeyCurve } from "./key-curve.ts";
 import { namesOf } from "./name-list.ts";

@@ -7,9 +7,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type Guard } from "#client";
-import { parentOf, printed } from "../test/guard/support.ts";
-import { Cluster } from "../test/harness/cluster.ts";
-import { Background, ROOT, run } from "../test/harness/process.ts";
+import { parentOf, printed } from "../test/process/guard/support.ts";
+import { ProcessCluster } from "../test/support/harness/cluster.ts";
+import { Background, ROOT, run } from "../test/support/harness/process.ts";
 
 const [count = 1_000, seconds = 30] = process.argv.slice(2).map(Number);
 const HOLDFAST = join(ROOT, "bin", "holdfast");
@@ -46,7 +46,7 @@ async function report(groups: Readonly<Record<string, readonly number[]>>): Prom
 }
 
 process.env.HOLDFAST_UNDER_TEST ??= join(ROOT, "dist", "program", "main.js");
-const cluster = await Cluster.start("holdfast", { members: 3 });
+const cluster = await ProcessCluster.start("holdfast", { members: 3 });
 const members = cluster.members.map(({ server }) => server.pid);
 const endpoints = ["--endpoints", cluster.addresses.join(",")];
 const clients = Array.from({ length: count }, () => connect({ endpoints: cluster.addresses }));

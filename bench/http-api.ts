@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
-import { type Server, start } from "../test/harness/process.ts";
+import { type Server, start } from "../test/support/harness/process.ts";
 
 const REQUESTS = Number(process.argv[2] ?? 20_000);
 const CONNECTIONS = 16;

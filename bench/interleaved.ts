@@ -9,7 +9,7 @@
  * bench/README.md describes the loads. Prints the geometric mean and standard error of each ratio
  * to the first program, on a virtual machine also by steal time (docs/performance.md).
  */
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { type Figures, LISTED_KEYS, OBJECT_BYTES, type OperationName } from "./cases.ts";
 import { ClusterHome, pause } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";

@@ -1,4 +1,4 @@
-import { misused } from "../test/harness/arguments.ts";
+import { misused } from "../test/support/harness/arguments.ts";
 
 /** Parses a flag's comma-separated names. An unknown name prints `usage` and exits with 2. */
 export function namesOf<Name extends string>(

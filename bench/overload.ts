@@ -5,7 +5,7 @@
  *   node bench/overload.ts --members 1,3 --targets etcd,bin/holdfast
  */
 import { parseArgs } from "node:util";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import type { Figures } from "./cases.ts";
 import { ClusterHome } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";

@@ -13,7 +13,7 @@ import {
   HashKVRequestSchema,
   marshal,
 } from "#wire";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { type Figures, QUOTA_BYTES } from "./cases.ts";
 import { type BenchMember, ClusterHome, type MemberStatus, pause } from "./cluster-home.ts";
 import { evictFromPageCache, freeBytes, usedBytes } from "./disk.ts";

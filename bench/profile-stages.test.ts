@@ -13,9 +13,9 @@ test("stageMicros: shared code counts for its caller; idle time and other times 
     node(2, "(idle)", ""),
     node(3, "(garbage collector)", ""),
     node(4, "apply", "src/state/apply/machine.ts", [5, 6]),
-    node(5, "decode", "src/foundation/wire/txn.ts"),
+    node(5, "decode", "src/protocol/wire/txn.ts"),
     node(6, "notify", "dist/state/watch/hub.js", [7]),
-    node(7, "encode", "dist/foundation/wire/watch.js"),
+    node(7, "encode", "dist/protocol/wire/watch.js"),
   ];
   const samples = [4, 2, 3, 4, 5, 7, 4];
   const profile = { nodes, samples, timeDeltas: samples.map(() => 10), startTime: 1_000 };

@@ -7,17 +7,17 @@ const STAGE_FILES = [
   ["watch delivery", /^src\/state\/watch\/|^src\/api\/rpc\/watch|\/watch-pump\.ts/],
   [
     "apply and MVCC",
-    /^src\/(state|storage)\/|^node_modules\/lmdb|\/member\/(store\/|compaction\/|entry-applier|replication\/apply-queue)/,
+    /^src\/(state|storage)\/|^node_modules\/lmdb|\/member\/.*(store\/|compaction\/|entry-applier|replication\/apply-queue)/,
   ],
   [
     "TLS and sockets",
-    /\/host\/(socket-connection|tls-)|^node:(net|tls|_tls|internal\/(tls|stream))/,
+    /\/host\/.*(socket-connection|tls-)|^node:(net|tls|_tls|internal\/(tls|stream))/,
   ],
   ["HTTP/2 and gRPC", /^src\/protocol\/(http2|grpc)\//],
   ["request handling", /^src\/api\/|^src\/foundation\/scheduler\//],
   [
     "Raft and peers",
-    /^src\/protocol\/raft\/|^src\/cluster\/|\/host\/(http-stream|http1|http-body)/,
+    /^src\/protocol\/raft\/|^src\/cluster\/|\/host\/.*(http-stream|http1|http-body)/,
   ],
 ] as const;
 

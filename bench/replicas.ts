@@ -3,12 +3,12 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "#client";
-import { flagsOf, misused, positive } from "../test/harness/arguments.ts";
-import { Cluster, type ClusterMember } from "../test/harness/cluster.ts";
-import { ctl } from "../test/harness/ctl.ts";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
-import { freePort } from "../test/harness/ports.ts";
-import { Background, holdfastCommand, poll, probe, ROOT } from "../test/harness/process.ts";
+import { flagsOf, misused, positive } from "../test/support/harness/arguments.ts";
+import { ProcessCluster, type ClusterMember } from "../test/support/harness/cluster.ts";
+import { ctl } from "../test/support/harness/ctl.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
+import { freePort } from "../test/support/harness/ports.ts";
+import { Background, holdfastCommand, poll, probe, ROOT } from "../test/support/harness/process.ts";
 import { readCpuMicros } from "./process-stats.ts";
 import { median } from "./ratio.ts";
 
@@ -95,7 +95,7 @@ async function withReplicas(
     replicas: ClusterMember[],
   ) => Promise<number[]>,
 ): Promise<number[]> {
-  const cluster = await Cluster.start("holdfast", { members: 3, electionMs: 5_000 });
+  const cluster = await ProcessCluster.start("holdfast", { members: 3, electionMs: 5_000 });
   try {
     const voters = [...cluster.members];
     for (let added = 0; added < count; added += 1) {
@@ -151,7 +151,11 @@ function oneReplica(): Promise<number[]> {
 async function etcdProxy(): Promise<number[]> {
   const { etcd, skip } = etcdBinaries("3.7");
   if (skip !== false) misused(skip, USAGE);
-  const cluster = await Cluster.start("etcd", { members: 3, series: "3.7", electionMs: 5_000 });
+  const cluster = await ProcessCluster.start("etcd", {
+    members: 3,
+    series: "3.7",
+    electionMs: 5_000,
+  });
   const { address } = await cluster.leader();
   const listened = `127.0.0.1:${await freePort()}`;
   const words = ["grpc-proxy", "start", `--endpoints=${address}`, `--listen-addr=${listened}`];

@@ -3,12 +3,16 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "#client";
-import { flagsOf, misused, positive } from "../test/harness/arguments.ts";
-import { METHODS } from "../test/harness/client.ts";
-import { Cluster, type ClusterMember, type ClusterOptions } from "../test/harness/cluster.ts";
-import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
-import { type Kind, poll, ROOT } from "../test/harness/process.ts";
-import { DISTANT_TIMING, ThreeSites } from "../test/harness/sites.ts";
+import { flagsOf, misused, positive } from "../test/support/harness/arguments.ts";
+import { METHODS } from "../test/support/harness/client.ts";
+import {
+  ProcessCluster,
+  type ClusterMember,
+  type ClusterOptions,
+} from "../test/support/harness/cluster.ts";
+import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
+import { type Kind, poll, ROOT } from "../test/support/harness/process.ts";
+import { DISTANT_TIMING, ThreeSites } from "../test/support/harness/sites.ts";
 import { LatencyHistogram } from "./histogram.ts";
 
 const USAGE = `npm run build && node bench/sites.ts [options]
@@ -41,9 +45,13 @@ const VALUE_BYTES = 10_000;
 async function withCluster<T>(
   kind: Kind,
   options: ClusterOptions,
-  use: (cluster: Cluster) => Promise<T>,
+  use: (cluster: ProcessCluster) => Promise<T>,
 ): Promise<T> {
-  const cluster = await Cluster.start(kind, { series: "3.7", ...DISTANT_TIMING, ...options });
+  const cluster = await ProcessCluster.start(kind, {
+    series: "3.7",
+    ...DISTANT_TIMING,
+    ...options,
+  });
   try {
     return await use(cluster);
   } finally {

@@ -1,6 +1,6 @@
 /**
- * The subnet agent's figures: `node tools/run.mjs bench/subnet.ts`, as root, after `npm run build`.
- * It touches only network namespaces of its own.
+ * The subnet agent's figures: `node tools/run/run.mjs bench/subnet.ts`, as root, after `npm run
+ * build`. It touches only network namespaces of its own.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,10 @@ import { SubnetAgent } from "../src/programs/subnet/agent/agent.ts";
 import { Problems } from "../src/programs/subnet/agent/problems.ts";
 import { AGENT_FLAGS, agentOptions } from "../src/programs/subnet/commands/daemon-flags.ts";
 import { DEFAULT_PREFIX, EtcdStore, readNetwork } from "#subnet-store";
-import { ROOT, start } from "../test/harness/process.ts";
-import { Lab } from "../test/subnet/lab.ts";
+import { ROOT, start } from "../test/support/harness/process.ts";
+import { Lab } from "../test/process/subnet/lab.ts";
 import { systemDatagrams, systemResolver } from "../src/programs/subnet/commands/network-ports.ts";
-import { SimulatedKernel } from "../test/subnet/sim/kernel.ts";
+import { SimulatedKernel } from "../test/simulated/subnet/sim/kernel.ts";
 
 const AGENTS = 200;
 const LEASES = 1_000;

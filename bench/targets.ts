@@ -8,7 +8,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../test/harness/ports.ts";
+import { freePort } from "../test/support/harness/ports.ts";
 import { QUOTA_BYTES } from "./cases.ts";
 
 /** How long a server may take to exit after SIGTERM before it is killed. */

@@ -1,5 +1,5 @@
 /** `--tls`: certificates for one run, and the flags that make a server require them. */
-import { Pki } from "../test/harness/pki.ts";
+import { Pki } from "../test/support/harness/pki.ts";
 import { type TlsFiles, useClientTls } from "./load/dial.ts";
 import type { ServerProgram } from "./targets.ts";
 

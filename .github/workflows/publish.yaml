@@ -69,7 +69,7 @@ jobs:
       - name: Choose the names
         id: names
         run: |
-          kubeadm_tag=$(node tools/kubeadm-tag.ts)
+          kubeadm_tag=$(node tools/package/kubeadm-tag.ts)
           {
             echo "version=${GITHUB_REF_NAME#v}"
             echo "registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { Client as GrpcJsClient, credentials } from "@grpc/grpc-js";
 import { connect } from "#client";
 import { encodePutRequest, emptyPutRequest, marshal } from "#wire";
-import { freePort } from "../../test/harness/ports.ts";
+import { freePort } from "../../test/support/harness/ports.ts";
 
 const VALUE = Buffer.alloc(256, 0x61);
 const SECONDS = 4;

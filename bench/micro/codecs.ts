@@ -11,10 +11,10 @@ import {
   PutRequestSchema,
   RangeRequestSchema,
   RangeResponseSchema,
-} from "../../test/contract/gen/etcdserverpb/kv_pb.ts";
-import { InternalRaftRequestSchema } from "../../test/contract/gen/etcdserverpb/raft_internal_pb.ts";
-import { WatchResponseSchema } from "../../test/contract/gen/etcdserverpb/watch_pb.ts";
-import { EntrySchema } from "../../test/contract/gen/raftpb/raft_pb.ts";
+} from "../../test/process/contract/gen/etcdserverpb/kv_pb.ts";
+import { InternalRaftRequestSchema } from "../../test/process/contract/gen/etcdserverpb/raft_internal_pb.ts";
+import { WatchResponseSchema } from "../../test/process/contract/gen/etcdserverpb/watch_pb.ts";
+import { EntrySchema } from "../../test/process/contract/gen/raftpb/raft_pb.ts";
 import * as wire from "#wire";
 
 const prng = new Prng(1);

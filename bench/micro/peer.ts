@@ -20,7 +20,8 @@ import {
   systemTimers,
 } from "#host";
 import { openPeers, type Peers } from "#peer";
-import type { HttpStreamHandler, Logger, PeerHandler } from "#io";
+import type { HttpStreamHandler, Logger } from "#io";
+import type { PeerHandler } from "#peer-api";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
 
 const LEADER = 1n;

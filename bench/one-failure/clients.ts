@@ -4,10 +4,10 @@ import { chmodSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "#base";
 import { connect } from "#client";
-import { startApiserver } from "../../test/harness/kube-apiserver.ts";
-import { startPatroni } from "../../test/harness/patroni.ts";
-import { poll, temporaryDirectory } from "../../test/harness/process.ts";
-import type { Noticed } from "../../test/harness/steady-client.ts";
+import { startApiserver } from "../../test/support/harness/kube-apiserver.ts";
+import { startPatroni } from "../../test/support/harness/patroni.ts";
+import { poll, temporaryDirectory } from "../../test/support/harness/process.ts";
+import type { Noticed } from "../../test/support/harness/steady-client.ts";
 import type { Lab } from "./lab.ts";
 
 const SLOW_MS = 500;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { poll, run } from "../../test/harness/process.ts";
+import { poll, run } from "../../test/support/harness/process.ts";
 import type { Lab, LabMember } from "./lab.ts";
 
 export interface Fault {

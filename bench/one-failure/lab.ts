@@ -1,11 +1,18 @@
 /** A cluster in which each member has a network namespace and a file system of its own. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { etcdBinaries } from "../../test/harness/etcd-binaries.ts";
-import { FrozenDisk } from "../../test/harness/frozen-disk.ts";
-import { NamespaceNetwork, type Place } from "../../test/harness/network.ts";
-import { Pki } from "../../test/harness/pki.ts";
-import { Background, type Kind, poll, probe, ROOT, run } from "../../test/harness/process.ts";
+import { etcdBinaries } from "../../test/support/harness/etcd-binaries.ts";
+import { FrozenDisk } from "../../test/support/harness/frozen-disk.ts";
+import { NamespaceNetwork, type Place } from "../../test/support/harness/network.ts";
+import { Pki } from "../../test/support/harness/pki.ts";
+import {
+  Background,
+  type Kind,
+  poll,
+  probe,
+  ROOT,
+  run,
+} from "../../test/support/harness/process.ts";
 
 const METRICS_PORT = 22_381;
 const START_MS_MAX = 60_000;

@@ -1,8 +1,8 @@
 /** What clients notice while one member fails. Exits with 1 if Holdfast misses a limit. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { flagsOf, misused } from "../../test/harness/arguments.ts";
-import type { Kind } from "../../test/harness/process.ts";
-import { type Noticed, startSteadyClient } from "../../test/harness/steady-client.ts";
+import { flagsOf, misused } from "../../test/support/harness/arguments.ts";
+import type { Kind } from "../../test/support/harness/process.ts";
+import { type Noticed, startSteadyClient } from "../../test/support/harness/steady-client.ts";
 import { CLIENTS, type Load } from "./clients.ts";
 import { type Fault, FAULTS } from "./faults.ts";
 import { Lab } from "./lab.ts";

@@ -15,7 +15,7 @@ import {
   goModuleDirectory,
   DEFAULT_SERIES,
   pinnedVersion,
-} from "../harness/etcd-binaries.ts";
+} from "../support/harness/etcd-binaries.ts";
 
 const PACKAGES = {
   etcd: "go.etcd.io/etcd/server/v3",

@@ -16,7 +16,7 @@ import {
   type RaftOperation,
   type RequestOp,
 } from "#wire";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 import { Audit } from "./audit.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any

@@ -1,4 +1,4 @@
-// Generated from proto/ by tools/gateway-schema.ts (`npm run proto`). Do not edit.
+// Generated from proto/ by tools/generate/gateway-schema.ts (`npm run proto`). Do not edit.
 import type { SchemaTable } from "./schema-types.ts";
 
 export const SCHEMA_TABLE: SchemaTable = {

@@ -12,9 +12,9 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
-import { randomRuns } from "../../../test/harness/long-suite.ts";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
-import { SERVICES, schemaTable } from "../../../tools/gateway-schema.ts";
+import { randomRuns } from "../../../test/support/harness/long-suite.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
+import { SERVICES, schemaTable } from "../../../tools/generate/gateway-schema.ts";
 import { Prng } from "#base";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";

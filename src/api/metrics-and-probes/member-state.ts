@@ -1,6 +1,7 @@
 /** A member's part of its host's health report. */
 import type { MemberState } from "#assessment";
-import { type PeerMetrics, waitAtMost } from "#io";
+import { waitAtMost } from "#io";
+import type { PeerMetrics } from "#peer-api";
 import { healthProblem } from "./health.ts";
 import { confirmedRead, type Probe } from "./probe.ts";
 

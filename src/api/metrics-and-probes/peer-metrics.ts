@@ -1,6 +1,6 @@
 /** Peer network metrics under etcd's names, with one series per peer. */
 import type { Histogram } from "#base";
-import type { PeerMetrics } from "#io";
+import type { PeerMetrics } from "#peer-api";
 import type { Labels, MetricSource } from "#prometheus";
 
 type LabelsOf = (row: PeerMetrics) => Labels;

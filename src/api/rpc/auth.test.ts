@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import { AuthStatusResponseSchema } from "#wire";
-import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
 
 // Regression: clients with a password log in first, and continue without a token if authentication
 // is off. The service was missing, so `etcdctl --user` gave up.

@@ -14,7 +14,7 @@ import {
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
 } from "#wire";
-import { RpcFixture, memberRow, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, memberRow, seen } from "../../../test/support/fixtures/rpc.ts";
 
 const URLS = ["http://new:2380"];
 const addOf = (peerURLs: string[], isLearner = false) =>

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import { encodeRangeRequest, emptyRangeRequest, marshal } from "#wire";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 const EMPTY = Buffer.alloc(0);
 const WANTS_LEADER = ["hasleader", "true"];

@@ -10,7 +10,7 @@ import {
   type RangeResponse,
   type ResponseOp,
 } from "#wire";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 const TXN = marshal(encodeTxnRequest, {
   compare: [],

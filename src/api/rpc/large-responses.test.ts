@@ -15,7 +15,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from "#wire";
-import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
 import { RangeBuffers } from "./range-buffers.ts";
 
 const ALL = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", serializable: true };

@@ -10,7 +10,7 @@ import {
   LeaseTimeToLiveResponseSchema,
   marshal,
 } from "#wire";
-import { idleStream, RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
+import { idleStream, RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
 
 const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
 

@@ -3,7 +3,7 @@ import { denials, idText } from "#audit/call-fields";
 import { bytesFromLatin1, LEASE_TTL_SECONDS_MAX } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
-import type { LeaseAnswer } from "#io";
+import type { LeaseAnswer } from "#peer-api";
 import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,

@@ -9,7 +9,7 @@ import {
   MoveLeaderRequestSchema,
   StatusResponseSchema,
 } from "#wire";
-import { RpcFixture, memberRow, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, memberRow, seen } from "../../../test/support/fixtures/rpc.ts";
 
 const moveTo = (targetID: bigint) => encodeMessage(MoveLeaderRequestSchema, { targetID });
 const VALIDATE = 0;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RangeQuery } from "#mvcc";
 import { decodeHeaderOf, emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
-import { openFixture } from "../../../test/fixtures/apply.ts";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { openFixture } from "../../../test/support/fixtures/apply.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
   // Regression: the revision was taken when the request arrived, so followers served stale data.

@@ -22,8 +22,13 @@ import {
   SortTarget,
   type TxnRequest,
 } from "#wire";
-import { openFixture, putOp, rangeRequest, txnRequest } from "../../../test/fixtures/apply.ts";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import {
+  openFixture,
+  putOp,
+  rangeRequest,
+  txnRequest,
+} from "../../../test/support/fixtures/apply.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 const KEYS = 900;
 const SETTINGS = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 100 };

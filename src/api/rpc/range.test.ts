@@ -17,8 +17,8 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
-import { readStore } from "../../../test/fixtures/read-range.ts";
-import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
+import { readStore } from "../../../test/support/fixtures/read-range.ts";
+import { RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 

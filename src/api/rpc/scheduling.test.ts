@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { errors } from "#errors";
 import type { Job } from "#scheduler";
 import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 const EMPTY = Buffer.alloc(0);
 const RANGE = marshal(encodeRangeRequest, { ...emptyRangeRequest(), key: "a" });

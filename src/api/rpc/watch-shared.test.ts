@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WatchSink } from "#watch";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 /** Regression: an 8 MB delete sent to 200 clients with `prev_kv` took 2.6 GB. */
 test("Watch: 8 MB of events for 20 clients are held in memory once", async () => {

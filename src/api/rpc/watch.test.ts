@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 // Regression: only a client's cancel closed the watches. A stream that the server had failed kept
 // them, and was served events, for as long as the member ran.

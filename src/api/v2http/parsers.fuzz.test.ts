@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import { V2Code, V2Failure } from "#v2store";
 import { parseBasicAuth } from "#auth";
-import { randomRuns } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 import { parseKeyRequest } from "./key-request.ts";
 import { failureResponse } from "./render.ts";
 

@@ -1,7 +1,8 @@
 import type { Audit } from "#audit";
-import type { Clock, Logger, PeerTraffic, Timers } from "#io";
+import type { Clock, Logger, Timers } from "#io";
 import type { ClientLoad } from "#load";
 import type { Member } from "#member";
+import type { PeerTraffic } from "#peer-api";
 import type { ClientMemory } from "#scheduler";
 
 export interface V2Options {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import { headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
+import { headerAnswer, rangeAnswer, World } from "../../../test/support/fixtures/client.ts";
 import { EXTRA_ENDPOINTS_MAX } from "./limits.ts";
 
 test("Balancer: reads go round-robin to all connected endpoints", async () => {

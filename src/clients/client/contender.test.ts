@@ -7,7 +7,7 @@ import {
   txnAnswer,
   type WatchEnd,
   World,
-} from "../../../test/fixtures/client.ts";
+} from "../../../test/support/fixtures/client.ts";
 
 /** Cancels the watch on the server's `count`th stream as compacted. */
 async function overtake(world: World, count: number): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import { World } from "../../../test/fixtures/client.ts";
+import { World } from "../../../test/support/fixtures/client.ts";
 import { STREAMS } from "./methods.ts";
 
 test("DuplexCall: a slow reader applies backpressure and misses no message", async () => {

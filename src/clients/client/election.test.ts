@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyValue, stubClient } from "../../../test/fixtures/stub-client.ts";
+import { keyValue, stubClient } from "../../../test/support/fixtures/stub-client.ts";
 import { Election } from "./election.ts";
 import type { Bytes, GetOptions } from "./types.ts";
 import type { WatchBatch, WatchOptions } from "./watch.ts";

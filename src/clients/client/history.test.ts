@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HEADER, headerAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import {
+  HEADER,
+  headerAnswer,
+  type WatchEnd,
+  World,
+} from "../../../test/support/fixtures/client.ts";
 import { ClusterResetError, SeenHistory } from "./history.ts";
 
 /** A watch that has seen revision 20, and the stream on which it resumes after a disconnect. */

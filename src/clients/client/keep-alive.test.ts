@@ -4,7 +4,7 @@ import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { ClientError, isRefusal } from "./error.ts";
 import type { Hold } from "./patterns/hold.ts";
-import { grantAnswer, renewal, txnAnswer, World } from "../../../test/fixtures/client.ts";
+import { grantAnswer, renewal, txnAnswer, World } from "../../../test/support/fixtures/client.ts";
 
 const LEASE = 0x77n;
 

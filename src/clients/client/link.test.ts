@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { Code } from "#errors";
-import { HEADER, headerAnswer, World } from "../../../test/fixtures/client.ts";
+import { HEADER, headerAnswer, World } from "../../../test/support/fixtures/client.ts";
 import { METHODS } from "./methods.ts";
 
 async function connected(t: TestContext, count: number): Promise<World> {

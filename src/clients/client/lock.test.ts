@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRefusal } from "./error.ts";
-import { grantAnswer, txnAnswer, World } from "../../../test/fixtures/client.ts";
+import { grantAnswer, txnAnswer, World } from "../../../test/support/fixtures/client.ts";
 import type { Lock } from "./lock.ts";
 import type { Session } from "./session.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import type { ClientOptions } from "./client.ts";
-import { type Behavior, World } from "../../../test/fixtures/client.ts";
+import { type Behavior, World } from "../../../test/support/fixtures/client.ts";
 import { STREAMS } from "./methods.ts";
 
 const TOKEN = Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { GrpcServer, type Method } from "#grpc";
 import { ConnectionGate, listen, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
-import { rangeAnswer } from "../../../test/fixtures/client.ts";
+import { rangeAnswer } from "../../../test/support/fixtures/client.ts";
 import { ClientError, connect } from "./index.ts";
 
 const SILENT: Logger = {

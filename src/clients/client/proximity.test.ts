@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import { rangeAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import { rangeAnswer, type WatchEnd, World } from "../../../test/support/fixtures/client.ts";
 import type { ClientOptions } from "./client.ts";
 import type { CallOptions } from "./types.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { errors } from "#errors";
 import * as wire from "#wire";
-import { grantAnswer, HEADER, renewal, World } from "../../../test/fixtures/client.ts";
+import { grantAnswer, HEADER, renewal, World } from "../../../test/support/fixtures/client.ts";
 import { SWEEPERS_MAX } from "./limits.ts";
 
 /** A server for locks that nobody else wants. `next` changes what it does with one transaction. */

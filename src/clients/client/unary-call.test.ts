@@ -6,7 +6,12 @@ import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
 import { QUOTA_WAIT_MS_MAX, SEND_BYTES_IN_FLIGHT_MAX, SUSPECT_MS } from "./limits.ts";
 import type { CallOptions } from "./types.ts";
-import { type Behavior, headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
+import {
+  type Behavior,
+  headerAnswer,
+  rangeAnswer,
+  World,
+} from "../../../test/support/fixtures/client.ts";
 
 const CHANGED: Behavior = errors.LeaderChanged;
 

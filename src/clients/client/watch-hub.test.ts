@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors, statusText } from "#errors";
 import { ClientError } from "./error.ts";
-import { HEADER, headerAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import {
+  HEADER,
+  headerAnswer,
+  type WatchEnd,
+  World,
+} from "../../../test/support/fixtures/client.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";
 
 /** Reads a watch in the background. `end` resolves with its error, if any. */

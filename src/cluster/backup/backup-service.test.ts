@@ -5,8 +5,8 @@ import { BboltFile } from "#snapshot";
 import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
 import { readMeta } from "./snapshot-reader.ts";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
-import { randomRuns } from "../../../test/harness/long-suite.ts";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/support/fixtures/backup.ts";
+import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 
 /** The long suite runs more seeds. */
 const SEEDS = Number(process.env["BACKUP_SEEDS"] ?? randomRuns(1, 20));

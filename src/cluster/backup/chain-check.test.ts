@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { diagnose } from "#runbook";
-import { DIRECTORY, Fixture } from "../../../test/fixtures/backup.ts";
+import { DIRECTORY, Fixture } from "../../../test/support/fixtures/backup.ts";
 import type { Chain } from "./chain.ts";
 
 const LOSSES: Record<string, (chain: Chain) => readonly { readonly name: string }[]> = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostDisk } from "#host";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 import { encryptionHold, EncryptionMemory } from "./encryption-hold.ts";
 
 test("encryption hold: another member encrypts, or may → no upload in the clear", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { writeWhole } from "#datadir";
 import { SimulatedDisk } from "#fakes";
-import { type Line, recordingLogger } from "../../../test/fixtures/backup.ts";
+import { type Line, recordingLogger } from "../../../test/support/fixtures/backup.ts";
 import { FileSizes } from "./file-sizes.ts";
 
 test("FileSizes: half a line is ignored, and the file does not grow with forgotten names", async () => {

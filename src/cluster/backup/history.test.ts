@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
+import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
 import { type Chain, endOf, type RestoreTarget } from "./chain.ts";
 import { coverageOf } from "./coverage.ts";
 import { planHistory } from "./history.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Fixture } from "../../../test/fixtures/backup.ts";
+import { Fixture } from "../../../test/support/fixtures/backup.ts";
 import { readBackupHistories } from "./locate.ts";
 
 async function recorded({ location }: Fixture) {

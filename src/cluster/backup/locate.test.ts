@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { hostDisk } from "#host";
 import { SimulatedDisk } from "#fakes";
-import { locationAt } from "../../../test/fixtures/backup.ts";
+import { locationAt } from "../../../test/support/fixtures/backup.ts";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { nameLineageFile, nameSnapshotFile, nameSegmentFile } from "./names.ts";

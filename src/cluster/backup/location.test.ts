@@ -10,8 +10,8 @@ import {
 import { writeChunks } from "#datadir";
 import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
-import { SKIP_UNLESS_LONG } from "../../../test/harness/long-suite.ts";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/support/fixtures/backup.ts";
+import { SKIP_UNLESS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { checkRecipients, readIdentities } from "./age-keys.ts";
 import { ARCHIVE_BUFFER_BYTES } from "./limits.ts";
 import type { CodingOptions } from "./location.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/support/fixtures/backup.ts";
 import { type ArchiveHead, ArchiveReader, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
 import type { SegmentFileName } from "./names.ts";

@@ -7,7 +7,7 @@ import {
   Fixture,
   INCARNATION,
   SETTINGS,
-} from "../../../test/fixtures/backup.ts";
+} from "../../../test/support/fixtures/backup.ts";
 import { CHECK_MS, SURVEY_MS } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 

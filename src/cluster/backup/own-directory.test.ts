@@ -10,7 +10,7 @@ import {
   locationAt,
   recordingLogger,
   SETTINGS,
-} from "../../../test/fixtures/backup.ts";
+} from "../../../test/support/fixtures/backup.ts";
 import { endOf, lastFileOf } from "./chain.ts";
 import { readInventory } from "./inventory.ts";
 import { CHECK_MS } from "./limits.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import { type Line, recordingLogger } from "../../../test/fixtures/backup.ts";
-import { snapshotAt } from "../../../test/fixtures/backup-files.ts";
+import { type Line, recordingLogger } from "../../../test/support/fixtures/backup.ts";
+import { snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
 import { Pruner } from "./prune.ts";
 
 const chain = { directory: "aa-1", snapshots: [1, 2, 3].map((at) => snapshotAt(at)), segments: [] };

@@ -6,7 +6,7 @@ import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import { coverage, LineageRecorder } from "#lineage";
 import { openStore } from "#mvcc";
-import { Fixture, INCARNATION } from "../../../test/fixtures/backup.ts";
+import { Fixture, INCARNATION } from "../../../test/support/fixtures/backup.ts";
 import type { RestoreTarget } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
-import { randomRuns } from "../../../test/harness/long-suite.ts";
+import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
+import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 import { type Chain, lastFileOf, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
 import { planHistory } from "./history.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";

@@ -10,7 +10,8 @@
  */
 import type { AppliedPoint } from "#backend";
 import type { HashOutcome } from "#mvcc";
-import type { Digests, SnapshotSource } from "#io";
+import type { Digests } from "#io";
+import type { SnapshotSource } from "#peer-api";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** The snapshot file's content does not match the running member. */

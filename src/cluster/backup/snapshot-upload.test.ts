@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { systemDigests } from "#host";
 import type { ObjectStore } from "#io";
-import { Fixture } from "../../../test/fixtures/backup.ts";
+import { Fixture } from "../../../test/support/fixtures/backup.ts";
 import { inlineCodec } from "./codec.ts";
 import { STALLED_MS } from "./limits.ts";
 import { BackupLocation } from "./location.ts";

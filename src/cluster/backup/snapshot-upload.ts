@@ -7,8 +7,9 @@
  */
 import { assert, closing } from "#base";
 import { requestOf } from "#datadir";
-import type { SnapshotSource, Timer } from "#io";
+import type { Timer } from "#io";
 import type { Lineage, LineageRecorder } from "#lineage";
+import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { COLLECT_BYTES, STALLED_MS } from "./limits.ts";

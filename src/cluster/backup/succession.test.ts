@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Lineage } from "#lineage";
-import { chosenOver, lineageOf } from "../../../test/fixtures/lineage.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { readMarker } from "./marker-files.ts";
 import { permitToRestore } from "./restore-permit.ts";
 import { type BackupHistory, chooseHistory } from "./succession.ts";

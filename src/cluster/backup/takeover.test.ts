@@ -12,7 +12,7 @@ import {
   locationAt,
   recordingLogger,
   SETTINGS,
-} from "../../../test/fixtures/backup.ts";
+} from "../../../test/support/fixtures/backup.ts";
 import { BackupService } from "./backup-service.ts";
 import { endOf, lastFileOf, type RestoreTarget } from "./chain.ts";
 import { locatePlan } from "./locate.ts";
@@ -35,7 +35,7 @@ class Host {
   /** Set while the member is behind the others. */
   frozenAt: BackupSource["position"] | undefined;
 
-  constructor(cluster: Cluster, id: bigint, settings: BackupSettings) {
+  constructor(cluster: Uploaders, id: bigint, settings: BackupSettings) {
     const { member, disk } = cluster;
     this.time.advance(cluster.elapsedMs);
     const location = locationAt(disk.session(), settings.location);
@@ -103,7 +103,7 @@ class Host {
   }
 }
 
-class Cluster {
+class Uploaders {
   readonly member: FakeMember;
   readonly disk: SimulatedDisk;
   readonly hosts = new Map<bigint, Host>();
@@ -117,8 +117,8 @@ class Cluster {
   }
 
   /** Member 1 uploads, and 2 and 3 stand by. */
-  static async running(settings: Partial<BackupSettings> = {}): Promise<Cluster> {
-    const cluster = new Cluster(await FakeMember.open(), settings);
+  static async running(settings: Partial<BackupSettings> = {}): Promise<Uploaders> {
+    const cluster = new Uploaders(await FakeMember.open(), settings);
     cluster.start(1n);
     await cluster.pass(3);
     for (const id of [2n, 3n]) cluster.start(id);
@@ -164,7 +164,7 @@ class Cluster {
 }
 
 test("takeover: one member uploads, and the others report its backups as theirs", async () => {
-  const cluster = await Cluster.running();
+  const cluster = await Uploaders.running();
   const { service, calls } = cluster.host(3n);
   const listsBefore = calls.list;
   await cluster.pass(120);
@@ -176,7 +176,7 @@ test("takeover: one member uploads, and the others report its backups as theirs"
   assert.equal(uploader.restorable?.oldestMs, uploader.lastSnapshot?.timeMs);
 });
 
-const FAULTS: Record<string, (cluster: Cluster, host: Host, isOn: boolean) => unknown> = {
+const FAULTS: Record<string, (cluster: Uploaders, host: Host, isOn: boolean) => unknown> = {
   "is down": (cluster, _host, isOn) => (isOn ? cluster.hosts.delete(1n) : cluster.start(1n)),
   "is quarantined": (_cluster, host, isOn) => (host.isQuarantined = isOn),
   "cannot reach the location": (_cluster, host, isOn) => (host.isCutOff = isOn),
@@ -188,7 +188,7 @@ const FAULTS: Record<string, (cluster: Cluster, host: Host, isOn: boolean) => un
 
 for (const [fault, set] of Object.entries(FAULTS)) {
   test(`takeover: the uploader ${fault} → one other member continues without a gap or a snapshot`, async () => {
-    const cluster = await Cluster.running();
+    const cluster = await Uploaders.running();
     const first = cluster.host(1n);
     set(cluster, first, true);
     await cluster.pass(18);
@@ -209,7 +209,7 @@ for (const [fault, set] of Object.entries(FAULTS)) {
 
 for (const areOthersUp of [true, false]) {
   test(`takeover: the uploader is replaced by a member without the older log → ${areOthersUp ? "another continues without a gap" : "it uploads if no other does"}`, async () => {
-    const cluster = await Cluster.running();
+    const cluster = await Uploaders.running();
     const { member, hosts } = cluster;
     for (const id of areOthersUp ? [1n] : [1n, 2n, 3n]) hosts.delete(id);
     member.peers.delete(1n);
@@ -225,7 +225,7 @@ for (const areOthersUp of [true, false]) {
 
 for (const suffix of [".db", ".wal"]) {
   test(`takeover: the former uploader's ${suffix} file was cut short → reported, and a new snapshot follows`, async () => {
-    const cluster = await Cluster.running();
+    const cluster = await Uploaders.running();
     cluster.hosts.delete(1n);
     const name = (await cluster.files(1n)).find((one) => one.endsWith(suffix));
     const file = await cluster.disk.open(`/backups/${INCARNATION}-1/${name}`, "write");
@@ -240,7 +240,7 @@ for (const suffix of [".db", ".wal"]) {
 }
 
 test("takeover: members that start together all upload, until the one with the lowest ID is left", async () => {
-  const cluster = new Cluster(await FakeMember.open(), {});
+  const cluster = new Uploaders(await FakeMember.open(), {});
   for (const id of [3n, 1n, 2n]) cluster.start(id);
   await cluster.pass(1);
   assert.equal(cluster.uploaders.length, 3);
@@ -250,7 +250,7 @@ test("takeover: members that start together all upload, until the one with the l
 });
 
 test("takeover: the uploader archives the WAL but fails to take snapshots → another member takes them", async () => {
-  const cluster = await Cluster.running({ periodMs: 60_000 });
+  const cluster = await Uploaders.running({ periodMs: 60_000 });
   cluster.host(1n).failsSnapshots = true;
   await cluster.pass(200, 5);
   assert.ok((await cluster.files(2n)).some((name) => name.includes("_etcd_")));
@@ -258,14 +258,14 @@ test("takeover: the uploader archives the WAL but fails to take snapshots → an
 });
 
 test("takeover: members with a location each all upload", async () => {
-  const cluster = new Cluster(await FakeMember.open(), {});
+  const cluster = new Uploaders(await FakeMember.open(), {});
   for (const id of [1n, 2n]) cluster.start(id, { location: `/host${id}` });
   await cluster.pass(70);
   assert.deepEqual(cluster.uploaders, [1n, 2n]);
 });
 
 test("takeover: a member of an earlier release always uploads → the upgraded ones stand by", async () => {
-  const cluster = new Cluster(await FakeMember.open(), {});
+  const cluster = new Uploaders(await FakeMember.open(), {});
   cluster.start(3n, { hasOneUploader: false });
   await cluster.pass(3);
   cluster.start(1n);
@@ -277,11 +277,11 @@ test("takeover: a member of an earlier release always uploads → the upgraded o
 });
 
 test("takeover: a member that is behind the archive joins it, but a rolled-back cluster starts a new history", async () => {
-  const cluster = await Cluster.running();
+  const cluster = await Uploaders.running();
   cluster.start(4n).frozenAt = { applied: { index: 1, term: 2 }, revision: 1 };
   await cluster.pass(3);
   assert.deepEqual(cluster.uploaders, [1n]);
-  const back = new Cluster(await FakeMember.open(2), {}, cluster.disk);
+  const back = new Uploaders(await FakeMember.open(2), {}, cluster.disk);
   back.elapsedMs = 60_000;
   back.start(2n);
   await back.pass(3);
@@ -290,9 +290,9 @@ test("takeover: a member that is behind the archive joins it, but a rolled-back 
 });
 
 test("takeover: a cloned cluster uploads under another member's ID → all members move to one new history", async () => {
-  const cluster = await Cluster.running();
+  const cluster = await Uploaders.running();
   await cluster.pass(11, Infinity);
-  const clone = new Cluster(await cluster.member.clone(7), {}, cluster.disk);
+  const clone = new Uploaders(await cluster.member.clone(7), {}, cluster.disk);
   clone.elapsedMs = cluster.elapsedMs;
   clone.start(2n);
   for (let second = 0; second < 20; second += 1) {
@@ -316,7 +316,7 @@ test("takeover: a cloned cluster uploads under another member's ID → all membe
 
 for (const hasOneUploader of [true, false]) {
   test(`OwnDirectory: restarts, elections and replaced members leave one history (one uploader: ${hasOneUploader})`, async () => {
-    const cluster = await Cluster.running({ hasOneUploader });
+    const cluster = await Uploaders.running({ hasOneUploader });
     const { member, hosts } = cluster;
     for (const id of [1n, 2n, 3n]) {
       hosts.delete(id);
@@ -343,7 +343,7 @@ for (const hasOneUploader of [true, false]) {
 }
 
 test("takeover: the entries that waited for the takeover keep the times at which they were applied", async () => {
-  const cluster = await Cluster.running();
+  const cluster = await Uploaders.running();
   for (const host of cluster.hosts.values()) host.isCutOff = true;
   await cluster.pass(60);
   const { time } = cluster.host(2n);
@@ -359,7 +359,7 @@ test("takeover: the entries that waited for the takeover keep the times at which
 for (const hasOneUploader of [true, false]) {
   test(`pruning: a former member's backups expire, and another incarnation's never do (one uploader: ${hasOneUploader})`, async () => {
     const settings = { periodMs: 30_000, retentionMs: 40_000, hasOneUploader };
-    const cluster = new Cluster(await FakeMember.open(), settings);
+    const cluster = new Uploaders(await FakeMember.open(), settings);
     const others = ["ffff-1", `${INCARNATION}0-1`].map((name) => `/backups/${name}`);
     for (const directory of others) {
       await cluster.disk.makeDirectory(directory);
@@ -383,7 +383,7 @@ for (const hasOneUploader of [true, false]) {
 }
 
 test("pruning: a location that forbids deletion gets one warning and few requests, and backups go on", async () => {
-  const cluster = new Cluster(await FakeMember.open(), { periodMs: 10_000, retentionMs: 10_000 });
+  const cluster = new Uploaders(await FakeMember.open(), { periodMs: 10_000, retentionMs: 10_000 });
   const host = cluster.start(1n);
   host.forbidsRemoval = true;
   await cluster.pass(100, 5);
@@ -396,7 +396,7 @@ test("pruning: a location that forbids deletion gets one warning and few request
 });
 
 test("LogArchiver: every entry is stored within the log period", async () => {
-  const cluster = new Cluster(await FakeMember.open(), {});
+  const cluster = new Uploaders(await FakeMember.open(), {});
   const { metrics } = cluster.start(1n).service;
   await cluster.pass(2);
   const applied: number[] = [];

@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { Prng } from "#base";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 import { ThreadCodec } from "./thread-codec.ts";
 
 const codec = new ThreadCodec();

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { hostDisk } from "#host";
-import { FakeMember } from "../../../test/fixtures/backup.ts";
+import { FakeMember } from "../../../test/support/fixtures/backup.ts";
 import { openSnapshotReader, ThreadSnapshotReader } from "./thread-reader.ts";
 
 async function snapshotOf(member: FakeMember): Promise<Buffer> {

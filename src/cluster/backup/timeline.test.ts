@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Fixture } from "../../../test/fixtures/backup.ts";
-import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
+import { Fixture } from "../../../test/support/fixtures/backup.ts";
+import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
 import { lastFileOf } from "./chain.ts";
 import { locatePlan } from "./locate.ts";
 import { shortfallOf } from "./shortfall.ts";

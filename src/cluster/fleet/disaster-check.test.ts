@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rows, stopped, successor, urlsOf, voter } from "../../../test/fixtures/fleet-reports.ts";
-import { chosenOver, lineageOf } from "../../../test/fixtures/lineage.ts";
+import {
+  rows,
+  stopped,
+  successor,
+  urlsOf,
+  voter,
+} from "../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { hasGivenWay } from "./choice.ts";
 import { checkDisaster } from "./disaster-check.ts";
 

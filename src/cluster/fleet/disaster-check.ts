@@ -1,6 +1,6 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
-import { quorumSize } from "#base";
 import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
+import { quorumSize } from "#quorum";
 import {
   type BackupSide,
   isUnreplaced,

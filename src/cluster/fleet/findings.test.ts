@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EMPTY_LINEAGE, type Lineage } from "#lineage";
-import { host, member } from "../../../test/fixtures/fleet-reports.ts";
+import { host, member } from "../../../test/support/fixtures/fleet-reports.ts";
 import { fleetFindings, forkFindings } from "./findings.ts";
 import { blocked } from "./plan/step.ts";
 

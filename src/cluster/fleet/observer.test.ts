@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import { CLUSTER, host, member, rows } from "../../../test/fixtures/fleet-reports.ts";
+import { CLUSTER, host, member, rows } from "../../../test/support/fixtures/fleet-reports.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { plan } from "./plan/plan.ts";
 import { readRecord } from "./record.ts";

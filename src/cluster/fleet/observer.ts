@@ -2,8 +2,9 @@
  * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
  * member observes, so that a new leader does not start --dead-after from zero.
  */
-import { quorumSize, storePassMsMax } from "#base";
+import { storePassMsMax } from "#base";
 import type { Clock } from "#io";
+import { quorumSize } from "#quorum";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetView, type Progress, viewOf, votersOf } from "./plan/view.ts";
 import { isRunOn, isSameCluster, readRecord } from "./record.ts";

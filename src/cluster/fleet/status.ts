@@ -1,5 +1,5 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
-import { quorumSize, type ZoneTolerance, zoneTolerance } from "#base";
+import { quorumSize, type ZoneTolerance, zoneTolerance } from "#quorum";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { cutOffFrom } from "./plan/links.ts";
 import { missingStandbys } from "./plan/standbys.ts";

@@ -16,7 +16,7 @@ import {
   PortCredentials,
   type SecretFile,
 } from "#host/pki";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 import { Exchange } from "./exchange.ts";
 import { handshakeFindings } from "./handshakes.ts";
 

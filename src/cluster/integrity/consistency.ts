@@ -8,7 +8,7 @@
  *
  * See docs/design/integrity.md.
  */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 import { MessageType, readEntryDigest, type StateDigest } from "#wire";
 import { backoffMs } from "#io";
 import { Comparison } from "./comparison.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyRaftMessage, MessageType } from "#wire";
-import { lineageOf } from "../../../test/fixtures/lineage.ts";
+import { lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { ForkFilter } from "./fork-filter.ts";
 
 const { APP, HELLO, HELLO_RESP, PRE_VOTE } = MessageType;

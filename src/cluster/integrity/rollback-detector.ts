@@ -14,8 +14,9 @@
  *
  * Peers that never send a boot epoch are etcd members, and need no handshake.
  */
-import { compareShort, quorumSize } from "#base";
+import { compareShort } from "#base";
 import type { Loss, StoredBootEpoch } from "#datadir";
+import { quorumSize } from "#quorum";
 import {
   decodePeerNote,
   emptyRaftMessage,

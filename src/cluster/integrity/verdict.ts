@@ -4,7 +4,7 @@
  * Digests that differ once differ forever, so one comparison tells whether a member agrees with the
  * leader. Members that disagree with it are compared with each other at an index they all reported.
  */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 import type { StateDigest } from "#wire";
 import { sameDigest } from "./state-chain.ts";
 

@@ -2,7 +2,8 @@
 import { PEER_FEATURES } from "#apply";
 import { assert } from "#base";
 import { formatId } from "#datadir";
-import type { HttpHeaders, PeerHandler } from "#io";
+import type { HttpHeaders } from "#io";
+import type { PeerHandler } from "#peer-api";
 import {
   DIAL_TIMEOUT_MS,
   REQUEST_TIMEOUT_BASE_MS,

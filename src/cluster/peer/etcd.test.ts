@@ -12,9 +12,13 @@ import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { deriveClusterId, deriveMemberId } from "#datadir";
 import { openHttpClient, systemDigests } from "#host";
-import type { Receipt, SnapshotArrival } from "#io";
+import type { Receipt, SnapshotArrival } from "#peer-api";
 import { type Message, MessageType } from "#wire";
-import { messageOf, startTestMember, type TestMember } from "../../../test/fixtures/peer.ts";
+import {
+  messageOf,
+  startTestMember,
+  type TestMember,
+} from "../../../test/support/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 
 const ETCD = "/usr/bin/etcd";

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { type EtcdError, errors } from "#errors";
-import type { LostMember, PeerMember } from "#io";
 import { openHttpClient, systemClock, systemTimers } from "#host";
+import type { LostMember, PeerMember } from "#peer-api";
 import { readAll } from "./body.ts";
 import {
   CLUSTER_ID,
   connected,
   startTestMember,
   type TestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY, FORWARDED_CONCURRENCY_MAX } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";

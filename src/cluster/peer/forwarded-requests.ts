@@ -8,7 +8,7 @@ import {
   type PeerMember,
   type PeerVersions,
   RUNS_ELSEWHERE,
-} from "#io";
+} from "#peer-api";
 import {
   decodeLeaseKeepAliveResponse,
   decodeMessage,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ByteWriter, MalformedError, Prng } from "#base";
 import { type Message, MessageType } from "#wire";
-import { entryOf, messageOf } from "../../../test/fixtures/peer.ts";
+import { entryOf, messageOf } from "../../../test/support/fixtures/peer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { frameEncoder, type StreamKind } from "./frame-encoder.ts";
 

@@ -10,7 +10,7 @@ import {
   messageOf,
   startConnectedPair,
   startTestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 import { STREAM_QUEUE_BYTES_MAX, STREAM_QUEUE_MESSAGES_MAX } from "./limits.ts";
 import { StreamWriter } from "./stream-writer.ts";
 

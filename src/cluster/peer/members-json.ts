@@ -3,7 +3,7 @@
  * JSON.parse would round, so they are taken from the text.
  */
 import { stringsOf } from "#base";
-import type { PeerMember } from "#io";
+import type { PeerMember } from "#peer-api";
 
 export function encodeMembers(members: readonly PeerMember[]): string {
   return `[${members.map(encodeMember).join(",")}]`;

@@ -1,6 +1,6 @@
 /** Transport metrics for one peer. */
 import { Counter, exponentialBounds, Histogram } from "#base";
-import type { PeerMetrics, PeerTraffic } from "#io";
+import type { PeerMetrics, PeerTraffic } from "#peer-api";
 import { ROUND_TRIP_PROBES } from "./limits.ts";
 
 /** The same histogram buckets as etcd's. */

@@ -6,7 +6,8 @@
  * is reported unreachable; Raft retransmits.
  */
 import { formatId } from "#datadir";
-import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotSource } from "#io";
+import type { HttpHeaders, HttpStreamResponse } from "#io";
+import type { PeerRelease, SnapshotSource } from "#peer-api";
 import { entryForEtcd, type Message, MessageType } from "#wire";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";

@@ -2,21 +2,20 @@
 import { PEER_FEATURES } from "#apply";
 import { afterCallback } from "#base";
 import { formatId } from "#datadir";
-import {
-  type LeaseAnswer,
-  type LostMember,
-  type PeerHandler,
-  type PeerHash,
-  type PeerMember,
-  type PeerMetrics,
-  type PeerNetwork,
-  type PeerRelease,
-  type PeerTraffic,
-  type PeerVersions,
-  sleep,
-  type SnapshotSource,
-  type Timer,
-} from "#io";
+import { sleep, type Timer } from "#io";
+import type {
+  LeaseAnswer,
+  LostMember,
+  PeerHandler,
+  PeerHash,
+  PeerMember,
+  PeerMetrics,
+  PeerNetwork,
+  PeerRelease,
+  PeerTraffic,
+  PeerVersions,
+  SnapshotSource,
+} from "#peer-api";
 import type { Message } from "#wire";
 import { type Context, makeContext } from "./context.ts";
 import { CLOSE_MS, PROBE_PERIOD_MS, REMOTES_MAX } from "./limits.ts";

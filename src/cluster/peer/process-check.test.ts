@@ -6,7 +6,7 @@ import {
   messageOf,
   startConnectedPair,
   startTestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 
 test("ProcessCheck: a clone of a running member is rejected and notified before any message", async (t) => {
   const [peer, original] = await startConnectedPair(t);

@@ -8,7 +8,7 @@ import {
   startPair,
   startTestMember,
   streamsOf,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 import { releaseOf, skewError } from "./release.ts";
 import { HEADER } from "./versions.ts";
 

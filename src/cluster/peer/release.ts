@@ -1,5 +1,6 @@
 /** Which release a peer runs, and the limit on version skew between members. */
-import type { HttpHeaders, PeerRelease } from "#io";
+import type { HttpHeaders } from "#io";
+import type { PeerRelease } from "#peer-api";
 import { HEADER, parseVersion } from "./versions.ts";
 
 /** Members of one cluster may be this many minor releases apart. */

@@ -1,6 +1,7 @@
 /** `PeerReport` on the wire: etcd's `GET /members`, with what Holdfast adds in response headers. */
 import { formatId } from "#datadir";
-import { type HttpHeaders, parseOrigin, type PeerCaller, type PeerReport } from "#io";
+import type { HttpHeaders } from "#io";
+import { parseOrigin, type PeerCaller, type PeerReport } from "#peer-api";
 import { fetchCluster, fetchIsLeader, type FetchOptions } from "./fetch.ts";
 import { HEADER, parseId } from "./versions.ts";
 

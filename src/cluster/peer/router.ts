@@ -1,12 +1,7 @@
 /** Routes requests on the peer URLs, and maps errors to HTTP responses. */
 import { errors, EtcdError } from "#errors";
-import type {
-  HttpHeaders,
-  HttpStreamHandler,
-  HttpStreamRequest,
-  HttpStreamResponse,
-  PeerMember,
-} from "#io";
+import type { HttpHeaders, HttpStreamHandler, HttpStreamRequest, HttpStreamResponse } from "#io";
+import type { PeerMember } from "#peer-api";
 import {
   decodeLeaseKeepAliveRequest,
   decodeMessage,

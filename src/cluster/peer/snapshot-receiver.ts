@@ -1,7 +1,8 @@
 /** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
 import { MalformedError, storePassMsMax } from "#base";
 import { formatId } from "#datadir";
-import type { HttpBody, HttpStreamRequest, HttpStreamResponse, SnapshotFormat } from "#io";
+import type { HttpBody, HttpStreamRequest, HttpStreamResponse } from "#io";
+import type { SnapshotFormat } from "#peer-api";
 import { decodeRaftMessage, type Message, MessageType } from "#wire";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng, TransferChecksum } from "#base";
 import { openHttpClient, systemDigests as digests } from "#host";
-import type { HttpClient, SnapshotArrival, SnapshotFormat, SnapshotSource } from "#io";
+import type { HttpClient } from "#io";
+import type { SnapshotArrival, SnapshotFormat, SnapshotSource } from "#peer-api";
 import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "#wire";
 import {
   CLUSTER_ID,
@@ -11,7 +12,7 @@ import {
   startConnectedPair,
   startTestMember,
   type TestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 

@@ -15,7 +15,7 @@ import {
   startTestMember,
   streamsOf,
   type TestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 
 function appendOf(from: TestMember, to: TestMember, parts: Partial<Message>): Message {
   return messageOf({ type: MessageType.APP, from: from.id, to: to.id, ...parts });

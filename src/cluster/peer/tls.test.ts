@@ -18,7 +18,7 @@ import {
   startTestMember,
   streamsOf,
   type TestMember,
-} from "../../../test/fixtures/peer.ts";
+} from "../../../test/support/fixtures/peer.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-peer-tls-"));
 after(() => rmSync(directory, { recursive: true }));

@@ -7,11 +7,9 @@ import type {
   HttpClient,
   HttpStreamHandler,
   Logger,
-  PeerMetrics,
-  PeerTraffic,
-  PeerNetwork,
   Timers,
 } from "#io";
+import type { PeerMetrics, PeerTraffic, PeerNetwork } from "#peer-api";
 
 export interface PeerOptions {
   readonly http: HttpClient;

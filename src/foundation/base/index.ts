@@ -55,14 +55,6 @@ export {
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.ts";
-export { chooseSuccessor, othersNeeded, REPLICAS_MAX, restartRank } from "./member-rules.ts";
-export { quorumSize } from "./quorum-size.ts";
-export {
-  fatalZones,
-  type ZonedVoter,
-  type ZoneTolerance,
-  zoneTolerance,
-} from "./zone-tolerance.ts";
 export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";

@@ -23,32 +23,7 @@ export type { Connection, ConnectionEvents, Listener, PeerInfo } from "./net.ts"
 export { identityOfPeer } from "./net.ts";
 export type { ObjectListing, ObjectStore } from "./object-store.ts";
 export type { Clock, Timer, Timers } from "./time.ts";
-export type {
-  LeaseAnswer,
-  LostMember,
-  PeerCaller,
-  PeerHandler,
-  PeerHash,
-  PeerMetrics,
-  PeerMember,
-  PeerNetwork,
-  PeerRelease,
-  PeerReport,
-  ClusterOrigin,
-  PeerSurvey,
-  PeerTraffic,
-  PeerVersions,
-  Receipt,
-  SnapshotArrival,
-  SnapshotFormat,
-  SnapshotSource,
-} from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
-export {
-  parseOrigin,
-  releaseText,
-  RUNS_ELSEWHERE,
-} from "./peers.ts";
 export type { CallMeter } from "./call-meter.ts";
 export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
 export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";

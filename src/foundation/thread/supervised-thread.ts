@@ -34,7 +34,7 @@ export interface ThreadOptions<Notice> {
   readonly feature: string;
   /**
    * A module that calls `serveCalls`: its name without a suffix, and the URL of a module beside it.
-   * tools/bundle.mjs must list it.
+   * tools/build/bundle.mjs must list it.
    */
   readonly entry: readonly [name: string, beside: string];
   /** Called for each start. */

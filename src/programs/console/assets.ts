@@ -1,4 +1,4 @@
-/** The files that the browser loads, as tools/setup.mjs bundles them from browser/. */
+/** The files that the browser loads, as tools/build/setup.mjs bundles them from browser/. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

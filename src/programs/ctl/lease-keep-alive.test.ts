@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, ClientError, type KeepAliveOptions } from "#client";
 import { errors } from "#errors";
-import { stubClient } from "../../../test/fixtures/stub-client.ts";
+import { stubClient } from "../../../test/support/fixtures/stub-client.ts";
 import { Context } from "./context.ts";
 import { type CliIo, Flags, parseFlags } from "#cli";
 import { GLOBAL_FLAGS } from "./globals.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
-import { ctl } from "../../../test/harness/ctl.ts";
+import { ctl } from "../../../test/support/harness/ctl.ts";
 
 test("ctl: a port that closes the connection, or has no TLS → the remedy for that cause", async (t) => {
   const server = createServer((socket) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { zoneTolerance } from "#base";
+import { zoneTolerance } from "#quorum";
 import { statusText } from "./fleet/print.ts";
 import { zoneTable } from "./zone-table.ts";
 

@@ -1,6 +1,6 @@
 /** The table of zones in `holdfast health` and `fleet status`. */
-import type { ZoneTolerance } from "#base";
 import { columnBlock } from "#cli";
+import type { ZoneTolerance } from "#quorum";
 
 const HEAD = ["ZONE", "VOTERS", "IF THE ZONE IS LOST"];
 

@@ -4,7 +4,7 @@ import { createServer, get } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { freePort } from "../../../test/harness/ports.ts";
+import { freePort } from "../../../test/support/harness/ports.ts";
 import { SiteNetwork } from "./site-network.ts";
 
 test("SiteNetwork: a site is cut off → nothing passes in or out, but traffic within and among others does", async (t) => {

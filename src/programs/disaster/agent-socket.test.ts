@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 import { askAgent, serveAgentSocket } from "./agent-socket.ts";
 
 test("agent socket: the check throws → a refusal, and nothing is uncaught", async (t) => {

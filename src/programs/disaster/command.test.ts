@@ -5,7 +5,7 @@ import { noteLocation } from "#backup";
 import { hostDisk, lockDirectory } from "#host";
 import { coverage } from "#lineage";
 import { runDisaster } from "./command.ts";
-import { makeMember, temporary } from "../../../test/fixtures/disaster.ts";
+import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
 import { readSurvivor } from "./survivor.ts";
 
 async function disaster(...args: string[]) {

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { emptyPutRequest, type RaftOperation } from "#wire";
 import { compareHashes, hashAt } from "./compare-hashes.ts";
-import { makeMember, temporary } from "../../../test/fixtures/disaster.ts";
+import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
 import { readSurvivor, type Survivor } from "./survivor.ts";
 
 function put(value: string): RaftOperation {

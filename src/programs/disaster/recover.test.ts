@@ -21,10 +21,10 @@ import {
   type MemberOptions,
   recordsOf,
   temporary,
-} from "../../../test/fixtures/disaster.ts";
-import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
-import { copyData } from "../../../test/harness/sparse-files.ts";
+} from "../../../test/support/fixtures/disaster.ts";
+import { isRefusedByEtcd } from "../../../test/support/fixtures/datadir.ts";
+import { IS_LONG } from "../../../test/support/harness/long-suite.ts";
+import { copyData } from "../../../test/support/harness/sparse-files.ts";
 import { recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";

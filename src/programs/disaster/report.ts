@@ -1,8 +1,9 @@
 /** Formats the reports of `holdfast disaster` for the operator. No I/O. */
 import type { MemberRecord } from "#apply";
-import { quorumSize, shellLine } from "#base";
+import { shellLine } from "#base";
 import { formatId } from "#datadir";
 import { BACKUP_HINT, CUT_LINK_WARNING } from "#fleet";
+import { quorumSize } from "#quorum";
 import type { LeftOut } from "./left-out.ts";
 import type { Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { bootEpochPaths, pathsOf, writeWatermarks, writeBootEpoch } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { AlarmAction, AlarmType, type RaftOperation } from "#wire";
-import { CLUSTER_ID, makeMember, temporary } from "../../../test/fixtures/disaster.ts";
+import { CLUSTER_ID, makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
 import { inspectSurvivor, type Survivor } from "./survivor.ts";
 
 function inspect(directory: string, walDirectory?: string): Promise<Survivor> {

@@ -9,9 +9,9 @@
  * survivor has it, and the most advanced survivor has all such writes.
  */
 import type { MemberRecord } from "#apply";
-import { quorumSize } from "#base";
 import { formatId } from "#datadir";
 import { standing } from "#lineage";
+import { quorumSize } from "#quorum";
 import { type LeftOut, leftOutBy } from "./left-out.ts";
 import type { SeenBackups } from "./read-backups.ts";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";

@@ -4,8 +4,8 @@ import { X509Certificate } from "node:crypto";
 import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { pki } from "../../../test/fixtures/pki.ts";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { pki } from "../../../test/support/fixtures/pki.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 
 async function initialized(): Promise<{ directory: string; path: string }> {
   const directory = temporaryDirectory("pki");

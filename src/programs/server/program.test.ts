@@ -25,9 +25,12 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
 import { test, type TestContext } from "node:test";
-import { IS_IDLE } from "../../../test/harness/long-suite.ts";
-import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
-import { poll } from "../../../test/harness/process.ts";
+import { IS_IDLE } from "../../../test/support/harness/long-suite.ts";
+import {
+  listenAsSystemd,
+  notifySocketMissing,
+} from "../../../test/support/harness/notify-socket.ts";
+import { poll } from "../../../test/support/harness/process.ts";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
-import { Fixture } from "../../../test/fixtures/backup.ts";
-import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { Fixture } from "../../../test/support/fixtures/backup.ts";
+import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
+import { IS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { runUtl } from "./registry.ts";
 
 async function backup(...args: string[]) {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openDataDirectory } from "#datadir";
 import { hostDisk } from "#host";
-import { temporaryDirectory } from "../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/support/harness/process.ts";
 import { refuseNonFile } from "./restore-input.ts";
 
 test("refuseNonFile: Holdfast's member/snap/db, or a copy of it → the command that works", async () => {

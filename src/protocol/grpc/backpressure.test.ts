@@ -11,7 +11,7 @@ import {
   settings,
   uint32,
 } from "#fakes";
-import { echo, World } from "../../../test/fixtures/grpc.ts";
+import { echo, World } from "../../../test/support/fixtures/grpc.ts";
 import { GRPC_LIMITS_DEFAULT, TURN_READ_BYTES } from "./limits.ts";
 import type { Method, ServerStream } from "./types.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { World, kept } from "../../../test/fixtures/grpc.ts";
+import { World, kept } from "../../../test/support/fixtures/grpc.ts";
 import { CLIENT_WAITING_CALLS_MAX, GRPC_LIMITS_DEFAULT } from "./limits.ts";
 
 test("GrpcClient: calls above the stream limit wait for a free stream (FR-04)", () => {

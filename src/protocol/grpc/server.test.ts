@@ -4,7 +4,7 @@ import { Code } from "#errors";
 import { HpackDecoder } from "../http2/hpack-decoder.ts";
 import type { HttpHandler } from "#io";
 import { literalBlock, type PairedConnection, rawFrame, readFrames, settings } from "#fakes";
-import { echo, kept, World } from "../../../test/fixtures/grpc.ts";
+import { echo, kept, World } from "../../../test/support/fixtures/grpc.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 
 test("GrpcServer: a unary call is answered and counted by method and code", () => {

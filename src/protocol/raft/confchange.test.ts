@@ -11,13 +11,13 @@ import {
   leaveJoint,
 } from "./conf-change.ts";
 import type { Progress } from "./progress.ts";
-import { configText, progressText } from "../../../test/fixtures/raft-scenario-text.ts";
+import { configText, progressText } from "../../../test/support/fixtures/raft-scenario-text.ts";
 import {
   type Directive,
   parseChanges,
   readScenario,
   scenarioFiles,
-} from "../../../test/fixtures/raft-testdata.ts";
+} from "../../../test/support/fixtures/raft-testdata.ts";
 import { Tracker } from "./tracker.ts";
 
 function outcomeOf(tracker: Tracker, directive: Directive): ConfChangeOutcome {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "#wire";
-import { SmallCluster } from "../../../test/fixtures/raft-small-cluster.ts";
+import { SmallCluster } from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 /** Counts the appends for two proposals, the second made before the first commit is announced. */
 function appendsFor(gatherCommits: boolean): { empty: number; full: number } {

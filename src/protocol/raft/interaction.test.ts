@@ -26,7 +26,7 @@ import {
   progressText,
   readyLines,
   roleText,
-} from "../../../test/fixtures/raft-scenario-text.ts";
+} from "../../../test/support/fixtures/raft-scenario-text.ts";
 import {
   type Directive,
   etcdScenarioFiles,
@@ -34,7 +34,7 @@ import {
   readScenario,
   scenarioFiles,
   SKIP_ETCD_SCENARIOS,
-} from "../../../test/fixtures/raft-testdata.ts";
+} from "../../../test/support/fixtures/raft-testdata.ts";
 import { isStorageMessage, type StepResult, type StorageMessage } from "./types.ts";
 
 const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "#wire";
-import { newLeader } from "../../../test/fixtures/raft-small-cluster.ts";
+import { newLeader } from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 test("Raft: the response to a delayed message from an earlier term does not trigger a snapshot", () => {
   const cluster = newLeader({ checkQuorum: true, preVote: true });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type Entry, sizeEntry } from "#wire";
 import { RaftLog } from "./log.ts";
 import { MemoryStorage } from "#fakes/memory-storage";
-import { confState, entry } from "../../../test/fixtures/raft-small-cluster.ts";
+import { confState, entry } from "../../../test/support/fixtures/raft-small-cluster.ts";
 import { Unstable } from "./unstable.ts";
 
 const ALL = Number.POSITIVE_INFINITY;

@@ -13,7 +13,7 @@ import {
   type Directive,
   readScenario,
   scenarioFiles,
-} from "../../../test/fixtures/raft-testdata.ts";
+} from "../../../test/support/fixtures/raft-testdata.ts";
 
 const NOBODY: ReadonlySet<bigint> = new Set();
 

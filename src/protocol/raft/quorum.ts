@@ -1,7 +1,7 @@
 /**
  * Quorum calculations. In a joint configuration, a quorum is a majority of each half (thesis 4.3).
  */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 
 /** Source of each voter's acknowledged index: the Tracker, or ReadOnly for read rounds. */
 export interface Acknowledged {

@@ -13,7 +13,7 @@ import {
   newLeader,
   newNode,
   TRIO,
-} from "../../../test/fixtures/raft-small-cluster.ts";
+} from "../../../test/support/fixtures/raft-small-cluster.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS } from "./types.ts";
 
 test("Raft: a commit index beyond the log is reported as an invariant violation and ignored (§3.8)", () => {

@@ -22,7 +22,7 @@ import {
   newNode,
   SmallCluster,
   TRIO,
-} from "../../../test/fixtures/raft-small-cluster.ts";
+} from "../../../test/support/fixtures/raft-small-cluster.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS, isStorageMessage } from "./types.ts";
 
 const CHANGE = { id: 0n, context: EMPTY };

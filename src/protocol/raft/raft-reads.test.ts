@@ -11,7 +11,7 @@ import {
   newNode,
   SmallCluster,
   TRIO,
-} from "../../../test/fixtures/raft-small-cluster.ts";
+} from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 test("readIndex: a read is answered only after a quorum confirms the leader (§6.4, RA-02)", () => {
   const cluster = newLeader();

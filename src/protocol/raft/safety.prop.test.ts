@@ -1,7 +1,10 @@
 /** Random clusters stay safe under any faults, and make progress once the faults stop. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ClusterOptions, RandomCluster } from "../../../test/fixtures/raft-random-cluster.ts";
+import {
+  type ClusterOptions,
+  RandomCluster,
+} from "../../../test/support/fixtures/raft-random-cluster.ts";
 
 /** Only a few clusters by default; the long suite raises FUZZ_RUNS. */
 const CLUSTERS = Math.max(1, Math.floor(Number(process.env["FUZZ_RUNS"] ?? 2000) / 100));

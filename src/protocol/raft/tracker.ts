@@ -1,5 +1,5 @@
 /** Tracks the progress, votes and activity of the members in the current configuration. */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 import { type Config, confStateOf, EMPTY_CONFIG, isVoter, memberIds } from "./conf-change.ts";
 import { Progress } from "./progress.ts";
 import { type Acknowledged, jointCommitted, jointVote, type VoteResult } from "./quorum.ts";

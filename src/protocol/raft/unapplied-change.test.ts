@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Entry } from "#wire";
 import { MemoryStorage } from "#fakes/memory-storage";
-import { confState, EMPTY, entry, newNode } from "../../../test/fixtures/raft-small-cluster.ts";
+import {
+  confState,
+  EMPTY,
+  entry,
+  newNode,
+} from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 /** A storage whose entries are evicted from memory until `isInMemory` is set. */
 class PagedStorage extends MemoryStorage {

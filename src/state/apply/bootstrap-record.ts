@@ -1,6 +1,6 @@
 /** How the cluster began. A member without data uses it to tell its cluster from another one. */
 import { type Backend, CLUSTER_ORIGIN } from "#backend";
-import { type ClusterOrigin, parseOrigin } from "#io";
+import { type ClusterOrigin, parseOrigin } from "#peer-api";
 
 /** Bootstraps and restores both write term 1, so the first leader has a later one. */
 const BOOTSTRAP_TERM = 1;

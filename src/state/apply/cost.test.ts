@@ -9,7 +9,7 @@ import {
   rangeOp,
   txnOf,
   txnRequest,
-} from "../../../test/fixtures/apply.ts";
+} from "../../../test/support/fixtures/apply.ts";
 
 test("costOfPut: a put costs 256 bytes plus its key and value (QU-03)", () => {
   assert.equal(costOfPut(putRequest("abc", "12345")), 264);

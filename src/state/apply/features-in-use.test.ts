@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EMPTY_QUOTA, type RaftOperation } from "#wire";
-import { openFixture } from "../../../test/fixtures/apply.ts";
+import { openFixture } from "../../../test/support/fixtures/apply.ts";
 
 function quotaOf(action: "set" | "delete"): RaftOperation {
   return { kind: "quota", action, quota: { ...EMPTY_QUOTA, prefix: "a/", keysMax: 2 } };

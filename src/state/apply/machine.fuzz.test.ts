@@ -17,7 +17,7 @@ import {
   openFixture,
   putRequest,
   rangeRequest,
-} from "../../../test/fixtures/apply.ts";
+} from "../../../test/support/fixtures/apply.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000);
 const SEED = Number(process.env["FUZZ_SEED"] ?? 20_240_607);

@@ -12,7 +12,7 @@ import {
   rangeOp,
   rangeRequest,
   txnOf,
-} from "../../../test/fixtures/apply.ts";
+} from "../../../test/support/fixtures/apply.ts";
 import { ALREADY_APPLIED } from "./machine.ts";
 
 function alarmOf(action: number, alarm: number, memberId = 1n): RaftOperation {

@@ -24,7 +24,7 @@ import {
   putOp,
   txnOf,
   txnRequest,
-} from "../../../test/fixtures/apply.ts";
+} from "../../../test/support/fixtures/apply.ts";
 import { DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 
 const EXCEEDED = "PrefixQuotaExceeded";

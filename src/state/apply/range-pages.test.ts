@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import { decodeKeyValue, emptyRangeRequest } from "#wire";
-import { readStore } from "../../../test/fixtures/read-range.ts";
+import { readStore } from "../../../test/support/fixtures/read-range.ts";
 import { RangePages } from "./range-pages.ts";
 
 const OLD = ["b", "d", "e"];

@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
-import { type Fixture, openFixture, pairs, rangeRequest } from "../../../test/fixtures/apply.ts";
-import { readStore } from "../../../test/fixtures/read-range.ts";
+import {
+  type Fixture,
+  openFixture,
+  pairs,
+  rangeRequest,
+} from "../../../test/support/fixtures/apply.ts";
+import { readStore } from "../../../test/support/fixtures/read-range.ts";
 import { hasKnownSort } from "./range.ts";
 
 const { NONE, ASCEND, DESCEND } = SortOrder;

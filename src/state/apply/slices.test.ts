@@ -17,8 +17,8 @@ import {
   rangeRequest,
   txnOf,
   txnRequest,
-} from "../../../test/fixtures/apply.ts";
-import { readStore } from "../../../test/fixtures/read-range.ts";
+} from "../../../test/support/fixtures/apply.ts";
+import { readStore } from "../../../test/support/fixtures/read-range.ts";
 import { startReadTxn } from "./read-txn.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 

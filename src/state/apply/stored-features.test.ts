@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CODECS } from "../../foundation/wire/operations.ts";
+import { CODECS } from "../../protocol/wire/operations.ts";
 import { FEATURE_OF_KIND, FEATURE_ROWS, PEER_FEATURES } from "./stored-features.ts";
 
 test("STORED_FEATURES: each kind of entry belongs to one feature", () => {

@@ -14,7 +14,7 @@ import {
   rangeOp,
   txnOf,
   txnRequest,
-} from "../../../test/fixtures/apply.ts";
+} from "../../../test/support/fixtures/apply.ts";
 import { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
 
 const { EQUAL, GREATER, LESS, NOT_EQUAL } = CompareResult;

@@ -1,4 +1,4 @@
-/** test/compat/auth.test.ts compares larger trees with a real etcd. */
+/** test/external/compat/auth.test.ts compares larger trees with a real etcd. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PermissionTree } from "./permission-tree.ts";

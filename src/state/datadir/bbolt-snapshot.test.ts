@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { type Backend, openLmdbBackend } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { fill, timers } from "../../../test/fixtures/datadir.ts";
+import { fill, timers } from "../../../test/support/fixtures/datadir.ts";
 import { openBboltSnapshot } from "./bbolt-snapshot.ts";
 
 test("openBboltSnapshot: includes applied but uncommitted writes, with either backend (MA-07, PE-04)", async (t) => {

@@ -8,7 +8,8 @@ import {
   type SnapshotContent,
   snapshotOfView,
 } from "#backend";
-import { type SnapshotSource, type Timers, yieldToLoop } from "#io";
+import { type Timers, yieldToLoop } from "#io";
+import type { SnapshotSource } from "#peer-api";
 
 export interface BboltSnapshotOptions {
   readonly backend: Backend;

@@ -8,7 +8,7 @@ import { openLmdbBackend, STORE_FILE_NAME } from "#backend";
 import { Prng } from "#base";
 import { hostDisk as disk, systemDigests as digests } from "#host";
 import { CHECKPOINT_KEY, checkpointName } from "#mvcc";
-import { revisionKey } from "../../../test/fixtures/datadir.ts";
+import { revisionKey } from "../../../test/support/fixtures/datadir.ts";
 import { SnapshotInbox } from "./snapshot-inbox.ts";
 import { FOOTER_BYTES, openNativeSnapshot } from "./native-snapshot.ts";
 

@@ -18,7 +18,7 @@ import {
   revisionKey,
   rowsOf,
   timers,
-} from "../../../test/fixtures/datadir.ts";
+} from "../../../test/support/fixtures/datadir.ts";
 import { importedPoint, importStore, type ImportOptions } from "./import-store.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 10;

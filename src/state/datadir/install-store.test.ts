@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { systemClock as clock, systemTimers } from "#host";
-import type { Disk, SnapshotFormat } from "#io";
+import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { permitWithoutData } from "#lineage";
+import type { SnapshotFormat } from "#peer-api";
 import { createWal, readSnapshots, readWal, resumeWal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
 import { openDataDirectory, pathsOf } from "./data-directory.ts";
@@ -16,7 +17,7 @@ import {
   openDiskBackend,
   rowsOf,
   nativeSnapshotBytes,
-} from "../../../test/fixtures/datadir.ts";
+} from "../../../test/support/fixtures/datadir.ts";
 import { importStore } from "./import-store.ts";
 import { finishInstall, installStore } from "./install-store.ts";
 import { takeStore } from "./take-store.ts";

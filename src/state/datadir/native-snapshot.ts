@@ -8,7 +8,8 @@
 import type { AppliedPoint, Backend, StoreFile } from "#backend";
 import { alignedBuffer, Prng } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
-import type { Disk, OpenFile, SnapshotSource } from "#io";
+import type { Disk, OpenFile } from "#io";
+import type { SnapshotSource } from "#peer-api";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;

@@ -3,7 +3,8 @@
  * it can find its peers if either is lost. Only a hint, never authoritative.
  */
 import { parseJsonObject } from "#base";
-import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "#io";
+import type { Disk } from "#io";
+import { type ClusterOrigin, parseOrigin, type PeerMember } from "#peer-api";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";

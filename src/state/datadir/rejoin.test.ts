@@ -4,7 +4,7 @@ import { Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import type { Disk } from "#io";
 import { permitWithoutData } from "#lineage";
-import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
+import { isRefusedByEtcd } from "../../../test/support/fixtures/datadir.ts";
 import { openDataDirectory } from "./data-directory.ts";
 import { asideLabel, type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 import { setLogAside } from "./set-aside.ts";

@@ -10,8 +10,9 @@
  * The note is durable before anything is moved, so the next start can resume after a crash.
  */
 import { ignoring } from "#base";
-import type { ClusterOrigin, Disk, PeerMember } from "#io";
+import type { Disk } from "#io";
 import type { Permit } from "#lineage";
+import type { ClusterOrigin, PeerMember } from "#peer-api";
 import { DataDirectoryError, pathsOf, REJOIN_NOTE } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
 import type { DataPlace } from "./journal.ts";

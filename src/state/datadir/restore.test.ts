@@ -18,7 +18,7 @@ import {
   pair,
   revisionKey,
   timers,
-} from "../../../test/fixtures/datadir.ts";
+} from "../../../test/support/fixtures/datadir.ts";
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
 import { migrateAuthMode, readAuthMode } from "#auth";
 

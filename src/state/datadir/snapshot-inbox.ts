@@ -9,7 +9,8 @@
  * sender can resume from `offset`.
  */
 import { assert, BackgroundSync, closing, codeOf, hex16, TransferChecksum } from "#base";
-import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
+import type { Digests, Disk, OpenFile } from "#io";
+import type { SnapshotFormat } from "#peer-api";
 import { BlockWriter } from "./block-writer.ts";
 
 /** The limit on concurrent transfers: one from the leader and one from the previous leader. */

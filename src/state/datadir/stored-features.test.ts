@@ -12,7 +12,11 @@ import { permitToBeginAlone } from "#lineage";
 import { openLessor } from "#lease";
 import { openStore } from "#mvcc";
 import { AlarmAction, AlarmType, EMPTY_QUOTA, emptyV2Request, type RaftOperation } from "#wire";
-import { bboltSnapshotBytes, openDiskBackend, timers } from "../../../test/fixtures/datadir.ts";
+import {
+  bboltSnapshotBytes,
+  openDiskBackend,
+  timers,
+} from "../../../test/support/fixtures/datadir.ts";
 import { pathsOf } from "./data-directory.ts";
 import { exportEtcd } from "./etcd/export.ts";
 import { importEtcd } from "./etcd/import.ts";

@@ -9,7 +9,7 @@ import { type Backend, openLmdbBackend } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import { SnapshotRefused } from "./errors.ts";
-import { disk, fill, pair, revisionKey, rowsOf } from "../../../test/fixtures/datadir.ts";
+import { disk, fill, pair, revisionKey, rowsOf } from "../../../test/support/fixtures/datadir.ts";
 import { importedPoint, commitImport } from "./import-store.ts";
 import { FOOTER_BYTES, openNativeSnapshot } from "./native-snapshot.ts";
 import { takeStore, type TakeStoreOptions } from "./take-store.ts";

@@ -43,7 +43,7 @@ interface Told {
   failovers: number;
 }
 
-class Cluster {
+class Lessors {
   readonly prng: Prng;
   nowMs = 0;
   readonly told = new Map<bigint, Told>();
@@ -186,7 +186,7 @@ test("Lessor: leases never expire early and always expire, despite failovers and
   let revoked = 0;
   for (let run = 0; run < RUNS; run += 1) {
     const seed = 7_000 + run;
-    const cluster = new Cluster(seed);
+    const cluster = new Lessors(seed);
     const { prng } = cluster;
     const alive = new Set<bigint>();
     for (let step = 0; step < 400; step += 1) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chosenOver, lineageOf as of } from "../../../test/fixtures/lineage.ts";
+import { chosenOver, lineageOf as of } from "../../../test/support/fixtures/lineage.ts";
 import { areForked, countLacking, coverage, overrules, standing } from "./compare.ts";
 import { forkSides } from "./fork-sides.ts";
 import { abridged, withDecision } from "./lineage.ts";

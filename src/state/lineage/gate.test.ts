@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chosenOver, lineageOf as of } from "../../../test/fixtures/lineage.ts";
+import { chosenOver, lineageOf as of } from "../../../test/support/fixtures/lineage.ts";
 import { permitToBegin, permitToGiveUp } from "./gate.ts";
 
 test("permitToGiveUp: only for a side that holds the writes, has waived them, or cannot be compared", () => {

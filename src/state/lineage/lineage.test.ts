@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chosenOver, lineageOf } from "../../../test/fixtures/lineage.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { areForked, coverageOfBackup } from "./compare.ts";
 import { abridged, withDecision } from "./lineage.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
-import { randomRuns } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 import { hashRows } from "./hash-rows.ts";
 import { openStore } from "./restore.ts";
 import type { MvccStore } from "./store.ts";

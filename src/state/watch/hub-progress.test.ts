@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WatchRecorder } from "#fakes";
-import { bench, watchOf, texts } from "../../../test/fixtures/watch-hub.ts";
+import { bench, watchOf, texts } from "../../../test/support/fixtures/watch-hub.ts";
 
 test("WatchHub: a progress notification is sent only after an interval without events (WA-12)", () => {
   const { hub, stream, put, settle } = bench();

@@ -7,7 +7,7 @@ import { requesterOf } from "#scheduler";
 import type { WatchId } from "#wire";
 import { KEPT_BYTES_MAX } from "./history.ts";
 import { PENDING_CHANGES_MAX } from "./live.ts";
-import { WORK, OPTIONS, bench, watchOf, texts } from "../../../test/fixtures/watch-hub.ts";
+import { WORK, OPTIONS, bench, watchOf, texts } from "../../../test/support/fixtures/watch-hub.ts";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc") as () => void;

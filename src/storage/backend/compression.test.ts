@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import threads from "node:worker_threads";
 import { ThreadMonitor } from "#thread";
-import { poll } from "../../../test/harness/process.ts";
+import { poll } from "../../../test/support/harness/process.ts";
 import { Prng } from "#base";
 import { pods } from "../../../bench/pods.ts";
 import { dictionaryKey } from "./compressed-record.ts";

@@ -8,7 +8,7 @@ import { test, type TestContext } from "node:test";
 import { BackendFailed } from "./errors.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 
-const CHILD = new URL("../../../test/harness/backend-process.ts", import.meta.url).pathname;
+const CHILD = new URL("../../../test/support/harness/backend-process.ts", import.meta.url).pathname;
 
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-defragment-"));

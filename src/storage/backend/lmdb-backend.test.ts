@@ -21,7 +21,7 @@ import { type Backend, PAGE_BYTES } from "./types.ts";
 
 const FLIPS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 250;
 const ROWS = 300;
-const CHILD = new URL("../../../test/harness/backend-process.ts", import.meta.url).pathname;
+const CHILD = new URL("../../../test/support/harness/backend-process.ts", import.meta.url).pathname;
 
 function keyOf(at: number): Buffer {
   return Buffer.from(`key ${String(at).padStart(6, "0")}`, "latin1");

@@ -10,7 +10,7 @@ import { Prng } from "#base";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { checkHeader } from "./page-file.ts";
 import { checkFile, checkPages } from "./page-check.ts";
-import { MemoryPageFile } from "../../../test/fakes/memory-page-file.ts";
+import { MemoryPageFile } from "../../../test/support/fakes/memory-page-file.ts";
 import { storeFileOf } from "./read-only-backend.ts";
 import { PAGE_BYTES } from "./types.ts";
 

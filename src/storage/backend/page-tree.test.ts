@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { MemoryPageFile } from "../../../test/fakes/memory-page-file.ts";
+import { MemoryPageFile } from "../../../test/support/fakes/memory-page-file.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { keyOf, type PageNode } from "./page-layout.ts";
 import { findTable, type ReadAll, readPage, TreeWalk } from "./page-tree.ts";

@@ -12,7 +12,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2000);
 

@@ -10,7 +10,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 
 const PAGE = 4096;
 

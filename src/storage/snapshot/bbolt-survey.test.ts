@@ -8,7 +8,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 
 const KEYS = Array.from({ length: 900 }, (_, at) => put(at + 2, `k${at % 7}`, Buffer.alloc(60)));
 

@@ -11,7 +11,7 @@ import {
   snapshotBytes,
   writeBboltFile,
   sourceOf,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { BucketRow, BucketSource } from "./types.ts";
 

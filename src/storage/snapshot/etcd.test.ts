@@ -20,7 +20,7 @@ import {
   sourceOf,
   temporaryDirectory,
   withFile,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 import { snapshotStatus, verifySnapshotFile } from "./verify.ts";
 
 const ETCD = "/usr/bin/etcd";

@@ -8,7 +8,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "../../../test/fixtures/snapshot.ts";
+} from "../../../test/support/fixtures/snapshot.ts";
 import { snapshotStatus, verifySnapshotFile } from "./verify.ts";
 import { DbHash, hashBuckets } from "./db-hash.ts";
 

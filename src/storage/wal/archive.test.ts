@@ -4,7 +4,7 @@ import { Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import type { Entry } from "#wire";
 import { WalCorrupt } from "./errors.ts";
-import { entries, METADATA } from "../../../test/fixtures/wal.ts";
+import { entries, METADATA } from "../../../test/support/fixtures/wal.ts";
 import { type ArchiveHead, ArchiveReader, ArchiveWriter } from "./archive.ts";
 
 const HEAD: ArchiveHead = { ...METADATA, after: { index: 4, term: 1 }, note: '{"revision":7}' };

@@ -11,7 +11,7 @@ import {
   readAll,
   state,
   written,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 
 /** Builds a WAL of `count` batches and returns the start offset of each. */
 async function batches(count: number): Promise<{ path: string; bytes: Buffer; starts: number[] }> {

@@ -15,11 +15,11 @@ import {
   START,
   startEtcd,
   temporaryDirectory,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 import { resumeWal } from "./open.ts";
 import { readEntry, RecordType } from "./record.ts";
 import { SegmentReader } from "./segment-reader.ts";
-import { copyData } from "../../../test/harness/sparse-files.ts";
+import { copyData } from "../../../test/support/harness/sparse-files.ts";
 
 const skip = hasEtcd ? false : "etcd is not installed";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { RecordBuffer } from "./encoder.ts";
-import { entry } from "../../../test/fixtures/wal.ts";
+import { entry } from "../../../test/support/fixtures/wal.ts";
 import { Frame, parseFrame } from "./frame.ts";
 import { marshalHardState, marshalSnapshot, RecordType } from "./record.ts";
 

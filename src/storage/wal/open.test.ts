@@ -13,7 +13,7 @@ import {
   reopen,
   state,
   written,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 import { createWal, resumeWal } from "./open.ts";
 import { walExists } from "./segment.ts";
 import { readWal } from "./reader.ts";

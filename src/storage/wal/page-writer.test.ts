@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import type { OpenFile } from "#io";
 import { SimulatedDisk } from "#fakes";
-import { DIRECTORY, entry, newLog, readAll, reopen } from "../../../test/fixtures/wal.ts";
+import { DIRECTORY, entry, newLog, readAll, reopen } from "../../../test/support/fixtures/wal.ts";
 import { pageEnd, PageWriter } from "./page-writer.ts";
 
 /** Accepts only aligned O_DIRECT writes, and rejects concurrent writes to the same page. */

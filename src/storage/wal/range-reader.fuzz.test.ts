@@ -6,7 +6,14 @@ import { SimulatedDisk } from "#fakes";
 import type { Entry } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
-import { DIRECTORY, entries, entry, METADATA, newLog, state } from "../../../test/fixtures/wal.ts";
+import {
+  DIRECTORY,
+  entries,
+  entry,
+  METADATA,
+  newLog,
+  state,
+} from "../../../test/support/fixtures/wal.ts";
 import { RangeReader } from "./range-reader.ts";
 import { marshalMetadata, marshalSnapshot, RecordType } from "./record.ts";
 import { segmentName } from "./segment.ts";

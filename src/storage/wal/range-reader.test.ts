@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Disk, OpenFile } from "#io";
 import { SimulatedDisk } from "#fakes";
-import { DIRECTORY, entries, entry, newLog, state } from "../../../test/fixtures/wal.ts";
+import { DIRECTORY, entries, entry, newLog, state } from "../../../test/support/fixtures/wal.ts";
 import { RangeReader } from "./range-reader.ts";
 import { listSegments } from "./segment.ts";
 

@@ -5,7 +5,7 @@ import { crc32c, Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
-import { DIRECTORY, entry, METADATA, readAll } from "../../../test/fixtures/wal.ts";
+import { DIRECTORY, entry, METADATA, readAll } from "../../../test/support/fixtures/wal.ts";
 import {
   marshalHardState,
   marshalMetadata,

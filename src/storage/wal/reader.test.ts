@@ -12,7 +12,7 @@ import {
   newLog,
   readAll,
   state,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 import { resumeWal } from "./open.ts";
 import { readWal } from "./reader.ts";
 import {

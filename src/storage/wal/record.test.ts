@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { marshal, encodeEntry } from "#wire";
-import { entry } from "../../../test/fixtures/wal.ts";
+import { entry } from "../../../test/support/fixtures/wal.ts";
 import {
   marshalHardState,
   marshalMetadata,

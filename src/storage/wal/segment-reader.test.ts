@@ -10,7 +10,7 @@ import {
   readAll,
   state,
   written,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 import { segmentName } from "./segment.ts";
 
 const SEGMENT_BYTES = 16 * 1024;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WalCorrupt } from "./errors.ts";
-import { entry, newLog, readAll, state } from "../../../test/fixtures/wal.ts";
+import { entry, newLog, readAll, state } from "../../../test/support/fixtures/wal.ts";
 import { verifyLog } from "./verify.ts";
 
 const OPTIONS = { segmentBytes: 8192, preallocateBytes: 0 };

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Prng } from "#base";
 import { DiskCrashed, SimulatedDisk } from "#fakes";
 import type { Entry } from "#wire";
-import { clock, DIRECTORY, METADATA, readAll } from "../../../test/fixtures/wal.ts";
+import { clock, DIRECTORY, METADATA, readAll } from "../../../test/support/fixtures/wal.ts";
 import { createWal, resumeWal } from "./open.ts";
 import type { LogPoint } from "./reader.ts";
 import { walExists } from "./segment.ts";

@@ -13,7 +13,7 @@ import {
   readAll,
   reopen,
   state,
-} from "../../../test/fixtures/wal.ts";
+} from "../../../test/support/fixtures/wal.ts";
 
 const SEGMENT_BYTES = 8192;
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
-import { etcdBinaries } from "../../../../test/harness/etcd-binaries.ts";
-import { poll, type Server, start } from "../../../../test/harness/process.ts";
+import { etcdBinaries } from "../../../../test/support/harness/etcd-binaries.ts";
+import { poll, type Server, start } from "../../../../test/support/harness/process.ts";
 import { readRegistry } from "./registrations.ts";
 import { type Client, connect } from "../index.ts";
 import { type Guard, GuardError } from "./guard.ts";

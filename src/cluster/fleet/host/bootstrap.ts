@@ -9,7 +9,7 @@
  * A fleet can grow to twice that many. So no host pledges or bootstraps while the listed hosts that
  * do not respond are enough to have created a cluster by themselves.
  */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";

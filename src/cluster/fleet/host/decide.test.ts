@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER, host } from "../../../../test/fixtures/fleet-reports.ts";
+import { CLUSTER, host } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { decideHost, holdersAfter } from "./decide.ts";
 
 test("decideHost: a host that had data falls silent → no cluster is created until it responds empty", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
 import { systemClock } from "#host";
-import { host, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
+import { host, urlsOf } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { Neighbors } from "./neighbors.ts";
 
 test("neighbors: a host's errors alternate → each is logged once until it has responded", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER, host, member, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
-import { chosenOver, lineageOf } from "../../../../test/fixtures/lineage.ts";
+import { CLUSTER, host, member, urlsOf } from "../../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import type { HostBackups, HostReport } from "../report.ts";
 import { decideHost } from "./decide.ts";
 

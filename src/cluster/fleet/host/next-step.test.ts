@@ -6,8 +6,8 @@ import {
   successor,
   urlsOf,
   voter,
-} from "../../../../test/fixtures/fleet-reports.ts";
-import { chosenOver, lineageOf } from "../../../../test/fixtures/lineage.ts";
+} from "../../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import type { HostReport } from "../report.ts";
 import { decideHost } from "./decide.ts";
 import { nextStep } from "./next-step.ts";

@@ -1,5 +1,5 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
-import { quorumSize } from "#base";
+import { quorumSize } from "#quorum";
 import { array, boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";

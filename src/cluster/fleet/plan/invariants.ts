@@ -2,7 +2,8 @@
  * What every step of the leader must satisfy, whichever rule chose it. The planner guarantees this
  * for any view, so a failure is a bug in the planner, and never the fault of a host's report.
  */
-import { assert, quorumSize } from "#base";
+import { assert } from "#base";
+import { quorumSize } from "#quorum";
 import { sharesUrl } from "../report.ts";
 import type { Action, Step } from "./step.ts";
 import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";

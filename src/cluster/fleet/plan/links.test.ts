@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { next, view } from "../../../../test/fixtures/fleet-view.ts";
+import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
 import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { missingLinks } from "./links.ts";

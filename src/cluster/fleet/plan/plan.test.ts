@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER, host, member, rows, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
-import { next, view } from "../../../../test/fixtures/fleet-view.ts";
+import {
+  CLUSTER,
+  host,
+  member,
+  rows,
+  urlsOf,
+} from "../../../../test/support/fixtures/fleet-reports.ts";
+import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
 import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";

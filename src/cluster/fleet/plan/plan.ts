@@ -2,7 +2,8 @@
  * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
  * so a new leader needs no hand-over. The first rule that applies decides.
  */
-import { ctlLine, othersNeeded, quorumSize } from "#base";
+import { ctlLine } from "#base";
+import { othersNeeded, quorumSize } from "#quorum";
 import { duplicateText } from "../duplicate-ids.ts";
 import { isTakenForCopy } from "../host/unconfirmed.ts";
 import { type Placement, settled } from "../record.ts";

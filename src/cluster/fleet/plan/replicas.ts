@@ -1,5 +1,6 @@
 /** Voter zones, and the replicas on the hosts outside them. Pure. */
-import { ctlLine, REPLICAS_MAX } from "#base";
+import { ctlLine } from "#base";
+import { REPLICAS_MAX } from "#quorum";
 import { hasVoterZones, mayVoteIn } from "../record.ts";
 import { namesOf, sharesUrl } from "../report.ts";
 import { blocked, invite, type Plan, step } from "./step.ts";

@@ -1,5 +1,5 @@
 /** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
-import { quorumSize, restartRank } from "#base";
+import { quorumSize, restartRank } from "#quorum";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import { type HostReport, namesOf } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";

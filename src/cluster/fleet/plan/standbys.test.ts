@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER, host, member, rows, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
+import {
+  CLUSTER,
+  host,
+  member,
+  rows,
+  urlsOf,
+} from "../../../../test/support/fixtures/fleet-reports.ts";
 import { type FleetRecord, readRecord } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { planCommand } from "./commands.ts";

@@ -1,5 +1,5 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
-import { chooseSuccessor } from "#base";
+import { chooseSuccessor } from "#quorum";
 import {
   type ClusterRef,
   type FleetRecord,

@@ -5,7 +5,7 @@
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { readAncestors } from "#datadir";
 import type { Consistency } from "#integrity";
-import type { ClusterOrigin, PeerNetwork } from "#io";
+import type { ClusterOrigin, PeerNetwork } from "#peer-api";
 import { Scheduler } from "#scheduler";
 import { RangeReader } from "#wal";
 import { AlarmRaiser } from "./cluster/alarm-raiser.ts";

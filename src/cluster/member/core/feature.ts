@@ -3,7 +3,7 @@
  * happens, and puts its few questions to the `Ports`.
  */
 import type { StoredFeature } from "#feature";
-import type { LeaseAnswer } from "#io";
+import type { LeaseAnswer } from "#peer-api";
 import type { MetricSource } from "#prometheus";
 import type { Finding } from "#runbook";
 import type { Message, RaftRequest } from "#wire";

@@ -2,18 +2,8 @@
 import type { Backend } from "#backend";
 import type { DataDirectory, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
-import type {
-  Clock,
-  ClusterOrigin,
-  Digests,
-  Disk,
-  Entropy,
-  Logger,
-  PeerMember,
-  PeerNetwork,
-  ProcessMemory,
-  Timers,
-} from "#io";
+import type { Clock, Digests, Disk, Entropy, Logger, ProcessMemory, Timers } from "#io";
+import type { ClusterOrigin, PeerMember, PeerNetwork } from "#peer-api";
 import type { Place } from "#runbook";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";

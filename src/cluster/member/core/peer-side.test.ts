@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import { openLocalStore } from "../../../../test/fixtures/local-store.ts";
+import { openLocalStore } from "../../../../test/support/fixtures/local-store.ts";
 import { hashForPeer } from "./peer-side.ts";
 
 test("hashForPeer: a quarantined member gives etcd's corruption check no hash", async () => {

@@ -1,5 +1,6 @@
 /** Handles requests from peers (io/peers.ts) by routing each to the component that serves it. */
 import { EtcdError, errors } from "#errors";
+import { abridged } from "#lineage";
 import type {
   ClusterOrigin,
   LeaseAnswer,
@@ -13,8 +14,7 @@ import type {
   Receipt,
   SnapshotArrival,
   SnapshotFormat,
-} from "#io";
-import { abridged } from "#lineage";
+} from "#peer-api";
 import { AlarmType, type Message, MessageType } from "#wire";
 import type { Core } from "./core.ts";
 import type { LeasePort } from "./feature.ts";

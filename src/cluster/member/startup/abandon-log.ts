@@ -22,8 +22,8 @@ import {
 } from "#datadir";
 import type { Clock, Disk } from "#io";
 import { permitWithoutData } from "#lineage";
+import { quorumSize } from "#quorum";
 import { createWal, WalCorrupt, walExists, type WalOptions } from "#wal";
-import { quorumSize } from "#base";
 
 /** The WAL is missing, or ends before the store's applied index. */
 export class LogLost extends DataDirectoryError {}

@@ -6,7 +6,8 @@ import {
   formatId,
   type KnownPeers,
 } from "#datadir";
-import type { Digests, Disk, Logger, PeerMember } from "#io";
+import type { Digests, Disk, Logger } from "#io";
+import type { PeerMember } from "#peer-api";
 import { type CreateWalOptions, createWal, type WalMetadata, type WalOptions } from "#wal";
 import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import type { StartMode, BootstrapMember } from "../core/cluster/start-mode.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PeerReport } from "#io";
+import type { PeerReport } from "#peer-api";
 import { decideEmptyStart } from "./empty-start.ts";
 
 const FLAGS = { clusterId: 0xc1n, id: 3n, tokenId: "aa" };

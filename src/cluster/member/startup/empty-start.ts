@@ -3,7 +3,7 @@
  * which may be long ago; a running cluster that knows its peer URLs takes precedence over them,
  * unless its --initial-cluster-token asks for another cluster.
  */
-import type { PeerMember, PeerReport } from "#io";
+import type { PeerMember, PeerReport } from "#peer-api";
 import {
   bestReport,
   hasServed,

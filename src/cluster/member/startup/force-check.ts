@@ -2,10 +2,12 @@
  * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member with writes
  * that this one lacks. Peers that do not respond may only be unreachable, so a warning names them.
  */
-import { assert, quorumSize } from "#base";
+import { assert } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
-import { type Clock, type Logger, type PeerMember, type PeerReport, sleep, type Timers } from "#io";
+import { type Clock, type Logger, sleep, type Timers } from "#io";
 import { isMissingWrites, type Lineage, type Permit, permitToBegin } from "#lineage";
+import type { PeerMember, PeerReport } from "#peer-api";
+import { quorumSize } from "#quorum";
 import {
   bestReport,
   discover,

@@ -4,8 +4,8 @@
  */
 import { assert, ctlLine } from "#base";
 import { asideLabel, DataDirectoryError, formatId, type Rejoin } from "#datadir";
-import type { PeerReport } from "#io";
 import { isMissingWrites, type Lineage, type Permit, permitToGiveUp } from "#lineage";
+import type { PeerReport } from "#peer-api";
 import { bestReport, joinAs, progressOf, rejoinNote, rowAt } from "../core/cluster/discovery.ts";
 
 export interface JoinIncarnationOptions {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PeerReport } from "#io";
-import { lineageOf } from "../../../../test/fixtures/lineage.ts";
+import type { PeerReport } from "#peer-api";
+import { lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import { planNewRegistration } from "./new-registration.ts";
 
 const peerUrls = ["http://h3:2380"];

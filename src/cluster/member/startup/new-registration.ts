@@ -4,8 +4,8 @@
  * removed takes the new registration at its peer URL.
  */
 import { asideLabel, formatId, type Rejoin, writeRejoin } from "#datadir";
-import type { PeerReport } from "#io";
 import { type Lineage, type Permit, permitToGiveUp } from "#lineage";
+import type { PeerReport } from "#peer-api";
 import {
   bestReport,
   discover,

@@ -7,8 +7,8 @@ import type { Timer, Timers } from "#io";
 import { fakeLogger, ManualTime, plainHasher, SimulatedDisk } from "#fakes";
 import { pathsOf, readPeers } from "#datadir";
 import { walExists } from "#wal";
-import { MEMBER_SETTINGS } from "../../../../test/fixtures/member-settings.ts";
-import { unreached } from "../../../../test/fixtures/local-store.ts";
+import { MEMBER_SETTINGS } from "../../../../test/support/fixtures/member-settings.ts";
+import { unreached } from "../../../../test/support/fixtures/local-store.ts";
 import { LogLost } from "./abandon-log.ts";
 import { openMember, type OpenMemberOptions } from "./open-member.ts";
 

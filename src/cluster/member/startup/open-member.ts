@@ -33,8 +33,8 @@ import {
   writeRejoin,
   DataDirectoryError,
 } from "#datadir";
-import type { PeerMember } from "#io";
 import { type Permit, permitToBegin, permitWithoutData } from "#lineage";
+import type { PeerMember } from "#peer-api";
 import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";

@@ -7,7 +7,7 @@ import { openDataDirectory, writePeers } from "#datadir";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { createWal, type Wal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
-import { openLocalStore } from "../../../../test/fixtures/local-store.ts";
+import { openLocalStore } from "../../../../test/support/fixtures/local-store.ts";
 import { openStore } from "./open-store.ts";
 
 const VOTERS = { ...emptyConfState(), voters: [1n, 2n, 3n] };

@@ -4,7 +4,7 @@ import { chmodSync, chownSync, lchownSync, lstatSync, readdirSync, readFileSync 
 import { statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { FileDraft, replaceFile } from "./replace-file.ts";
 
 const AS_ROOT = { skip: process.getuid?.() !== 0 && "needs root" };

@@ -3,7 +3,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { poll, temporaryDirectory } from "../../../../test/harness/process.ts";
+import { poll, temporaryDirectory } from "../../../../test/support/harness/process.ts";
 
 const skip = spawnSync("script", ["--version"]).status !== 0 && "needs Linux";
 

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { poll } from "../../../../test/harness/process.ts";
+import { poll } from "../../../../test/support/harness/process.ts";
 import { LineWriter } from "./line-writer.ts";
 import { openLog } from "./log.ts";
 import { LogFile } from "./log-file.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, lstatSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { createSecretFile, readSecretFile, replaceSecretFile } from "./secret-file.ts";
 import { formatSecretFile, newSecret, newSecretFile, parseSecretFile } from "./secret-format.ts";
 

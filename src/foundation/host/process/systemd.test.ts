@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { listenAsSystemd, notifySocketMissing } from "../../../../test/harness/notify-socket.ts";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import {
+  listenAsSystemd,
+  notifySocketMissing,
+} from "../../../../test/support/harness/notify-socket.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { SystemdNotifier } from "../supervision.ts";
 
 const skip = notifySocketMissing();

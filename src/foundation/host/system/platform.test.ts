@@ -1,4 +1,6 @@
-/** Tests OS-specific code. test/portable.test.ts reruns this with the non-Linux fallbacks. */
+/**
+ * Tests OS-specific code. test/process/portable.test.ts reruns this with the non-Linux fallbacks.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs";
@@ -6,7 +8,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { IS_LINUX } from "#native";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { hostDisk } from "../files/disk.ts";
 import { isMountPoint, mountPointOf } from "../files/mounts.ts";
 import { openDescriptors, virtualMemoryBytes } from "../process/process-stats.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Bytes, GetOptions } from "#client";
-import { keyValue, stubClient } from "../../../../test/fixtures/stub-client.ts";
+import { keyValue, stubClient } from "../../../../test/support/fixtures/stub-client.ts";
 import { Mirror } from "./make-mirror.ts";
 
 test("make-mirror: reads no keys outside the prefix (CT-28)", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type CliIo, Flags, parseFlags } from "#cli";
 import type { Client, GetOptions } from "#client";
-import { HEADER, keyValue, stubClient } from "../../../../test/fixtures/stub-client.ts";
+import { HEADER, keyValue, stubClient } from "../../../../test/support/fixtures/stub-client.ts";
 import { Context } from "../context.ts";
 import { GLOBAL_FLAGS } from "../globals.ts";
 import { CTL } from "../registry.ts";

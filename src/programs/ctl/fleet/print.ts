@@ -1,8 +1,9 @@
 /** The fleet's status as text. */
-import { fatalZones, mapStrings, printable, quorumSize } from "#base";
+import { mapStrings, printable } from "#base";
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
 import { type Finding, incidentLines, incidentsOf } from "#health-report";
+import { fatalZones, quorumSize } from "#quorum";
 import { zoneTable } from "../zone-table.ts";
 
 export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];

@@ -1,9 +1,12 @@
-/** Causes that the fleet simulator cannot bring about. test/fleet/sim-incidents.ts has others. */
+/**
+ * Causes that the fleet simulator cannot bring about. test/simulated/fleet/sim-incidents.ts has
+ * others.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assess, type ClusterReader, incidentsOf, pollCluster } from "#health-report";
 import { diagnose, findingText } from "#runbook";
-import { clusterReaderOf, type Fake } from "../../../../test/fixtures/health-cluster.ts";
+import { clusterReaderOf, type Fake } from "../../../../test/support/fixtures/health-cluster.ts";
 import { failureLines, reportText } from "./show.ts";
 
 /** Members a, b and so on. `cuts` has "ab" if a cannot connect to b. */

@@ -11,7 +11,11 @@ import {
   tlsHintOf,
   waitingMembers,
 } from "#health-report";
-import { clusterReaderOf, type Fake, TUNNEL } from "../../../../test/fixtures/health-cluster.ts";
+import {
+  clusterReaderOf,
+  type Fake,
+  TUNNEL,
+} from "../../../../test/support/fixtures/health-cluster.ts";
 import { changes, reportText, healthJson } from "./show.ts";
 
 const PLAIN: readonly Fake[] = [

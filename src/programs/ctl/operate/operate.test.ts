@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Client, ClusterMember, MemberAlarm } from "#client";
 import { array } from "#schema";
-import { HEADER, stubClient } from "../../../../test/fixtures/stub-client.ts";
+import { HEADER, stubClient } from "../../../../test/support/fixtures/stub-client.ts";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
 import { type ClusterReader, listByMajority } from "#health-report";

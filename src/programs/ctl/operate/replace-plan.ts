@@ -1,7 +1,7 @@
 /** Derives the next step of a member replacement from the cluster's state. No I/O. */
-import { othersNeeded } from "#base";
 import type { ClusterMember } from "#client";
 import { CliError } from "#cli";
+import { othersNeeded } from "#quorum";
 import { array, boolean, type Infer, object, string } from "#schema";
 import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 

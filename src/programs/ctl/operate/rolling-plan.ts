@@ -5,8 +5,8 @@
  * times come from the member's own clock, so clocks need not agree. If the state file is lost,
  * members are restarted again; none is ever skipped.
  */
-import { othersNeeded, restartRank } from "#base";
 import { CliError } from "#cli";
+import { othersNeeded, restartRank } from "#quorum";
 import { type Infer, number, object, record, string } from "#schema";
 import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
 

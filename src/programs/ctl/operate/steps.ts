@@ -1,5 +1,5 @@
 /** What replacing and restarting members have in common. */
-import { chooseSuccessor } from "#base";
+import { chooseSuccessor } from "#quorum";
 import { object, parseAs, string } from "#schema";
 import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterReaderOf } from "../../../../test/fixtures/health-cluster.ts";
+import { clusterReaderOf } from "../../../../test/support/fixtures/health-cluster.ts";
 import { viewOf } from "./view.ts";
 
 test("viewOf: the client URL serves no /metrics → the facts come from the health report", async () => {

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { connect } from "#client";
-import { ctl } from "../../../../test/harness/ctl.ts";
-import { SKIP_UNLESS_LONG } from "../../../../test/harness/long-suite.ts";
+import { ctl } from "../../../../test/support/harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../../../../test/support/harness/long-suite.ts";
 import {
   hasEtcd,
   type Kind,
@@ -14,8 +14,8 @@ import {
   start,
   type StartOptions,
   temporaryDirectory,
-} from "../../../../test/harness/process.ts";
-import { skipWithoutS3, startS3 } from "../../../../test/harness/s3.ts";
+} from "../../../../test/support/harness/process.ts";
+import { skipWithoutS3, startS3 } from "../../../../test/support/harness/s3.ts";
 
 const FOREIGN = /from another cluster, or before this one was wiped.*--allow-other-cluster/;
 

@@ -8,8 +8,8 @@ import { after, before, describe, test } from "node:test";
 import { Flags, parseFlags } from "#cli";
 import { type Client, connect, op } from "#client";
 import { checkSameHistory, positionOf, Spool, UndoWriter } from "#undo";
-import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
-import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
+import { AuthClient, grant, READ, READWRITE } from "../../../../test/support/harness/auth.ts";
+import { ctl, type CtlOptions, CtlRun } from "../../../../test/support/harness/ctl.ts";
 import {
   cleanEnv,
   hasEtcd,
@@ -18,7 +18,7 @@ import {
   type Server,
   start,
   temporaryDirectory,
-} from "../../../../test/harness/process.ts";
+} from "../../../../test/support/harness/process.ts";
 import type { Context } from "../context.ts";
 import { undo } from "./command.ts";
 import { planFrom } from "./plan.ts";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { withLocation } from "#backup";
 import { hostDisk } from "#host";
-import { segmentAt, snapshotAt } from "../../../../test/fixtures/backup-files.ts";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { segmentAt, snapshotAt } from "../../../../test/support/fixtures/backup-files.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { describeBackups, describeSnapshot } from "./describe-backups.ts";
 
 const [OLD, NEW] = ["00000000000000aa", "00000000000000bb"];

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
 import { findingText } from "#runbook";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { ExpectedPods } from "./expected-pods.ts";
 
 test("ExpectedPods: the fleet lacks a listed pod → reported, until it joins or is taken off", async () => {

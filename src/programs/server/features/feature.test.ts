@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gauge } from "#prometheus";
 import { failing } from "#runbook";
-import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
+import { RecordingLogger } from "../../../../test/support/fixtures/peer.ts";
 import { compose, type Feature, Parts, type Prepared } from "./feature.ts";
 
 type Stage = NonNullable<Feature["close"]>["stage"];

@@ -3,8 +3,8 @@ import { chmodSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ClusterSecret, createSecretFile, newSecretFile } from "#host/pki";
-import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { RecordingLogger } from "../../../../test/support/fixtures/peer.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { secretFileWarnings } from "./settings.ts";
 
 test("secretFileWarnings: the file becomes world-readable → a warning until it is repaired", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
-import { poll, temporaryDirectory } from "../../../../test/harness/process.ts";
+import { poll, temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { BackupDirectory } from "./backup-directory.ts";
 
 test("BackupDirectory: lists the members of this incarnation, and nothing of a missing directory", async () => {

@@ -14,9 +14,10 @@ import {
   reportRoutes,
 } from "#health";
 import { hostDisk, systemClock, systemTimers } from "#host";
-import { type Logger, releaseText, waitAtMost } from "#io";
+import { type Logger, waitAtMost } from "#io";
 import type { AuthSettings } from "#member";
 import { MemberStateReader, pictureRoute } from "#metrics-and-probes";
+import { releaseText } from "#peer-api";
 import { diagnose, type Finding } from "#runbook";
 import { alarmName } from "#wire";
 import { FLAG_BY_NAME } from "../config/flag-table.ts";

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ClientCertificates, TlsMaterial } from "#host";
 import { Authority, newSecretFile } from "#host/pki";
-import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { RecordingLogger } from "../../../../test/support/fixtures/peer.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { clientCertificateWarnings, ownCertificateWarnings } from "./certificate-warnings.ts";
 
 const DAY_MS = 86_400_000;

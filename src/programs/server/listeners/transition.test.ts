@@ -15,7 +15,7 @@ import {
   readSecretFile,
 } from "#host/pki";
 import type { HttpClient, Logger } from "#io";
-import { Pki } from "../../../../test/harness/pki.ts";
+import { Pki } from "../../../../test/support/harness/pki.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { bindClientPorts } from "./client-ports.ts";

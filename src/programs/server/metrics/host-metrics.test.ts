@@ -10,7 +10,7 @@ import type { Member } from "#member";
 import { Counter, Histogram } from "#base";
 import { ManualTime } from "#fakes";
 import type { BackupMetrics } from "#backup";
-import { Service } from "../../../../test/service/harness.ts";
+import { Service } from "../../../../test/simulated/service/harness.ts";
 import { backupMetrics } from "./backup-metrics.ts";
 import { healthMetrics } from "./health-metrics.ts";
 import {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
 import { IS_LINUX } from "#host/supervision";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 
 const MODULE = new URL("./end-process.ts", import.meta.url).href;
 

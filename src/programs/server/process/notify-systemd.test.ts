@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listenAsSystemd, notifySocketMissing } from "../../../../test/harness/notify-socket.ts";
+import {
+  listenAsSystemd,
+  notifySocketMissing,
+} from "../../../../test/support/harness/notify-socket.ts";
 import { ManualTime } from "#fakes";
 import { startWatchdogPings, notifySystemd } from "./notify-systemd.ts";
 

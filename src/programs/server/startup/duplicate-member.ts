@@ -6,7 +6,8 @@
  */
 import { DataDirectoryError, formatId } from "#datadir";
 import { fetchCluster, fetchIdentity } from "#peer";
-import type { HttpClient, PeerMember } from "#io";
+import type { HttpClient } from "#io";
+import type { PeerMember } from "#peer-api";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;

@@ -1,4 +1,4 @@
-/** Real etcd's directories are imported in test/compat/data-directory.test.ts. */
+/** Real etcd's directories are imported in test/external/compat/data-directory.test.ts. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

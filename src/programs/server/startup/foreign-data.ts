@@ -5,8 +5,9 @@
  */
 import { peerAddressOf } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
-import type { HttpClient, PeerMember } from "#io";
+import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
+import type { PeerMember } from "#peer-api";
 import type { ServerConfig } from "../config/config.ts";
 import { leadsHere } from "./early-callers.ts";
 

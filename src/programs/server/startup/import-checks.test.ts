@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { rehearseStart, tryLaterSteps } from "./import-checks.ts";

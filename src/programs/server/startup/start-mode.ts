@@ -2,7 +2,7 @@
  * How a member without a WAL enters its cluster: it rejoins a running cluster that knows its peer
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
-import { ctlLine, REPLICAS_MAX, scaledTimeoutMs } from "#base";
+import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
@@ -13,15 +13,10 @@ import {
   type StartMode,
 } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, surveyPeers } from "#peer";
-import {
-  type Digests,
-  type HttpClient,
-  type Logger,
-  type PeerMember,
-  type PeerReport,
-  sleep,
-} from "#io";
+import { type Digests, type HttpClient, type Logger, sleep } from "#io";
 import { holdingTimers } from "#host";
+import type { PeerMember, PeerReport } from "#peer-api";
+import { REPLICAS_MAX } from "#quorum";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";

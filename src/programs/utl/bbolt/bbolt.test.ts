@@ -8,7 +8,7 @@ import { snapshotOfView } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { PAGE_BYTES, PAGE_HEADER_BYTES } from "#snapshot";
-import { IS_LONG } from "../../../../test/harness/long-suite.ts";
+import { IS_LONG } from "../../../../test/support/harness/long-suite.ts";
 import { runUtl } from "../registry.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? "60") / (IS_LONG ? 40 : 1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
 import { lockDirectory } from "#host";
-import { makeMember, temporary } from "../../../../test/fixtures/disaster.ts";
+import { makeMember, temporary } from "../../../../test/support/fixtures/disaster.ts";
 import { withLocalState } from "./local-state.ts";
 import { withMemberFiles } from "./member-files.ts";
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { encodeLog } from "#wal";
 import { type Entry, EntryType } from "#wire";
-import { temporary } from "../../../../test/fixtures/disaster.ts";
+import { temporary } from "../../../../test/support/fixtures/disaster.ts";
 import { describeEntry, readEntries } from "./wal-entries.ts";
 
 function entry(index: number, term: number, bytes = 0): Entry {

@@ -8,7 +8,7 @@ import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { encodeLog, type LogContent, readWal } from "#wal";
 import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from "#wire";
-import { randomRuns } from "../../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../../test/support/harness/long-suite.ts";
 import { findDataDirectory, isEtcdDirectory, pathsOf } from "../data-directory.ts";
 import {
   fill,
@@ -17,7 +17,7 @@ import {
   openDiskBackend,
   rowsOf,
   timers,
-} from "../../../../test/fixtures/datadir.ts";
+} from "../../../../test/support/fixtures/datadir.ts";
 import { findEtcdStore } from "../etcd-guard.ts";
 import { settleCompat } from "./compat-file.ts";
 import { finishInterrupted } from "../interrupted.ts";

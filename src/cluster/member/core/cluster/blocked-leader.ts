@@ -2,7 +2,8 @@
  * Makes a leader give way that no voter can dial, as behind a firewall. Raft works over the
  * connections that the leader dials, but followers cannot forward lease renewals to it.
  */
-import type { Logger, PeerNetwork } from "#io";
+import type { Logger } from "#io";
+import type { PeerNetwork } from "#peer-api";
 
 /** Between transfers, since all members may be in the same state. */
 const PAUSE_ELECTION_TIMEOUTS = 10;

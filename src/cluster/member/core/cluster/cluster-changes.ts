@@ -3,6 +3,7 @@
  * peer connections. The rules are in membership.ts and reconfig-checks.ts.
  */
 import { EtcdError, errors } from "#errors";
+import type { PeerNetwork } from "#peer-api";
 import {
   applyConfChange,
   asConfChangeV2,
@@ -11,7 +12,7 @@ import {
   decodeChange,
   isMember,
 } from "#raft";
-import type { Clock, Digests, PeerNetwork } from "#io";
+import type { Clock, Digests } from "#io";
 import {
   type ConfChange,
   ConfChangeType,

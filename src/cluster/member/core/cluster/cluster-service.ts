@@ -2,21 +2,13 @@
  * Membership and leadership on this member: serves clients' requests to change them, and reacts to
  * changes from Raft and the log. The other files in this folder are its components.
  */
-import { REPLICAS_MAX } from "#base";
 import { formatId } from "#datadir";
 import { errors } from "#errors";
 import type { Consistency } from "#integrity";
+import type { PeerMember, PeerNetwork, PeerSurvey } from "#peer-api";
+import { REPLICAS_MAX } from "#quorum";
 import { NONE } from "#raft";
-import type {
-  Clock,
-  Digests,
-  Entropy,
-  Logger,
-  PeerMember,
-  PeerNetwork,
-  PeerSurvey,
-  Timers,
-} from "#io";
+import type { Clock, Digests, Entropy, Logger, Timers } from "#io";
 import type { ConfState } from "#wire";
 import type { ChangeObserver, MembershipEffect } from "../common/change-observer.ts";
 import { ClusterChanges, type ClusterChangesOptions } from "./cluster-changes.ts";

@@ -83,7 +83,7 @@ test("parseDowngradeTarget and checkDowngrade: accept only a well-formed previou
 const INCARNATION = "00000000000000aa";
 
 /** A fake cluster of three members that run 3.7.1. Proposals are applied at once. */
-class Cluster {
+class FakeMembers {
   readonly time = new ManualTime();
   readonly proposed: RaftOperation[] = [];
   readonly versions = new Map<bigint, string | undefined>([
@@ -144,7 +144,7 @@ async function settled(): Promise<void> {
 }
 
 test("ClusterVersionMonitor: proposes a version once, as soon as all members respond (PV-01)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.monitor.wake();
   await settled();
   assert.deepEqual(cluster.proposed, [{ kind: "clusterVersionSet", version: "3.7.0" }]);
@@ -154,7 +154,7 @@ test("ClusterVersionMonitor: proposes a version once, as soon as all members res
 });
 
 test("ClusterVersionMonitor: proposes the cluster's incarnation ID once, together with the first cluster version", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.incarnation = undefined;
   cluster.monitor.wake();
   await settled();
@@ -165,7 +165,7 @@ test("ClusterVersionMonitor: proposes the cluster's incarnation ID once, togethe
 });
 
 test("ClusterVersionMonitor: proposes the current cluster version again to add a missing incarnation ID", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
   cluster.monitor.wake();
@@ -175,7 +175,7 @@ test("ClusterVersionMonitor: proposes the current cluster version again to add a
 });
 
 test("ClusterVersionMonitor: proposes no cluster incarnation ID until all members are known to run Holdfast", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
   for (const version of ["etcd", undefined, "3.7.1"]) {
@@ -187,7 +187,7 @@ test("ClusterVersionMonitor: proposes no cluster incarnation ID until all member
 });
 
 test("ClusterVersionMonitor: only the leader polls (PV-01)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.isLeader = false;
   cluster.monitor.wake();
   await cluster.pass(4_000);
@@ -198,7 +198,7 @@ test("ClusterVersionMonitor: only the leader polls (PV-01)", async () => {
 });
 
 test("ClusterVersionMonitor: waits one second for an unresponsive member of a new cluster, then sets cluster version 3.0.0 (PV-01, PV-02)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.versions.set(3n, undefined);
   cluster.monitor.wake();
   await settled();
@@ -211,7 +211,7 @@ test("ClusterVersionMonitor: waits one second for an unresponsive member of a ne
 });
 
 test("ClusterVersionMonitor: a peer that never responds does not block later polls (PV-02)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.clusterVersion = "3.6.0";
   cluster.versions.set(2n, "silent");
   cluster.monitor.wake();
@@ -222,7 +222,7 @@ test("ClusterVersionMonitor: a peer that never responds does not block later pol
 });
 
 test("ClusterVersionMonitor: wake() during a poll causes another poll (PV-01)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.clusterVersion = "3.6.0";
   cluster.versions.set(2n, "3.6.0");
   cluster.monitor.wake();
@@ -232,7 +232,7 @@ test("ClusterVersionMonitor: wake() during a poll causes another poll (PV-01)", 
 });
 
 test("ClusterVersionMonitor: a downgrade's target is proposed once, and stays while members run a newer version (MA-09)", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.clusterVersion = "3.7.0";
   cluster.downgrade = DOWN_TO_6;
   cluster.monitor.wake();
@@ -243,7 +243,7 @@ test("ClusterVersionMonitor: a downgrade's target is proposed once, and stays wh
 });
 
 test("ClusterVersionMonitor: does not poll after close()", async () => {
-  const cluster = new Cluster();
+  const cluster = new FakeMembers();
   cluster.monitor.close();
   cluster.monitor.wake();
   await cluster.pass(8_000);

@@ -7,15 +7,8 @@
  */
 import type { ApplyResponse, DowngradeInfo } from "#apply";
 import { type EtcdError, errors } from "#errors";
-import {
-  type Entropy,
-  type Logger,
-  type PeerNetwork,
-  type PeerVersions,
-  type Timer,
-  type Timers,
-  waitAtMost,
-} from "#io";
+import { type Entropy, type Logger, type Timer, type Timers, waitAtMost } from "#io";
+import type { PeerNetwork, PeerVersions } from "#peer-api";
 import type { RaftOperation } from "#wire";
 import type { ClusterMember, Waiter } from "../common/types.ts";
 

@@ -4,7 +4,8 @@
  */
 import { errorText } from "#base";
 import { formatId } from "#datadir";
-import { type Logger, type PeerNetwork, sleep, type Timer, type Timers, waitAtMost } from "#io";
+import { type Logger, sleep, type Timer, type Timers, waitAtMost } from "#io";
+import type { PeerNetwork } from "#peer-api";
 import type { Proposals } from "../replication/proposals.ts";
 import type { Proposer } from "../replication/proposer.ts";
 

@@ -1,7 +1,7 @@
 /** Finds a member's place in a running cluster by asking peers, before it is part of it. */
 import type { Rejoin } from "#datadir";
-import type { PeerMember, PeerReport, PeerSurvey } from "#io";
 import { parseLineage, type Progress } from "#lineage";
+import type { PeerMember, PeerReport, PeerSurvey } from "#peer-api";
 import type { JoinMode } from "./start-mode.ts";
 
 export interface Discovery {

@@ -4,7 +4,8 @@
  * With pre-vote a needless campaign disrupts no leader. It does disrupt a leadership transfer,
  * during which no voter has a leader, so a transfer ends the early campaigns.
  */
-import { Prng, quorumSize } from "#base";
+import { Prng } from "#base";
+import { quorumSize } from "#quorum";
 import { NONE } from "#raft";
 import { backoffMs, type Entropy, type Timers } from "#io";
 import type { Driver } from "../replication/driver.ts";

@@ -4,7 +4,7 @@
  */
 import { stringsOf } from "#base";
 import { formatId } from "#datadir";
-import type { PeerRelease } from "#io";
+import type { PeerRelease } from "#peer-api";
 
 export interface FeatureRecord {
   /** By member ID in hex. A member that no leader has been connected to is missing. */

@@ -2,8 +2,8 @@
  * Tracks the current leader, and chooses the error for a request that timed out (FR-08): leader
  * failure, lost connection, or a plain timeout.
  */
-import { quorumSize } from "#base";
 import { type EtcdError, errors } from "#errors";
+import { quorumSize } from "#quorum";
 import { NONE } from "#raft";
 
 export interface LeadershipOptions {

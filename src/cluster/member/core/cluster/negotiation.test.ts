@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
-import type { PeerRelease } from "#io";
-import { openLocalStore } from "../../../../../test/fixtures/local-store.ts";
+import type { PeerRelease } from "#peer-api";
+import { openLocalStore } from "../../../../../test/support/fixtures/local-store.ts";
 import { encodeFeatureRecord } from "./feature-record.ts";
 import { Negotiation } from "./negotiation.ts";
 

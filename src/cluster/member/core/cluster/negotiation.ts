@@ -9,7 +9,8 @@
 import { type FeatureName, NEGOTIATED_FEATURES, PEER_FEATURES } from "#apply";
 import { assert, errorText } from "#base";
 import { formatId } from "#datadir";
-import type { Logger, PeerNetwork, PeerRelease } from "#io";
+import type { Logger } from "#io";
+import type { PeerNetwork, PeerRelease } from "#peer-api";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";

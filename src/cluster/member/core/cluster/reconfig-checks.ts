@@ -2,9 +2,9 @@
  * Checks made before a membership change is proposed, so that it cannot cost the quorum (pure):
  * --strict-reconfig-check (CL-02, CL-05), and whether a learner has caught up (CL-08).
  */
-import { quorumSize } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
+import { quorumSize } from "#quorum";
 import type { ClusterMember } from "../common/types.ts";
 
 /** A member counts as healthy once it has been connected for this long. */

@@ -5,8 +5,9 @@
  * the removal to be committed. If the leader is lost before the others know, they need the removed
  * member's vote. So that member does not exit, and its operator is not told to stop it, until then.
  */
-import { quorumSize } from "#base";
-import type { Clock, PeerMember, PeerSurvey, Timers } from "#io";
+import type { Clock, Timers } from "#io";
+import type { PeerMember, PeerSurvey } from "#peer-api";
+import { quorumSize } from "#quorum";
 
 /** How long to wait, in election timeouts: enough for the remaining voters to elect a leader. */
 const WAIT_ELECTION_TIMEOUTS = 5;

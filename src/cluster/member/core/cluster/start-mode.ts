@@ -1,5 +1,5 @@
 /** How a member without a WAL starts: by bootstrapping a cluster or joining one. */
-import type { ClusterOrigin, PeerMember } from "#io";
+import type { ClusterOrigin, PeerMember } from "#peer-api";
 
 export interface BootstrapMember {
   readonly name: string;

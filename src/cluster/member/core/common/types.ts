@@ -2,8 +2,8 @@
 import type { FeatureName, ReadTxnOutcome } from "#apply";
 import type { SlicedTask, Wait } from "#base";
 import type { EtcdError } from "#errors";
-import type { PeerRelease } from "#io";
 import type { HashOutcome, RangeCursor, RangeQuery } from "#mvcc";
+import type { PeerRelease } from "#peer-api";
 import type { Finding } from "#runbook";
 import type { WatchSink, WatchStream } from "#watch";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";

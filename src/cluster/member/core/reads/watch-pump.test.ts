@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime, ModelStore, WatchRecorder } from "#fakes";
 import { Scheduler } from "#scheduler";
-import { texts, watchOf } from "../../../../../test/fixtures/watch-hub.ts";
+import { texts, watchOf } from "../../../../../test/support/fixtures/watch-hub.ts";
 import { WatchPump } from "./watch-pump.ts";
 
 const INTERVAL_MS = 600_000;

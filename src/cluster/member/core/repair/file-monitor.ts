@@ -3,10 +3,12 @@
  * corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy of the member list
  * outside the store, for when that is lost.
  */
-import { errorText, quorumSize, toError } from "#base";
+import { errorText, toError } from "#base";
 import { type EventLog, Scrubber } from "#integrity";
 import { type DataDirectory, writePeers } from "#datadir";
-import type { Clock, ClusterOrigin, Disk, DiskSpaceFound, Logger, PeerNetwork, Timers } from "#io";
+import type { Clock, Disk, DiskSpaceFound, Logger, Timers } from "#io";
+import type { ClusterOrigin, PeerNetwork } from "#peer-api";
+import { quorumSize } from "#quorum";
 import type { MaintenancePacer } from "#scheduler";
 import type { GrowingLog } from "#wal";
 import { AlarmType } from "#wire";

@@ -1,7 +1,8 @@
 /** Remembers the peers that hold writes which this member lacks, and reports them. */
 import { formatId } from "#datadir";
-import type { Clock, PeerCaller } from "#io";
+import type { Clock } from "#io";
 import { coverage, forkSides, type Lineage, parseLineage } from "#lineage";
+import type { PeerCaller } from "#peer-api";
 import { diagnose, type Finding, type Place } from "#runbook";
 import { AlarmType } from "#wire";
 import type { MemberSettings } from "../common/settings.ts";

@@ -1,5 +1,5 @@
 /** Decides which cluster a member that has never stored anything joins instead. Pure. */
-import type { PeerCaller, PeerReport } from "#io";
+import type { PeerCaller, PeerReport } from "#peer-api";
 import { bestReport, holdsData, isRestoredAndAwaits, rowAt } from "../cluster/discovery.ts";
 
 type Provenance = Pick<PeerCaller, "incarnation" | "origin">;

@@ -10,8 +10,8 @@ import {
   parseHistory,
   type RollbackDetector,
 } from "#integrity";
-import type { PeerCaller } from "#io";
 import { type Permit, permitToGiveUp } from "#lineage";
+import type { PeerCaller } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import type { Entry, Message } from "#wire";
 import type { MemberFinding } from "../common/types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { permitToGiveUp } from "#lineage";
-import { lineageOf } from "../../../../../test/fixtures/lineage.ts";
+import { lineageOf } from "../../../../../test/support/fixtures/lineage.ts";
 import { requestReplacement } from "./replacement-request.ts";
 
 const peer = (writes: string, hasLeader = true) =>

@@ -2,8 +2,8 @@
 import { errorText } from "#base";
 import { errors } from "#errors";
 import { type History, parseHistory } from "#integrity";
-import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#io";
 import { coverage, EMPTY_LINEAGE, type Lineage, type Permit } from "#lineage";
+import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#peer-api";
 import type { Blockage } from "./recovery-state.ts";
 
 export type ReplacementOutcome =

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
 import { errors } from "#errors";
-import { RUNS_ELSEWHERE } from "#io";
+import { RUNS_ELSEWHERE } from "#peer-api";
 import { AlarmType, type AlarmMember } from "#wire";
-import { unreached } from "../../../../../test/fixtures/local-store.ts";
+import { unreached } from "../../../../../test/support/fixtures/local-store.ts";
 import { Replacements, type ReplacementsOptions } from "./replacements.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../common/types.ts";
 

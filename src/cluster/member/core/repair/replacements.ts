@@ -8,13 +8,9 @@
 import type { AlarmSet } from "#alarm";
 import { errors } from "#errors";
 import type { IncarnationFilter } from "#integrity";
-import {
-  type Logger,
-  type LostMember,
-  type PeerMember,
-  type PeerNetwork,
-  RUNS_ELSEWHERE,
-} from "#io";
+import type { Logger } from "#io";
+import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#peer-api";
+import { quorumSize } from "#quorum";
 import { AlarmAction, AlarmType } from "#wire";
 import type { ApplyResponse, Machine } from "#apply";
 import { formatId } from "#datadir";
@@ -23,7 +19,6 @@ import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { MemberSettings } from "../common/settings.ts";
 import { promised } from "../common/waiter.ts";
-import { quorumSize } from "#base";
 import { NONE } from "#raft";
 import type { ClusterMember, MembershipChange } from "../common/types.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";

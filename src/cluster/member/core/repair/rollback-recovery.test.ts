@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PeerMember, PeerRelease } from "#io";
 import { openDataDirectory } from "#datadir";
 import { errors } from "#errors";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
+import type { PeerMember, PeerRelease } from "#peer-api";
 import { emptyConfState, emptyRaftMessage, encodePeerNote, type Message, MessageType } from "#wire";
-import { lineageOf } from "../../../../../test/fixtures/lineage.ts";
-import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
-import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { lineageOf } from "../../../../../test/support/fixtures/lineage.ts";
+import { MEMBER_SETTINGS } from "../../../../../test/support/fixtures/member-settings.ts";
+import { openLocalStore, unreached } from "../../../../../test/support/fixtures/local-store.ts";
 import { ConfStates } from "../log/conf-states.ts";
 import { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPLACE_RETRY_MS } from "../common/limits.ts";

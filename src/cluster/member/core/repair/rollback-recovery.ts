@@ -18,8 +18,9 @@ import {
   writeRejoin,
 } from "#datadir";
 import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
-import type { Clock, Logger, PeerMember, PeerNetwork } from "#io";
+import type { Clock, Logger } from "#io";
 import { countLacking, type Lineage, permitToGiveUp } from "#lineage";
+import type { PeerMember, PeerNetwork } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import { writesText } from "#runbook";
 import type { Message, Watermark } from "#wire";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { emptyConfState } from "#wire";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { openLocalStore, unreached } from "../../../../../test/support/fixtures/local-store.ts";
 import { ConfStates } from "../log/conf-states.ts";
 import { StateRepair } from "./state-repair.ts";
 

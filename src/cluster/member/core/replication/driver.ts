@@ -4,7 +4,8 @@
  */
 import { Prng, withinBudget } from "#base";
 import { errors } from "#errors";
-import type { Clock, Entropy, PeerNetwork, Timers } from "#io";
+import type { Clock, Entropy, Timers } from "#io";
+import type { PeerNetwork } from "#peer-api";
 import { ETCD_RAFT_OPTIONS, NONE, RawNode } from "#raft";
 import type { Scheduler } from "#scheduler";
 import type { ConfChange, ConfChangeV2, ConfState } from "#wire";

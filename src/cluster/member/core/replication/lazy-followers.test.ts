@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SmallCluster } from "../../../../../test/fixtures/raft-small-cluster.ts";
+import { SmallCluster } from "../../../../../test/support/fixtures/raft-small-cluster.ts";
 import { ManualTime } from "#fakes";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { LazyFollowers } from "./lazy-followers.ts";

@@ -13,8 +13,8 @@ import {
   MessageType,
 } from "#wire";
 import { TermRuns } from "#wal";
-import { unreached } from "../../../../../test/fixtures/local-store.ts";
-import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
+import { unreached } from "../../../../../test/support/fixtures/local-store.ts";
+import { MEMBER_SETTINGS } from "../../../../../test/support/fixtures/member-settings.ts";
 import { Driver } from "./driver.ts";
 import { ReadyLoop } from "./ready-loop.ts";
 import { LOG_WAITING_BYTES_MAX } from "../common/limits.ts";

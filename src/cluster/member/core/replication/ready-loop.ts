@@ -12,7 +12,8 @@
 import { deletesMany } from "#apply";
 import { assert, toError, withinBudget } from "#base";
 import { errors } from "#errors";
-import { type Clock, type LogProgress, type Receipt, sleep, type Timers } from "#io";
+import { type Clock, type LogProgress, sleep, type Timers } from "#io";
+import type { Receipt } from "#peer-api";
 import { type Evidence, isStorageMessage, NONE, type Ready, TRANSFER_CONTEXT } from "#raft";
 import { internalRequester, type Scheduler } from "#scheduler";
 import {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SmallCluster } from "../../../../../test/fixtures/raft-small-cluster.ts";
+import { SmallCluster } from "../../../../../test/support/fixtures/raft-small-cluster.ts";
 import { LOCAL_ROUND_TRIPS, type RoundTrips, roundTripsOf } from "./round-trips.ts";
 
 /** As member 1 sees them. `times` are those to member 2, 3 and so on; undefined: not connected. */

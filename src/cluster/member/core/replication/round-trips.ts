@@ -1,5 +1,5 @@
 /** How far away a member's peers are, for its timers and windows (docs/design/replication.md). */
-import type { PeerNetwork } from "#io";
+import type { PeerNetwork } from "#peer-api";
 import { ETCD_RAFT_OPTIONS, type RawNode } from "#raft";
 import {
   COMMIT_NOTIFY_DELAY_MS,

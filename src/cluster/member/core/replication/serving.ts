@@ -2,9 +2,10 @@
  * Whether this member can serve requests that need the cluster (docs/design/failover.md). The gate,
  * the probes, health reports and the fleet all read this one state.
  */
-import { quorumSize } from "#base";
 import { type EtcdError, errors } from "#errors";
-import type { Logger, PeerNetwork } from "#io";
+import type { Logger } from "#io";
+import type { PeerNetwork } from "#peer-api";
+import { quorumSize } from "#quorum";
 import { NONE } from "#raft";
 import { internalRequester, type Requester } from "#scheduler";
 import type { Lifecycle } from "../common/lifecycle.ts";

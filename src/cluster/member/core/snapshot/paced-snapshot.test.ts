@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SnapshotSource } from "#io";
+import type { SnapshotSource } from "#peer-api";
 import { pacedSnapshot } from "./paced-snapshot.ts";
 
 test("pacedSnapshot: rests after each chunk from any offset, and closes the wrapped snapshot", async () => {

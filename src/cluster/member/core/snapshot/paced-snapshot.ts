@@ -2,7 +2,7 @@
  * A snapshot that is read as maintenance, for a member that repairs its store. That member still
  * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
  */
-import type { SnapshotSource } from "#io";
+import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";
 import { withRead } from "./with-read.ts";
 

@@ -3,7 +3,7 @@
  * repair, every retry fails the same way, and a follower waits until the scrubber finds it.
  */
 import { isDamage } from "#integrity";
-import type { SnapshotSource } from "#io";
+import type { SnapshotSource } from "#peer-api";
 import type { CurrentState } from "../store/state-ref.ts";
 import { withRead } from "./with-read.ts";
 import type { StateRepair } from "../repair/state-repair.ts";

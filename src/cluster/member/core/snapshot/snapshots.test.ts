@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { permitWithoutData } from "#lineage";
+import type { SnapshotSource } from "#peer-api";
 import { MaintenancePacer } from "#scheduler";
 import type { StoreFile } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openBboltSnapshot, openDataDirectory, pathsOf } from "#datadir";
 import { systemClock as clock, systemTimers as timers } from "#host";
-import type { SnapshotSource } from "#io";
 import { fakeLogger, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import type { LocalStore } from "../store/local-store.ts";
-import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { openLocalStore, unreached } from "../../../../../test/support/fixtures/local-store.ts";
 import { ConfStates } from "../log/conf-states.ts";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 

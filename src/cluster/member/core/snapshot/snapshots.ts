@@ -22,18 +22,9 @@ import {
   takeStore,
 } from "#datadir";
 import type { History } from "#integrity";
-import {
-  type Clock,
-  type Disk,
-  type Logger,
-  type PeerNetwork,
-  type SnapshotArrival,
-  type SnapshotFormat,
-  type SnapshotSource,
-  type Timers,
-  yieldToLoop,
-} from "#io";
+import { type Clock, type Disk, type Logger, type Timers, yieldToLoop } from "#io";
 import type { Permit } from "#lineage";
+import type { PeerNetwork, SnapshotArrival, SnapshotFormat, SnapshotSource } from "#peer-api";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import {

@@ -1,4 +1,4 @@
-import type { SnapshotSource } from "#io";
+import type { SnapshotSource } from "#peer-api";
 
 /** The same snapshot with another way to read it. Takes ownership of `source`. */
 export function withRead(source: SnapshotSource, read: SnapshotSource["read"]): SnapshotSource {

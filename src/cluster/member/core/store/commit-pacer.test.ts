@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { COMMIT_INTERVAL } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { ManualTime } from "../../../../../test/fakes/manual-time.ts";
+import { ManualTime } from "../../../../../test/support/fakes/manual-time.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 
 const INTERVAL_MS = 700;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MaintenancePacer } from "#scheduler";
-import { ManualTime } from "../../../../../test/fakes/manual-time.ts";
+import { ManualTime } from "../../../../../test/support/fakes/manual-time.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 
 /** A fake store whose compaction takes `steps` steps. `seen` records the worker's calls. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../../../../test/fakes/manual-time.ts";
+import { ManualTime } from "../../../../../test/support/fakes/manual-time.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
 import type { Retention } from "../../core/common/settings.ts";
 

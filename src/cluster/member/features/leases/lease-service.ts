@@ -1,6 +1,7 @@
 /** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
 import { Code, EtcdError, errors } from "#errors";
-import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
+import type { Clock, Entropy, Timers } from "#io";
+import type { LeaseAnswer, PeerNetwork } from "#peer-api";
 import type { Requester } from "#scheduler";
 import type { LeaderForwarder } from "../../core/replication/leader-forwarder.ts";
 import { LeaderLeases, type LeaderLeasesOptions } from "./leader-leases.ts";

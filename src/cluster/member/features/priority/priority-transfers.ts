@@ -4,7 +4,8 @@
  */
 import { formatId } from "#datadir";
 import type { Consistency } from "#integrity";
-import type { Logger, PeerNetwork } from "#io";
+import type { Logger } from "#io";
+import type { PeerNetwork } from "#peer-api";
 import { NONE } from "#raft";
 import { diagnose, type Finding } from "#runbook";
 import type { Message } from "#wire";

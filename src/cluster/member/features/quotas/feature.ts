@@ -1,7 +1,7 @@
 /** Quotas for prefixes and users. Their definitions and usage are replicated, in state/quotas. */
 import { STORED_FEATURES } from "#apply";
 import { formatId } from "#datadir";
-import { releaseText } from "#io";
+import { releaseText } from "#peer-api";
 import { diagnose, type Finding } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";

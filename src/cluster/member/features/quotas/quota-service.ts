@@ -7,7 +7,8 @@ import type { ApplyResponse } from "#apply";
 import type { Caller } from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, RATE_QUOTA_EXCEEDED } from "#errors";
-import { type Clock, type Logger, releaseText } from "#io";
+import type { Clock, Logger } from "#io";
+import { releaseText } from "#peer-api";
 import {
   checkQuota,
   describeQuota,

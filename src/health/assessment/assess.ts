@@ -1,0 +1,104 @@
+/** Turns a picture into one row for each member, and the findings with their causes. */
+import type { ZoneTolerance } from "#quorum";
+import { type Finding, findingText, relationsOf } from "#runbook";
+import { alarmFindings, withLargerQuota } from "./alarms.ts";
+import { withCauses } from "./causes.ts";
+import { clusterFindings, hostFindings, reportedOnce } from "./findings.ts";
+import { withOneFork } from "./forks.ts";
+import { fleetOf, type Host, hostsOf } from "./hosts.ts";
+import { type MemberRow, placeOf, rowsOf } from "./member-row.ts";
+import type { Picture } from "./picture.ts";
+import { quorumFindings, quorumOf } from "./quorum.ts";
+import { Reachability } from "./reachability.ts";
+import { type RoundTrip, roundTripsOf, timeoutFindings } from "./round-trips.ts";
+import { assessZones } from "./zones.ts";
+
+export interface Assessment {
+  readonly leader: string | undefined;
+  readonly voters: number;
+  readonly answeringVoters: number;
+  /** Voters that run but give no report. `failureTolerance` counts them as available. */
+  readonly unknownVoters: number;
+  /** How many more voters can fail. If negative, how many are missing for a quorum. */
+  readonly failureTolerance: number;
+  /** Empty unless the cluster has a leader and all available voters have a zone. */
+  readonly zones: readonly ZoneTolerance[];
+  readonly rows: readonly MemberRow[];
+  /** The hosts without a member. */
+  readonly standbys: readonly { name: string; zone: string | undefined; responds: boolean }[];
+  /** The names of the drained hosts that still run. Missing if there are none. */
+  readonly drained?: readonly string[];
+  /** The pairs of running hosts that have no working connection. */
+  readonly brokenLinks: readonly (readonly [string, string])[];
+  /** The hosts hold two histories. `failureTolerance` is then at most 0. */
+  readonly isForked: boolean;
+  readonly roundTrips: readonly RoundTrip[];
+  readonly findings: readonly Finding[];
+  /** The findings as text. */
+  readonly problems: readonly string[];
+}
+
+export function assess(picture: Picture): Assessment {
+  const rows = rowsOf(picture);
+  const hosts = hostsOf(picture, rows);
+  const place = placeOf(picture);
+  const fleet = fleetOf(picture, rows);
+  const reachability = new Reachability(hosts);
+  const quorum = quorumOf(hosts, reachability);
+  const reported = withOneFork(reportedOnce(picture), hosts, place);
+  const faults = hosts.flatMap(({ report }) => report?.faults ?? []);
+  const isForked = [...reported, ...faults, ...picture.findings]
+    .map(relationsOf)
+    .some(({ isSplit, isClusterWide }) => isSplit && isClusterWide);
+  const isFrozen = isForked || quorum.failureTolerance < 0;
+  const { voterZones = [], standbys = [], drained = [], isSpreading = false } = fleet ?? {};
+  const { zones, findings: zoneFindings } = isFrozen
+    ? { zones: [], findings: [] }
+    : assessZones({ quorum, reachability, hosts, voterZones, isSpreading });
+  const all = [
+    ...reported,
+    ...quorumFindings(quorum, hosts, place),
+    ...clusterFindings(picture, rows),
+    ...zoneFindings,
+    ...alarmFindings(picture, rows),
+    ...hostFindings(picture, rows, hosts, { isFrozen, ...(fleet && { voterZones, standbys }) }),
+    // The sides of a fork refuse each other's connections.
+    ...(isForked ? [] : reachability.partitions(place)),
+    ...(isFrozen ? [] : reachability.silentZones(place)),
+    ...timeoutFindings(picture),
+    ...picture.findings.filter((finding) => !isClosedForRestart(finding, hosts)),
+  ].map((finding) => withLargerQuota(finding, picture));
+  const findings = withCauses(all, hosts);
+  return {
+    leader: rows.find(({ role }) => role === "leader")?.name,
+    voters: quorum.voters.length,
+    answeringVoters: quorum.voters.filter(({ report }) => report !== undefined).length,
+    unknownVoters: quorum.voters.filter(({ role }) => role === "unknown").length,
+    failureTolerance: isForked ? Math.min(0, quorum.failureTolerance) : quorum.failureTolerance,
+    zones,
+    rows: isFrozen ? rows : rows.map((row) => withFleetRole(row, voterZones)),
+    standbys: hosts
+      .slice(rows.length)
+      .map(({ name, zone, role }) => ({ name, zone, responds: role === "standby" })),
+    ...(drained.length > 0 && { drained }),
+    brokenLinks: isForked ? [] : reachability.brokenLinks,
+    isForked,
+    roundTrips: roundTripsOf(picture.members),
+    findings,
+    problems: findings.map(findingText),
+  };
+}
+
+/** A host that the fleet restarts may close its client port just after it has reported. */
+function isClosedForRestart({ state, member }: Finding, hosts: readonly Host[]): boolean {
+  return (
+    state === "endpoint-unreachable" &&
+    hosts.some(({ name, work }) => name === member && work === "restart")
+  );
+}
+
+/** With voter zones every learner runs as a replica, but one inside them is about to get a vote. */
+function withFleetRole(row: MemberRow, voterZones: readonly string[]): MemberRow {
+  const isInside = row.zone !== undefined && voterZones.includes(row.zone);
+  return row.role === "replica" && isInside ? { ...row, role: "learner" } : row;
+}

@@ -1,0 +1,77 @@
+/** How many voters take part, how many may fail, and the findings if too few do. */
+import { quorumSize } from "#quorum";
+import { diagnose, type Finding, type Place } from "#runbook";
+import { groupOf, type Host, isSilent } from "./hosts.ts";
+import { isStalled } from "./member-row.ts";
+import type { Reachability } from "./reachability.ts";
+
+export interface Quorum {
+  readonly voters: readonly Host[];
+  /** The voters that count toward the quorum. */
+  readonly available: readonly Host[];
+  /** The voters that nobody reaches, and that are not known to be down. */
+  readonly outOfSight: readonly Host[];
+  readonly hasLeader: boolean;
+  readonly failureTolerance: number;
+}
+
+export function quorumOf(hosts: readonly Host[], reachability: Reachability): Quorum {
+  const voters = hosts.filter(({ isVoter }) => isVoter);
+  const inRole = (...roles: Host["role"][]) => voters.filter(({ role }) => roles.includes(role));
+  const needed = quorumSize(voters.length);
+  const led = inRole("leader", "follower", "learner");
+  const serving = [...led, ...inRole("unknown")];
+  // If a quorum has a leader, a voter that has none is partitioned, and counts as unavailable.
+  const available = serving.length < needed ? [...serving, ...inRole("no leader")] : serving;
+  const outOfSight = inRole("silent").filter(
+    ({ absence }) => (absence?.kind ?? "silent") === "silent",
+  );
+  // A leader steps down when it loses its quorum. So if there is one, enough of those take part.
+  const isLed = led.length > 0 && available.length + outOfSight.length >= needed;
+  const tolerance = reachability.tolerance(available, needed);
+  const quorum = { voters, available, outOfSight, hasLeader: serving.length > 0 };
+  if (tolerance < 0 && !isLed) return { ...quorum, failureTolerance: tolerance };
+  // Stalled disks use up the tolerance, but are no reason to recover from a lost quorum.
+  const working = available.filter((host) => !isStalled(host));
+  const failureTolerance = Math.max(0, reachability.tolerance(working, needed));
+  return { ...quorum, available: working, failureTolerance };
+}
+
+export function quorumFindings(
+  quorum: Quorum,
+  hosts: readonly Host[],
+  place: Place | undefined,
+): Finding[] {
+  const { voters, available, outOfSight, hasLeader, failureTolerance } = quorum;
+  const name = "";
+  const needed = quorumSize(voters.length);
+  if (failureTolerance >= 0 || available.length >= needed) {
+    // A healthy cluster of two tolerates no failure by design.
+    const isReduced = available.length < voters.length || voters.length > needed;
+    return [
+      ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
+      ...(failureTolerance === 0 && isReduced ? [diagnose("no-fault-tolerance", { name })] : []),
+    ];
+  }
+  const namesOf = (some: readonly Host[]): string[] => some.map((host) => host.name);
+  const hasSurvivor = voters.some(({ report }) => report !== undefined);
+  const outage = {
+    name,
+    ...groupOf(
+      hosts.filter((host) => isSilent(host) || host.role === "unstarted"),
+      hosts,
+    ),
+    replicas: hasSurvivor ? [] : namesOf(hosts.filter(({ role }) => role === "replica")),
+  };
+  if (outOfSight.length >= needed) {
+    return [diagnose("quorum-unknown", { ...outage, silent: namesOf(outOfSight) })];
+  }
+  const absent = voters.filter(({ report }) => report === undefined);
+  return [
+    diagnose("no-quorum", {
+      ...{ ...outage, place, missing: needed - available.length, voters: voters.length },
+      mayBeCutOff: absent.filter(({ absence }) => absence?.idle === undefined).length >= needed,
+      emptied: namesOf(absent.filter(({ absence }) => absence?.idle?.state === "empty")),
+    }),
+  ];
+}

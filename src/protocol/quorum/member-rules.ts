@@ -1,0 +1,51 @@
+/**
+ * The rules for restarting and removing members. The fleet's planner follows them, and so do
+ * `ctl rolling-restart` and `ctl member replace`. Each decides for itself who counts as healthy.
+ */
+import { PRIORITY_DEFAULT } from "#base";
+import { quorumSize } from "./quorum-size.ts";
+
+/** The leader sends every write to each replica. */
+export const REPLICAS_MAX = 9;
+
+/**
+ * How many of the other voters must be healthy before one of `voters` goes. A stopped voter still
+ * counts toward the size of the quorum, and a removed one does not.
+ */
+export function othersNeeded(voters: number, change: "stop" | "remove"): number {
+  return quorumSize(change === "stop" ? voters : voters - 1);
+}
+
+/** Lower ranks restart first. The leader is last, so that leadership moves only once. */
+export function restartRank(role: { isVoter: boolean; isLeader: boolean }): number {
+  return role.isLeader ? 2 : Number(role.isVoter);
+}
+
+/** What is known about a healthy voter that could take over from the leader. */
+export interface SuccessorFacts {
+  readonly priority: number | undefined;
+  /** It is about to be removed, and would have to hand over again. */
+  readonly isLeaving?: boolean;
+  /** It has yet to restart, and would have to hand over again. */
+  readonly isRestartDue?: boolean;
+  /** Committed entries that it has not applied. */
+  readonly lag?: number;
+}
+
+/** The candidate that should lead when the leader restarts or leaves; the first among equals. */
+export function chooseSuccessor<T>(
+  candidates: readonly T[],
+  factsOf: (candidate: T) => SuccessorFacts,
+): T | undefined {
+  return candidates.toSorted((a, b) => compareSuccessors(factsOf(a), factsOf(b)))[0];
+}
+
+function compareSuccessors(a: SuccessorFacts, b: SuccessorFacts): number {
+  return (
+    Number(a.isLeaving === true) - Number(b.isLeaving === true) ||
+    Number(a.priority === 0) - Number(b.priority === 0) ||
+    Number(a.isRestartDue === true) - Number(b.isRestartDue === true) ||
+    (b.priority ?? PRIORITY_DEFAULT) - (a.priority ?? PRIORITY_DEFAULT) ||
+    (a.lag ?? 0) - (b.lag ?? 0)
+  );
+}

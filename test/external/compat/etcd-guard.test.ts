@@ -1,0 +1,141 @@
+/** Real etcd is started by accident on each kind of Holdfast directory. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { hostDisk } from "#host";
+import { beginRenames } from "#datadir";
+import { etcdBinaries, DEFAULT_SERIES } from "../../support/harness/etcd-binaries.ts";
+import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { freePort } from "../../support/harness/ports.ts";
+import {
+  etcdctl,
+  holdfastCommand,
+  type Kind,
+  run,
+  start,
+  type StartOptions,
+  temporaryDirectory,
+} from "../../support/harness/process.ts";
+import {
+  checkOutRelease,
+  type Release,
+  skipWithoutRelease,
+} from "../../support/harness/release.ts";
+import { SWAPPED_SERIES } from "../../support/harness/swap.ts";
+
+const SERIES = ["3.4", ...SWAPPED_SERIES] as const;
+const skip = SERIES.map((series) => etcdBinaries(series).skip).find(Boolean) ?? false;
+const PATIENCE = ["--dial-timeout=60s", "--command-timeout=60s"];
+
+/** One data directory and pair of ports. Every start checks the keys of the earlier ones. */
+async function hostOf(t: TestContext) {
+  const dataDirectory = join(temporaryDirectory("guard"), "data");
+  const ports = { client: await freePort(), peer: await freePort() };
+  const keys: string[] = [];
+
+  const launch = async (kind: Kind, options: StartOptions) => {
+    const server = await start(kind, { series: DEFAULT_SERIES, dataDirectory, ports, ...options });
+    t.after(() => server.dispose());
+    return server;
+  };
+
+  /** Starts a server, checks that no key is lost, and adds one. */
+  const serve = async (kind: Kind, options: StartOptions = {}) => {
+    const server = await launch(kind, options);
+    const ctl = async (...words: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await etcdctl(server, [...PATIENCE, ...words]);
+      assert.equal(code, 0, stderr);
+      return stdout;
+    };
+    const found = await ctl("get", "--prefix", "--keys-only", "key-");
+    assert.deepEqual(found.split("\n").filter(Boolean), keys);
+    keys.push(`key-${keys.length}`);
+    await ctl("put", keys.at(-1)!, "value");
+    return { ctl, stop: () => server.stop(), kill: () => server.kill() };
+  };
+
+  const utl = async (words: string[], root?: string): Promise<void> => {
+    const { program, args } = holdfastCommand(root);
+    const all = [...args, "utl", ...words, "--data-dir", dataDirectory];
+    const { code, stderr } = await run(program, all, { deadlineMs: 120_000 });
+    assert.equal(code, 0, stderr);
+  };
+
+  const contents = async (): Promise<string> => {
+    const list = "find . | sort; find . -type f -exec cksum {} + | sort";
+    return (await run("sh", ["-ec", list], { cwd: dataDirectory })).stdout;
+  };
+
+  const assertRefused = async (reason = /snap\/db: is a directory/): Promise<void> => {
+    const before = await contents();
+    assert.match(before, /\.wal$/m);
+    for (const series of SERIES) {
+      const etcd = await launch("etcd", { series, isReadyAwaited: false });
+      await etcd.says(reason);
+      assert.notEqual((await etcd.exited).code, 0);
+      assert.equal(await contents(), before, `etcd ${series}`);
+    }
+  };
+
+  return { dataDirectory, ports, serve, utl, assertRefused };
+}
+
+test("etcd on a Holdfast directory: young, exported and imported, or restored → exits, and changes nothing", {
+  skip,
+}, async (t) => {
+  const { dataDirectory, ports, serve, utl, assertRefused } = await hostOf(t);
+  await (await serve("holdfast")).kill();
+  await assertRefused();
+  await (await serve("holdfast")).stop();
+
+  await utl(["export-to-etcd"]);
+  await (await serve("etcd")).stop();
+  const imported = await serve("holdfast");
+  const snapshot = `${dataDirectory}.db`;
+  await imported.ctl("snapshot", "save", snapshot);
+  await imported.stop();
+  await assertRefused();
+
+  rmSync(dataDirectory, { recursive: true });
+  const url = `http://127.0.0.1:${ports.peer}`;
+  const identity = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
+  await utl(["snapshot", "restore", snapshot, ...identity]);
+  await assertRefused();
+  await serve("holdfast");
+});
+
+test("etcd on a Holdfast directory: renames were interrupted → exits, with or without member/", {
+  skip,
+}, async (t) => {
+  const { dataDirectory, serve, assertRefused } = await hostOf(t);
+  await (await serve("holdfast")).stop();
+  const member = join(dataDirectory, "member");
+  await beginRenames(hostDisk, dataDirectory);
+  await hostDisk.remove(join(member, "snap"));
+  await assertRefused(/both member and proxy directories exist/i);
+  await hostDisk.rename(member, `${member}.aside`);
+  await assertRefused(/proxy\/\.touch: not a directory|v2 http proxy/);
+  await hostDisk.rename(`${member}.aside`, member);
+  await (await serve("holdfast")).stop();
+  await assertRefused();
+});
+
+const EARLIER: readonly Release[] = IS_LONG ? ["0.1.0", "0.2.0", "0.3.0"] : ["0.3.0"];
+
+for (const release of EARLIER) {
+  test(`etcd on a directory of ${release} that this version opened → exits; ${release} still opens it, and the export works`, {
+    skip: skip || skipWithoutRelease(release),
+  }, async (t) => {
+    const { serve, utl, assertRefused } = await hostOf(t);
+    const root = checkOutRelease(release);
+    await (await serve("holdfast", { root })).stop();
+    await (await serve("holdfast")).stop();
+    await assertRefused();
+    await (await serve("holdfast", { root })).stop();
+    await assertRefused();
+    // 0.1.0 has no export.
+    await utl(["export-to-etcd"], release === "0.1.0" ? undefined : root);
+    await serve("etcd");
+  });
+}

@@ -1,0 +1,27 @@
+/** The commands of the installation guide, for tests that follow it literally. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { parsePage } from "../../support/harness/pages.ts";
+import { ROOT, run, temporaryDirectory } from "../../support/harness/process.ts";
+
+export const START_PAGE = "docs/start/servers.md";
+
+/** The code blocks between a heading and the next one. */
+export function commandsOf(heading: string, page = "docs/operating/install.md"): string[] {
+  const sections = readFileSync(join(ROOT, page), "utf8").split(/^#{2,} /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
+  const { blocks } = parsePage(page, section);
+  assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`);
+  return blocks.map(({ code }) => code);
+}
+
+/** Returns the directory that `npm run package` has filled. RELEASE_DIR skips the build. */
+export async function buildRelease(...flags: string[]): Promise<string> {
+  if (process.env.RELEASE_DIR !== undefined) return process.env.RELEASE_DIR;
+  const directory = temporaryDirectory("release");
+  const args = ["run", "package", "--", "--output", directory, ...flags];
+  const { code, stderr } = await run("npm", args, { cwd: ROOT, deadlineMs: 1_800_000 });
+  assert.equal(code, 0, stderr);
+  return directory;
+}

@@ -1,0 +1,180 @@
+/** Lost disks and misplaced recovery flags, with real processes and the commands they suggest. */
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { prove } from "../../support/fixtures/proof.ts";
+import { METHODS } from "../../support/harness/client.ts";
+import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
+import { advice, health, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
+import { Operator } from "../../support/harness/operator.ts";
+import { poll } from "../../support/harness/process.ts";
+
+type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
+
+const WAIT_MS = 60_000;
+const skip = SKIP_UNLESS_LONG;
+
+async function cluster(t: TestContext, members = 3): Promise<ProcessCluster> {
+  const started = await ProcessCluster.start("holdfast", { members });
+  t.after(() => started.dispose());
+  for (const member of started.members) await untilIncarnation(member);
+  await put(started.member(0), "old");
+  for (const member of started.members) assert.deepEqual(await keysOf(member), ["old"]);
+  return started;
+}
+
+function untilIncarnation(member: ClusterMember): Promise<void> {
+  const isKnown = async () => /"incarnation":"/.test((await page(member, "/health/details")).text);
+  return poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
+}
+
+/** m2 and m3 lose their disks, bootstrap again and take writes; m1 returns with the old data. */
+async function split(t: TestContext, flags: readonly string[] = []): Promise<ProcessCluster> {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  for (const member of three.members) await member.stop();
+  for (const member of [m2, m3]) member.wipe();
+  await Promise.all([m2.start(), m3.start()]);
+  for (const key of ["new1", "new2"]) await put(m2, key);
+  for (const member of [m2, m3]) await untilIncarnation(member);
+  for (const member of [m2, m3]) await member.stop();
+  await Promise.all([m2.start(), m3.start()]);
+  m1.launch(flags);
+  return three;
+}
+
+/** Runs the restarts that the conflict message suggests for keeping the data of `kept`. */
+async function keep(three: ProcessCluster, text: string, kept: string): Promise<void> {
+  const pattern = new RegExp(`keep the data of ${kept}, restart (.+?) with (--\\S+=\\w+)`);
+  const [, names = "", flag = ""] = pattern.exec(text) ?? assert.fail(text);
+  const losers = three.members.filter(({ name }) => names.split(", ").includes(name));
+  for (const member of losers) await member.stop();
+  for (const member of losers) member.launch([flag]);
+  await untilVoters(three, 3);
+  for (const { dataDirectory } of losers) {
+    assert.match(readdirSync(dataDirectory).join(" "), /member\.quarantine-\S+-incarnation-/);
+  }
+}
+
+test("a wiped majority: both sides report the conflict, and the old data can be kept", async (t) => {
+  const three = await split(t);
+  const texts = await Promise.all(three.members.map((one) => advice(one, "incarnation-conflict")));
+  for (const member of three.members) {
+    await poll("both sides in full", async () => {
+      const { status, text } = await page(member, "/readyz/incarnation");
+      const sides = [/\(m1: 1 keys, revision 2\)/, /\(m2, m3: 2 keys, revision 3\)/];
+      return status === 503 && sides.every((side) => side.test(text));
+    });
+    await member.server.says(/"level":"error".*different incarnations.*--join-incarnation=/);
+  }
+  assert.doesNotMatch(texts.join(), /delete |remove /);
+  const { code, stdout } = await health(three.members);
+  assert.equal(code, 5);
+  assert.doesNotMatch(stdout, /never started|does not respond/);
+  assert.deepEqual(readdirSync(three.member(0).dataDirectory).filter(isAside), []);
+  await prove(new Operator(three.members), "incarnation-conflict", {
+    says: /keep the data of m1, restart m2, m3/,
+    remedy: (text) => keep(three, text, "m1"),
+  });
+  for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
+  for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
+});
+
+test("a wiped majority: --accept-rollback does not make the survivor join the new cluster, but the operator can keep the new data", {
+  skip,
+}, async (t) => {
+  const three = await split(t, ["--accept-rollback"]);
+  const m1 = three.member(0);
+  let text = "";
+  await poll("both others are named", async () => {
+    text = await advice(m1, "incarnation-conflict");
+    return text.includes("m2, m3");
+  });
+  assert.match((await page(m1, "/health/details")).text, /"keys":1,"revision":2/);
+
+  await m1.stop();
+  const mistyped = m1.launch(["--join-incarnation=0123456789abcdef"]);
+  assert.equal((await mistyped.exited).code, 1);
+  assert.match(mistyped.log, /no data was moved: no reachable peer has it \(found: [0-9a-f]{16}\)/);
+  assert.deepEqual(readdirSync(m1.dataDirectory).filter(isAside), []);
+
+  m1.launch();
+  await advice(m1, "incarnation-conflict");
+  await keep(three, text, "m2, m3");
+  assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
+});
+
+test("a wiped majority: waits while the survivor runs, and suggests a command that works", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  await Promise.all([m2.kill(), m3.kill()]);
+  for (const member of [m2, m3]) member.wipe();
+  for (const member of [m2, m3]) member.launch();
+  const text = await advice(m2, "empty-no-quorum");
+  assert.match((await health([m1])).stdout, /^! m2: it has lost its data and cannot rejoin/m);
+  await m2.stop();
+  m2.launch([/restart m2 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
+  await untilVoters(three, 3);
+  for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
+});
+
+test("--force-new-cluster: refused without changes while the other members have a leader", async (t) => {
+  const three = await cluster(t);
+  const leader = await three.leader();
+  await leader.kill();
+  // It waits three of its own election timeouts for the others to elect a leader.
+  const forced = leader.launch(["--force-new-cluster", "--election-timeout=20000"]);
+  assert.equal((await forced.exited).code, 1);
+  assert.match(forced.log, /--force-new-cluster is refused: the other members have a leader \(m\d/);
+  await leader.start();
+  await untilVoters(three, 3);
+});
+
+test("a wiped member: rejoins twice with its original flags, but not after it was removed", async (t) => {
+  const three = await cluster(t);
+  const m3 = three.member(2);
+  for (let round = 0; round < 2; round += 1) {
+    const before = await m3.id();
+    await m3.stop();
+    m3.wipe();
+    await m3.start(WAIT_MS);
+    const { isLearner } = await m3.client.must(METHODS.status, {});
+    assert.equal(isLearner, false, "/health passes only for the voter");
+    await untilVoters(three, 3);
+    assert.notEqual(await m3.id(), before);
+    assert.deepEqual(await keysOf(m3), ["old"]);
+    await m3.server.says(/m3: its data directory was empty; it is rejoining/);
+    assert.doesNotMatch(m3.server.log, /"level":"error"/);
+  }
+  const id = await m3.id();
+  await m3.stop();
+  m3.wipe();
+  await three.remove(m3, id);
+  const removed = m3.launch();
+  assert.equal((await removed.exited).code, 1);
+  assert.match(removed.log, /m3 was removed from cluster .* holdfast ctl member add m3/);
+});
+
+test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", async (t) => {
+  const grown = await cluster(t, 1);
+  await grown.add();
+  await grown.add();
+  await untilVoters(grown, 3);
+  // m1's flags list only itself, and m2's only two members.
+  for (const member of [grown.member(0), grown.member(1)]) {
+    await member.stop();
+    member.wipe();
+    member.launch();
+    await poll("the data is back", async () => (await keysOf(member)).includes("old"), WAIT_MS);
+    await untilVoters(grown, 3);
+  }
+  const { members } = await grown.member(0).client.must(METHODS.memberList, {});
+  assert.deepEqual(members.map(({ name }) => name).sort(), ["m1", "m2", "m3"]);
+});
+
+function isAside(name: string): boolean {
+  return name.includes("quarantine");
+}

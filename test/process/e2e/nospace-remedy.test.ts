@@ -1,0 +1,89 @@
+/** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { prove } from "../../support/fixtures/proof.ts";
+import { METHODS, type TestClient } from "../../support/harness/client.ts";
+import { ProcessCluster } from "../../support/harness/cluster.ts";
+import { Operator } from "../../support/harness/operator.ts";
+import { http, LAUNCHER_ENV, poll } from "../../support/harness/process.ts";
+
+const NO_SPACE = "etcdserver: mvcc: database space exceeded";
+const key = Buffer.from("after");
+const junk = { key: Buffer.from("junk/"), rangeEnd: Buffer.from("junk0") };
+
+/** Long keys fill the store quickly, and their tombstones are as large as their records. */
+async function fill(client: TestClient, name = "first"): Promise<void> {
+  for (let batch = 0; ; batch += 1) {
+    assert.ok(batch < 200, "the writes were never refused");
+    const success = Array.from({ length: 100 }, (_, at) => ({
+      put: { key: Buffer.from(`junk/${name}/${batch}/${at}`.padEnd(8_000, ".")) },
+    }));
+    const answer = await client.call(METHODS.txn, { success });
+    if (!answer.ok && answer.refusal.message === NO_SPACE) return;
+  }
+}
+
+for (const [flag, code] of [
+  ["--memory-limit=256MiB", "key-index-full"],
+  ["--quota-backend-bytes=8000000", "quota-exceeded"],
+] as const) {
+  test(`NOSPACE under ${flag}: keys are deleted at the compacted revision → writes work, also after a crash`, async (t) => {
+    const cluster = await ProcessCluster.start("holdfast", {
+      members: 1,
+      flags: [flag],
+      env: LAUNCHER_ENV,
+    });
+    t.after(() => cluster.dispose());
+    const member = cluster.member(0);
+    const { client } = member;
+    await fill(client);
+    const watch = client.watch();
+    watch.send({ create: { ...junk, fragment: true } });
+    await watch.until((all) => all.length > 0);
+    const { deleted } = await client.must(METHODS.deleteRange, junk);
+    await watch.until((all) => all.flatMap(({ events }) => events).length === Number(deleted));
+    watch.cancel();
+    // Its commands compact to the revision of the delete, and disarm.
+    await prove(new Operator([member]), code, {});
+
+    const assertWritable = async (): Promise<void> => {
+      await poll("a put succeeds", async () => {
+        const answer = await client.call(METHODS.put, { key });
+        if (!answer.ok) assert.notEqual(answer.refusal.message, NO_SPACE);
+        return answer.ok;
+      });
+      assert.deepEqual((await client.must(METHODS.alarm, {})).alarms, []);
+    };
+    await assertWritable();
+    await member.kill();
+    await member.start();
+    await assertWritable();
+    // The compaction had to keep the deleted keys, and only the next one frees their memory.
+    if (code === "key-index-full") await prove(new Operator([member]), "key-index-nearly-full", {});
+  });
+}
+
+test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", async (t) => {
+  const limitBytes = 384 * 1024 * 1024;
+  const cluster = await ProcessCluster.start("holdfast", {
+    members: 1,
+    flags: [`--memory-limit=${limitBytes}`],
+    env: LAUNCHER_ENV,
+  });
+  t.after(() => cluster.dispose());
+  const member = cluster.member(0);
+  const { client } = member;
+  // The first round's tombstones are still in the index during the second.
+  for (const round of ["first", "second"]) {
+    await fill(client, round);
+    const { header } = await client.must(METHODS.deleteRange, junk);
+    await client.must(METHODS.compact, { revision: header.revision, physical: true });
+    const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
+    await client.must(METHODS.alarm, { action: 2, ...alarm });
+    await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
+      const { body } = await http(`${member.clientUrl}/metrics`);
+      return Number(/^holdfast_memory_used_bytes (\S+)$/m.exec(body)?.[1]) < 0.7 * limitBytes;
+    });
+    await client.must(METHODS.put, { key });
+  }
+});

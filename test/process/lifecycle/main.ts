@@ -1,0 +1,149 @@
+/** `npm run lifecycle`: plays an operator on real clusters. Exits with 1 if a check fails. */
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { Prng } from "#base";
+import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
+import { coverageReport, featurePairs, mostNovel } from "./coverage.ts";
+import { FEATURES, isPossible, type Program, PROGRAMS, randomSetup } from "./features.ts";
+import {
+  commandOf,
+  type Event,
+  type Plan,
+  reduce,
+  reportOf,
+  runPlan,
+  whatIsMissing,
+} from "./runs.ts";
+import { formsOf, STEPS } from "./steps.ts";
+
+const STEPS_PER_SEED = 8;
+
+const USAGE = `npm run lifecycle -- [options]
+  --seed N         the first seed (default 1)
+  --minutes M      go on with further seeds for so long (default: one seed)
+  --coverage FILE  add what is covered to this file, and prefer what it lacks; runs can share it
+  --reduce N       spend up to N runs on reducing a failing seed (default 20)
+  --verbose        print each command
+
+In place of the seed's choice:
+  --start P        ${PROGRAMS.join(" ")}
+  --members N      1 to 5
+  --features a,b   ${Object.keys(FEATURES).join(" ")}
+  --with a,b       these features, beside those that the seed picks
+  --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
+                   After = comes a step's choice, as in downgrade=0.3.0, turn-on=quotas,
+                   drift=FLAG/voter|standby, or fail-store=FLAG/FAULT/ROLE/running|start
+                   with slow, hung, full, read-only, gone or wrong, on a leader, follower or standby.
+                   fail-input is for files that are read, and fail-output for logs and backups.
+
+docs/testing.md names the tables that say what each does. test/process/lifecycle/bin/ has the commands host
+and ca. A seed takes 2 to 10 minutes.
+
+  npm run lifecycle -- --seed 100 --minutes 60`;
+
+const text = { type: "string" } as const;
+const flags = flagsOf(
+  {
+    seed: { ...text, default: "1" },
+    minutes: text,
+    coverage: text,
+    reduce: { ...text, default: "20" },
+    verbose: { type: "boolean" },
+    start: text,
+    members: text,
+    features: text,
+    with: text,
+    steps: text,
+  },
+  USAGE,
+);
+
+function listOf(flag: "start" | "features" | "with" | "steps", known: readonly string[]) {
+  const words = flags[flag]?.split(",").filter(Boolean);
+  const unknown = words?.find((word) => !known.includes(word.split("=")[0]!));
+  return unknown === undefined ? words : misused(`--${flag} does not take "${unknown}"`, USAGE);
+}
+
+const [program] = (listOf("start", PROGRAMS) ?? []) as Program[];
+const features = listOf("features", Object.keys(FEATURES));
+const forced = listOf("with", Object.keys(FEATURES)) ?? [];
+const steps = listOf("steps", ["random", ...Object.keys(STEPS)]);
+const members = flags.members && positive("members", flags.members, USAGE);
+const runsMax = flags.reduce === "0" ? 0 : positive("reduce", flags.reduce, USAGE);
+const startMs = Date.now();
+const untilMs = flags.minutes && startMs + positive("minutes", flags.minutes, USAGE) * 60_000;
+const missing = whatIsMissing();
+if (missing) misused(`The lifecycle test cannot run: ${missing}`, USAGE);
+
+const underTest = process.env["HOLDFAST_UNDER_TEST"];
+const covered = new Set<string>();
+
+function planOf(seed: number): Plan {
+  if (flags.coverage && existsSync(flags.coverage)) {
+    for (const pair of readFileSync(flags.coverage, "utf8").split("\n")) covered.add(pair);
+  }
+  const random = new Prng(seed);
+  const chosen = {
+    ...(program && { program }),
+    ...(members && { members }),
+    ...(features && { features }),
+  };
+  const setups = Array.from({ length: 200 }, () => ({ ...randomSetup(random), ...chosen })).map(
+    (setup) => ({ ...setup, features: [...new Set([...setup.features, ...forced])] }),
+  );
+  const candidates = setups.filter(isPossible).slice(0, 8);
+  if (candidates.length === 0) misused("no cluster can have this start and these features", USAGE);
+  // Only features are compared, or a program that has few would never be chosen.
+  const alike = candidates.filter((setup) => setup.program === candidates[0]!.program);
+  return {
+    seed,
+    setup: mostNovel(alike, featurePairs, covered),
+    steps: steps ?? Array.from({ length: STEPS_PER_SEED }, () => "random"),
+    covered: [...covered],
+    ...(untilMs && { untilMs }),
+  };
+}
+
+function follow({ step, command, note, passed, pairs = [] }: Event): void {
+  const seconds = `${Math.round((Date.now() - startMs) / 1_000)} s`.padStart(8);
+  if (step) console.log(`${seconds}  ${step}`);
+  if (command && flags.verbose) console.log(`${seconds}    ${command}`);
+  if (note && flags.verbose) console.log(`${seconds}      ${note}`);
+  if (passed?.codes.length) console.log(`${seconds}    health named ${passed.codes.join(", ")}`);
+  for (const pair of pairs) {
+    if (flags.coverage && !covered.has(pair)) appendFileSync(flags.coverage, `${pair}\n`);
+    covered.add(pair);
+  }
+}
+
+const failures: string[] = [];
+let seed = positive("seed", flags.seed, USAGE);
+do {
+  const plan = planOf(seed);
+  const { setup } = plan;
+  const build = (setup.program === "current" && underTest) || setup.program;
+  console.log(
+    `Seed ${seed}: ${setup.members} member(s) of ${build}, with ${setup.features.join(" ")}`,
+  );
+  const outcome = await runPlan(plan, follow);
+  const skipped = steps?.find((step) => step !== "random" && !outcome.plan.steps.includes(step));
+  if (outcome.failure !== undefined) {
+    console.log(
+      `Seed ${seed} fails the check "${outcome.failure.check}": ${commandOf(outcome.plan)}`,
+    );
+    const reduced = await reduce(outcome, runsMax);
+    console.log(`\n${reportOf(reduced)}\n`);
+    failures.push(`${outcome.failure.check}: ${commandOf(reduced.plan)}`);
+  } else if (skipped !== undefined) {
+    const forms = formsOf(skipped.split("=")[0]!, setup).join(" ") || "none";
+    console.log(
+      `The step ${skipped} was left out, since the cluster lacks a feature or members for it, or it is mistyped.`,
+    );
+    console.log(`Its forms for this cluster: ${forms}`);
+    failures.push(`${skipped} was not possible`);
+  } else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
+  seed += 1;
+} while (untilMs && Date.now() < untilMs);
+
+if (untilMs) console.log(coverageReport(covered));
+console.log([`Failed seeds: ${failures.length}`, ...failures].join("\n  "));
+process.exit(failures.length === 0 ? 0 : 1);

@@ -1,0 +1,245 @@
+/** The manual's procedures after the loss of most hosts or all, for steps.ts. */
+import type { Finding } from "#runbook";
+import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import type { Mishap } from "./checks.ts";
+import { flagsOf, has } from "./features.ts";
+import { command } from "./manual.ts";
+import { deleteBackups } from "./mishaps.ts";
+import {
+  bootstrapFlags,
+  forgetBootstrap,
+  join,
+  joinAsReplica,
+  NOT_YET,
+  remove,
+} from "./procedures.ts";
+import { Violation } from "./shell.ts";
+import type { Site } from "./site.ts";
+
+/** These hosts lose their disks, and the cluster is gone. */
+async function loseAll(site: Site, safeWrites: number, hosts = site.machines): Promise<void> {
+  await site.sh(...hosts.map((host) => `host wipe h${host}`));
+  await site.application.pause();
+  site.application.mayHaveLost(safeWrites);
+  site.token += 1;
+}
+
+/** Without agents, a new cluster knows no replicas. The function adds them again, without data. */
+function setReplicasAside(site: Site): () => Promise<void> {
+  const replicas = has(site, "fleet") ? [] : site.replicas.splice(0);
+  return async () => {
+    for (const host of replicas) {
+      await site.sh(`host wipe h${host}`);
+      site.replicas.push(host);
+      await joinAsReplica(site, host);
+    }
+  };
+}
+
+/** Runs a restore, which needs an empty directory again if it was killed. */
+async function restore(site: Site, host: number, restoration: string): Promise<void> {
+  await site.resumable(restoration, 1, `host wipe h${host}`);
+}
+
+/** A runbook from before the migration restores with etcd's tool. */
+export async function restoreByEtcdutl(site: Site): Promise<void> {
+  const read = `curl -s ${site.url(site.hosts[0]!, 2379)}/version | grep -o 'incarnation":"[^"]*'`;
+  const before = await site.until(read);
+  await restoreSnapshot(site, etcdBinaries().etcdutl);
+  if ((await site.until(read)) !== before) return;
+  throw new Violation("a restore begins a new incarnation", before);
+}
+
+export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promise<void> {
+  const safeWrites = site.application.writes - 1;
+  const first = site.hosts[0]!;
+  const endpoint = site.endpoints([first]);
+  // The read makes sure that this member has applied the acknowledged writes.
+  await site.sh(
+    `${endpoint} holdfast ctl get /probe`,
+    `${endpoint} ${command("backup.md: Take a snapshot", "snapshot save")}`,
+  );
+  await loseAll(site, Math.max(0, safeWrites));
+  const addReplicas = setReplicasAside(site);
+  const token = { "restored-1": `token-${site.token}` };
+  if (has(site, "fleet")) {
+    const restoration = command("restore.md: Restore a fleet to an earlier state", "restore", {
+      "--from s3://my-backups/prod --to-revision 300450":
+        "snap.db --bump-revision 1000000000 --mark-compacted",
+      "/var/lib/holdfast": site.directories(first),
+      "$(hostname)": `h${first}`,
+      $url: site.url(first, 2380),
+      ...token,
+    });
+    await restore(site, first, restoration);
+    await site.start([first]);
+  } else {
+    for (const host of site.hosts) {
+      const restoration = command("restore.md: Restore from a snapshot", "restore", {
+        "holdfast utl": tool,
+        "--name m1": `--name h${host}`,
+        "m1.etcd": site.directories(host),
+        "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380":
+          site.initialCluster,
+        "urls http://10.0.0.1:2380": `urls ${site.url(host, 2380)}`,
+        ...token,
+      });
+      await restore(site, host, restoration);
+    }
+  }
+  await site.start(site.machines);
+  await site.reconnectApplication();
+  await addReplicas();
+}
+
+/** Starts a cluster of one on the data that is ready on `first`, and adds the rest. */
+export async function rebuild(site: Site, first: number, add = join): Promise<void> {
+  const addReplicas = setReplicasAside(site);
+  const rest = site.hosts.filter((host) => host !== first);
+  site.hosts = [first];
+  await site.start([first]);
+  await site.setEndpoints();
+  await site.reconnectApplication();
+  for (const host of rest) {
+    site.hosts = [...site.hosts, host].sort((a, b) => a - b);
+    await add(site, host);
+  }
+  await addReplicas();
+}
+
+/** One host stops, and the others back up newer writes. Returns how many writes they have saved. */
+async function leaveBehind(site: Site, stale: number): Promise<number> {
+  await site.sh(`host stop h${stale}`);
+  await site.sleep(8);
+  const safeWrites = site.application.writes - 1;
+  const other = site.hosts.find((host) => host !== stale)!;
+  const revision = await remove(site, "/probe");
+  const from = `--from h${other}/backup-disk/backups --identity key.txt`;
+  await site.until(`holdfast utl backup verify ${from} --to-revision ${revision}`);
+  return safeWrites;
+}
+
+export async function restoreBackups(site: Site, variant: string): Promise<void> {
+  const first = site.hosts[0]!;
+  const safeWrites = variant === "stale-host" ? await leaveBehind(site, first) : site.safeWrites;
+  const lost = variant === "standby-runs" ? site.servers : site.machines;
+  await loseAll(site, safeWrites, lost);
+  if (!has(site, "fleet")) {
+    const restoration = command("restore.md: Restore from scheduled backups", "restore", {
+      "--from /backup/holdfast": site.backups,
+      m1: `h${first}`,
+      "restored.etcd": site.directories(first),
+      "http://10.0.0.1:2380": site.url(first, 2380),
+      "restored-2": `token-${site.token}`,
+    });
+    await restore(site, first, restoration);
+    return await rebuild(site, first);
+  }
+  const from = `--initial-restore-from=${flagsOf(site, first).get("backup-location")}`;
+  const flags = `${from} --initial-restore-identity=../key.txt`;
+  for (const host of lost) {
+    await site.configure(
+      host,
+      site.hosts.includes(host) ? `${bootstrapFlags(site)} ${flags}` : flags,
+    );
+  }
+  await site.sh(...lost.map((host) => `host start h${host}`));
+  for (const host of site.machines) await site.ready(host);
+  await forgetBootstrap(site);
+  await site.reconnectApplication();
+}
+
+export async function recoverByAgent(site: Site, survivor: number, section: string) {
+  const recovery = command(section, "disaster");
+  const onSurvivor = `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`;
+  const isInterrupted = site.interruption !== undefined;
+  await site.resumable(onSurvivor, 3).catch((error: Error) => {
+    // The agent finishes a recovery without the command that began it.
+    if (!isInterrupted || !/already running|has a leader/.test(error.message)) throw error;
+  });
+}
+
+/** Waits until the returning hosts have joined, and gives up their last writes if `health` asks. */
+export async function takeBack(site: Site, survivor: number, hosts: readonly number[]) {
+  const ask = `${site.endpoints([survivor])} holdfast`;
+  const choose = `host run h${survivor} holdfast disaster ${site.directories(survivor)} --yes`;
+  for (const host of hosts) {
+    await site.until(
+      `{ ${ask} health | grep -q 'two histories' && ${choose}; ` +
+        `${ask} ctl fleet status | grep -qE '^\\W*h${host} .*(leader|voter|replica|standby) .*healthy'; }`,
+    );
+  }
+}
+
+export async function recoverStopped(site: Site, survivor: number): Promise<void> {
+  const own = { "/var/lib/holdfast": site.directories(survivor) };
+  await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
+}
+
+/** All hosts but one are lost. If they return, they have their old disks. */
+export async function recover(
+  site: Site,
+  survivor: number,
+  variant: string,
+): Promise<Mishap | void> {
+  const isReturn = variant === "hosts-return";
+  const lost = site.servers.filter((host) => host !== survivor);
+  await site.sh(...lost.map((host) => `host ${isReturn ? "kill" : "wipe"} h${host}`));
+  await site.application.pause();
+  site.application.mayHaveLost(site.safeWrites);
+  if (has(site, "fleet")) {
+    await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
+    await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
+    for (const host of lost) await site.configure(host);
+    await site.sh(...lost.map((host) => `host start h${host}`));
+    if (isReturn) await takeBack(site, survivor, lost);
+    for (const host of lost) await site.ready(host);
+    return await site.reconnectApplication();
+  }
+  await site.sh(`host stop h${survivor}`);
+  await recoverStopped(site, survivor);
+  if (variant === "empty-hosts-return") {
+    await site.start([survivor]);
+    await site.sh(...lost.map((host) => `host start h${host} may-exit`));
+    for (const host of lost) await site.until(`grep -q 'runs the recovered' h${host}/log`);
+    await site.sh(`host stop h${survivor}`, ...lost.map((host) => `host wipe h${host}`));
+  }
+  if (!isReturn) return await rebuild(site, survivor);
+
+  await site.start([survivor]);
+  await site.start(lost);
+  return {
+    codes: ["incarnation-conflict"],
+    byHand: ([finding]) => rejoin(site, survivor, finding!),
+  };
+}
+
+/** What `incarnation-conflict` says to type for each other host, to keep the survivor's data. */
+export function adviceToKeep(site: Site, survivor: number, { action, problem }: Finding) {
+  const keeps = new RegExp(`^to keep the data of (h\\d+, )*h${survivor},`);
+  const choice = action.split("; ").find((each) => keeps.test(each)) ?? "";
+  const [flags] = /(--replica )?--join-incarnation=\w+/.exec(choice) ?? [];
+  if (flags === undefined) throw new Violation("the advice can be followed", action);
+  const [add] = /holdfast ctl member add[^`]*/.exec(choice) ?? [];
+  return {
+    async join(host: number): Promise<void> {
+      const own = add?.replace("NAME", `h${host}`).replace("ITS_PEER_URLS", site.url(host, 2380));
+      if (own !== undefined) await site.retry(own, NOT_YET);
+      await site.start([host], `--replica= ${flags}`);
+      await site.configure(host);
+      await site.setEndpoints();
+    },
+    /** quorum-loss.md asks for this. */
+    async deleteOldBackups(): Promise<void> {
+      const old = problem.match(/\b[0-9a-f]{16}\b/g)!.find((id) => !flags.endsWith(id));
+      if (has(site, "directory", "bucket")) await deleteBackups(site, old!);
+    },
+  };
+}
+
+async function rejoin(site: Site, survivor: number, finding: Finding): Promise<void> {
+  const advice = adviceToKeep(site, survivor, finding);
+  await site.sh(...site.servers.flatMap((host) => (host === survivor ? [] : `host stop h${host}`)));
+  await rebuild(site, survivor, (_, host) => advice.join(host));
+  await advice.deleteOldBackups();
+}

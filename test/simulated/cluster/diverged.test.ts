@@ -1,0 +1,203 @@
+/** Two rolled-back members run as a cluster before the intact third returns. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { prove } from "../../support/fixtures/proof.ts";
+import { SimulatedCluster } from "./harness.ts";
+import type { ClusterNode, StartOptions } from "./node.ts";
+import { observe } from "./observer.ts";
+
+const WATERMARKS = "/data/member.etcd/member/floors";
+
+/** The rolled-back members elect a leader, but take no write. */
+async function diverged() {
+  const cluster = await SimulatedCluster.start({
+    seed: 2,
+    size: 3,
+    settings: { logSegmentBytes: 65_536 },
+  });
+  // Disable the safety checks: this test makes the members' histories diverge on purpose.
+  cluster.invariants.check = () => undefined;
+  const [intact, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  const restart = (node: ClusterNode, options: StartOptions = {}) => {
+    node.crash();
+    return cluster.settled(node.start(options));
+  };
+  const reports = (node: ClusterNode, state: string) =>
+    cluster.until(() => node.member?.findings()[0]?.state === state, `${node.host}: ${state}`);
+  await cluster.run(1_500);
+  const images = others.map((node) => ({ node, image: node.image() }));
+  for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
+  await cluster.run(1_500);
+  intact.crash();
+  for (const { node, image } of images) node.putBack(image);
+  for (const node of others) await restart(node);
+  await cluster.untilLeader();
+  await cluster.run(1_500);
+  await restart(intact);
+  for (const node of others) await reports(node, "rolled-back-no-quorum");
+  await restart(others[0], { acceptsRollback: true });
+  await reports(intact, "diverged-no-quorum");
+  return { cluster, intact, others, restart };
+}
+
+test("diverged cluster: the suggested command to keep the intact member's data works", async () => {
+  const { cluster, intact, others, restart } = await diverged();
+  await prove(observe(cluster, [intact]), "diverged-no-quorum", {
+    says: /stop the others and restart m1 once with --force-new-cluster/,
+    remedy() {
+      for (const node of others) node.crash();
+      return restart(intact, { forceNewCluster: true });
+    },
+  });
+  assert.deepEqual([await cluster.get("old"), await cluster.get("new")], ["4", undefined]);
+  await cluster.close();
+});
+
+test("diverged cluster: the suggested command to keep the other members' data works", async () => {
+  const { cluster, intact, others, restart } = await diverged();
+  const { id } = intact;
+  await restart(others[1], { acceptsRollback: true });
+  await cluster.put("new", "1");
+  await cluster.until(() => stateOf(intact) === "diverged", "the intact member's report");
+  assert.equal(intact.id, id, "the flag on other members does not give up its writes");
+  await restart(intact, { acceptsRollback: true });
+  const isBack = () => intact.member?.id !== id && intact.member?.isLearner === false;
+  await cluster.until(() => isBack() && intact.running.leader !== 0n, "the replacement");
+  assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "1");
+  await cluster.close();
+});
+
+/** Two of three members roll back to old disks, then outgrow the third's log while it is down. */
+async function outgrown(
+  seed: number,
+  { hasWatermarks = true, takesWrites = true, hasSnapshots = hasWatermarks, hasWal = true } = {},
+) {
+  const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
+  const cluster = await SimulatedCluster.start({
+    seed,
+    size: 3,
+    ...(hasSnapshots && { settings }),
+  });
+  cluster.invariants.check = () => undefined;
+  await cluster.untilLeader();
+  const intact = cluster.followers()[0] as ClusterNode;
+  const others = cluster.nodes.filter((node) => node !== intact);
+  const restart = (node: ClusterNode, options: StartOptions = {}) => {
+    node.crash();
+    return cluster.settled(node.start(options));
+  };
+  await cluster.run(1_500);
+  const images = others.map((node) => ({ node, image: node.image() }));
+  for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
+  await cluster.run(1_500);
+  await cluster.settled(intact.stop());
+  // Without the intact member's record of its peers' progress, only Raft can notice the conflict.
+  if (!hasWatermarks) await cluster.settled(intact.disk.remove(WATERMARKS));
+  if (!hasWal) await cluster.settled(intact.disk.remove("/data/member.etcd/member/wal"));
+  for (const { node, image } of images) node.putBack(image);
+  for (let round = 0; round < (takesWrites ? 2 : 12); round += 1) {
+    for (const node of others) await restart(node);
+    await cluster.untilLeader();
+    await cluster.run(500);
+    for (let count = 0; takesWrites && count < 30; count += 1)
+      await cluster.put("new", String(count));
+  }
+  const { id } = await cluster.settled(intact.start());
+  await cluster.run(20_000);
+  assert.equal(intact.id, id, "the intact member is not replaced");
+  const { store } = intact.running.core.state.current;
+  assert.equal(
+    store.currentRevision,
+    hasWal ? 6 : 1,
+    "it keeps its five writes, and takes none of the others'",
+  );
+  const isReplaced = () => intact.member?.id !== id && intact.member?.isLearner === false;
+  const rejoined = () =>
+    cluster.until(() => isReplaced() && intact.running.leader !== 0n, "the replacement");
+  return { cluster, intact, others, restart, rejoined };
+}
+
+const stateOf = ({ running }: ClusterNode) => running.findings()[0]?.state;
+
+test("rollback of a majority: it writes past the intact member's log → it goes on serving, and that member's data can be kept", async () => {
+  const { cluster, intact, others, restart } = await outgrown(3);
+  await cluster.settled(cluster.putOn(others[0], "new", "30"));
+  assert.equal(stateOf(intact), "diverged");
+  assert.match(
+    intact.running.findings()[0].problem,
+    /holds 5 writes that the others lack, and they held 60/,
+  );
+  for (const node of others) node.crash();
+  await restart(intact, { forceNewCluster: true });
+  assert.deepEqual([await cluster.get("old"), await cluster.get("new")], ["4", undefined]);
+  await cluster.close();
+});
+
+test("rollback of a majority: it has taken no write → it stops, until the operator accepts the rollback on every member", async () => {
+  const { cluster, intact, others, restart, rejoined } = await outgrown(4, { takesWrites: false });
+  assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
+  await prove(observe(cluster), "rolled-back-forked", {
+    says: /restart each member that reports one once with --accept-rollback/,
+    async remedy() {
+      for (const node of [...others, intact]) await restart(node, { acceptsRollback: true });
+    },
+  });
+  await rejoined();
+  for (const node of cluster.nodes) {
+    assert.equal(await cluster.settled(cluster.getOn(node, "old")), undefined);
+  }
+  await cluster.close();
+});
+
+test("rollback of a majority: no peer remembers its later state → the intact member waits, also after a restart, until the operator decides", async () => {
+  const { cluster, intact, restart, rejoined } = await outgrown(5, { hasWatermarks: false });
+  assert.equal(stateOf(intact), "diverged");
+  await restart(intact);
+  await cluster.run(10_000);
+  assert.equal(stateOf(intact), "diverged");
+  await prove(observe(cluster), "diverged", {
+    says: /to keep theirs, restart m\d once with --accept-rollback/,
+    remedy: () => restart(intact, { acceptsRollback: true }),
+  });
+  await rejoined();
+  assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "29");
+  await cluster.close();
+});
+
+test("rollback of a majority: only its snapshot shows what it lacks → the intact member keeps its store", async () => {
+  const { cluster, intact } = await outgrown(6, {
+    hasWatermarks: false,
+    takesWrites: false,
+    hasSnapshots: true,
+  });
+  assert.equal(stateOf(intact), "diverged");
+  await cluster.close();
+});
+
+test("forced cluster: the majority was only cut off, and has written since → it ignores its removal, and the fork is reported", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 7, size: 3 });
+  cluster.invariants.check = () => undefined;
+  await cluster.put("old", "1");
+  const [forced, ...others] = [...cluster.followers(), await cluster.untilLeader()];
+  await cluster.run(1_500);
+  forced.crash();
+  await cluster.put("new", "1");
+  for (const node of others) await cluster.settled(node.stop());
+  await cluster.settled(forced.start({ forceNewCluster: true }));
+  for (const node of others) await cluster.settled(node.start());
+  await cluster.run(10_000);
+  for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "new")), "1");
+  await prove(observe(cluster, [forced]), "history-fork", {
+    says: /stop the members of the side to give up/,
+    remedy() {
+      for (const node of others) node.crash();
+    },
+  });
+  await cluster.close();
+});
+
+test("rollback of a majority: the intact member has also lost its WAL → it is not replaced unasked", async () => {
+  const { cluster, intact } = await outgrown(8, { hasWal: false });
+  assert.equal(stateOf(intact), "diverged");
+  await cluster.close();
+});

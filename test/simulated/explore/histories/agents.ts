@@ -1,0 +1,135 @@
+/** Carries out what the shipped `nextStep` tells an agent, as src/cluster/fleet/agent.ts does. */
+import { permitWithoutData } from "#lineage";
+import { decideHost } from "../../../../src/cluster/fleet/host/decide.ts";
+import { type HostStep, nextStep } from "../../../../src/cluster/fleet/host/next-step.ts";
+import type { HostReport } from "../../../../src/cluster/fleet/report.ts";
+import { isOneCluster, newCluster } from "./log.ts";
+import { checkLeaving, checkStop, removedBy } from "./promises.ts";
+import { isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
+import { hostReport, hostReports, otherAgents } from "./reports.ts";
+import {
+  changed,
+  emptied,
+  hasData,
+  type Holder,
+  type Host,
+  type Move,
+  replaced,
+  started,
+} from "./world.ts";
+
+type Reports = readonly [HostReport, ...HostReport[]];
+
+function stepOf({ release, pledge }: Host, [self, ...others]: Reports): HostStep {
+  if (release === "current")
+    return nextStep(self, others, (side) => decideHost(self, side, pledge));
+  const decision = decideHost(self, others, pledge);
+  const leave = { kind: "leave", permit: permitWithoutData() } as const;
+  if (decision.kind === "retire" || self.isRemoved) return { ...leave, reason: "removed" };
+  if (decision.kind === "give-up-copy") return { ...leave, reason: "copy" };
+  return decision.kind === "enter" && self.hasData ? { ...leave, reason: "disaster" } : decision;
+}
+
+function withoutLineage(report: HostReport): HostReport {
+  return report.lineage ? { ...report, lineage: undefined, omitsLineage: true } : report;
+}
+
+export function agentMoves(sight: Sight, host: Host, reports = hostReports(sight, host)): Move[] {
+  const step = stepOf(host, reports);
+  if (step.kind === "inspect") return agentMoves(sight, host);
+  return hasData(host) ? withData(sight, host, step) : whileEmpty(sight, host, step);
+}
+
+/** The agent's first step after a crash, when it has not read its lineage yet. */
+export function restartMoves({ hosts }: Sight, host: Holder): Move[] {
+  const stopped = changed(host, { state: "stopped" });
+  const sight = sightOf(replaced(hosts, [stopped]));
+  const [self, ...others] = hostReports(sight, stopped);
+  const [move = { text: `${host.name} waits`, hosts: [stopped] }] = agentMoves(sight, stopped, [
+    withoutLineage(self),
+    ...others,
+  ]);
+  return [{ ...move, text: `after a crash, ${move.text}` }];
+}
+
+/** The agent's steps if its reports of the others are one entry old, or omit the lineage. */
+export function staleMoves(sight: Sight, host: Holder): Move[] {
+  const earlier = (other: Host): HostReport => {
+    if (!hasData(other)) return hostReport(sight, other);
+    const { log, id, upgradedAt } = other.data;
+    const wasMember = log !== upgradedAt && log.parent?.seats.some((seat) => seat.id === id);
+    return hostReport(sight, wasMember ? changed(other, { log: log.parent! }) : other);
+  };
+  // An agent asks for no lineage from a fellow member that had the same leader at the last poll.
+  const brief = (other: Host): HostReport => {
+    const { log, id } = host.data;
+    const isFellow = log.seats.some((seat) => seat.host === other.name && seat.id !== id);
+    const report = hostReport(sight, other);
+    return isFellow || !isRunning(other) ? withoutLineage(report) : report;
+  };
+  return Object.entries({ "old reports": earlier, "reports without lineages": brief }).flatMap(
+    ([what, report]) =>
+      agentMoves(sight, host, [
+        hostReport(sight, host),
+        ...otherAgents(sight, host).map(report),
+      ]).map((move) => ({ ...move, text: `on ${what}, ${move.text}` })),
+  );
+}
+
+function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
+  const move = (text: string, next: Host, loss?: string): Move[] => [
+    { text: `${host.name} ${text}`, hosts: [next], breach: loss ?? checkStop(sight, host, next) },
+  ];
+  switch (step.kind) {
+    case "resume":
+      return move("starts its member", changed(host, { state: "running" }));
+    case "suspend":
+      return move("stops as a copy", changed(host, { state: "stopped" }));
+    case "stop-removed":
+      return move("stops as removed", removedBy(host, heirsOf(sight, host, "removed")));
+    case "set-replaced": {
+      const state = host.data.state === "removed" ? "removed" : "stopped";
+      const text = step.by === undefined ? "is no longer replaced" : "stops as replaced";
+      return move(text, changed(host, { state, replacedBy: step.by }));
+    }
+    case "leave": {
+      const loss = checkLeaving(host, heirsOf(sight, host, step.reason), step.reason);
+      return move(`moves its data aside (${step.reason})`, emptied(host), loss);
+    }
+    case "none":
+    case "wait":
+      return [];
+    default:
+      throw new Error(`a host with data is told to ${step.kind}`);
+  }
+}
+
+/** The members of the side that `host` gives way to. */
+function heirsOf(sight: Sight, host: Holder, reason: string): Holder[] {
+  const { id, log, replacedBy } = host.data;
+  return sight.hosts.filter(isRunning).filter((other) => {
+    const theirs = other.data.log;
+    if (other === host) return false;
+    if (reason === "removed")
+      return isOneCluster(log, theirs) && theirs.seats.every((seat) => seat.id !== id);
+    if (quorumOf(sight, other) === undefined) return false;
+    if (reason === "copy") return isOneCluster(log, theirs);
+    return replacedBy === undefined
+      ? !isOneCluster(log, theirs)
+      : replacedBy.id === theirs.cluster.id;
+  });
+}
+
+/** A standby has nothing to lose, so it is only an empty host that any leader may add. */
+function whileEmpty(sight: Sight, host: Host, step: HostStep): Move[] {
+  const { name, ticket } = host;
+  if (step.kind === "pledge") {
+    const text = `${name} pledges itself to ${step.pledge?.name ?? "nobody"}`;
+    return [{ text, hosts: [{ ...host, pledge: step.pledge, ticket: ticket + 1 }] }];
+  }
+  if (step.kind !== "bootstrap") return [];
+  const id = `b${name}${ticket}`;
+  const log = newCluster(id, id, [{ id, host: name, isLearner: false }]);
+  const breach = sight.hosts.some(hasData) ? "a cluster is created beside data" : undefined;
+  return [{ text: `${name} creates a cluster`, hosts: [started(host, log, id)], breach }];
+}

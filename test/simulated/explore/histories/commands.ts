@@ -1,0 +1,217 @@
+/** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
+import { DataDirectoryError } from "#datadir";
+import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
+import { permitToRestore } from "../../../../src/cluster/backup/restore-permit.ts";
+import { chooseHistory } from "../../../../src/cluster/backup/succession.ts";
+import { choiceOf } from "../../../../src/cluster/fleet/choice.ts";
+import { checkDisaster } from "../../../../src/cluster/fleet/disaster-check.ts";
+import {
+  readRecord,
+  recordAfterDisaster,
+  replacing,
+} from "../../../../src/cluster/fleet/record.ts";
+import { permitToForce } from "../../../../src/cluster/member/startup/force-check.ts";
+import { planJoinIncarnation } from "../../../../src/cluster/member/startup/join-incarnation.ts";
+import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
+import { append, covers, isOneCluster, lineageOf, type Log, REVISION_BUMP } from "./log.ts";
+import { peersOf, replacement } from "./members.ts";
+import { areSeparate, isBeyondComparison } from "./promises.ts";
+import { commit, isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
+import { backupOf, hostReports, lineageOn, otherAgents, peerReport } from "./reports.ts";
+import {
+  CLIENT_WRITES,
+  emptied,
+  hasData,
+  type Holder,
+  type Host,
+  type Move,
+  nextBit,
+  started,
+  type World,
+} from "./world.ts";
+
+/** The truth after an operator was shown `losers`, and chose `log`. */
+function chosen(world: World, log: Log, losers: readonly Log[]): Partial<Log> {
+  const others = losers.filter((one) => !isOneCluster(one, log));
+  return {
+    writes: log.writes | nextBit(world, "mishaps"),
+    givenUp:
+      losers.reduce((bits, one) => bits | one.writes | one.givenUp, log.givenUp) & ~log.writes,
+    replaced: [...new Set([...log.replaced, ...others.map(({ cluster }) => cluster.incarnation)])],
+  };
+}
+
+function aloneIn(id: string, { name }: Host): Partial<Log> {
+  return {
+    cluster: { id, incarnation: id },
+    seats: [{ id, host: name, isLearner: false }],
+    removed: [],
+  };
+}
+
+/** `holdfast disaster` through the agent. The operator was shown whatever its text names. */
+export function disaster(world: World, sight: Sight, host: Holder): Move[] {
+  const { log, upgradedAt } = host.data;
+  const quorum = quorumOf(sight, host);
+  const isGated = host.release === "current";
+  // The command waits until a follower has caught up.
+  if (quorum !== undefined && (!isGated || quorum[0].data.log !== log)) return [];
+  const reports = hostReports(sight, host);
+  const backups = isGated ? world.backups.map(backupOf) : [];
+  const { plan, text } = checkDisaster(reports, 0, backups);
+  if (plan === undefined) return [];
+  const others = otherAgents(sight, host).filter(hasData);
+  const shown = [
+    ...others
+      .filter(({ name }) => new RegExp(`^  ${name}\\b`, "m").test(text))
+      .map(({ data }) => data.log),
+    ...backups.filter(({ name }) => text.includes(`backups in ${name} `)).map((one) => one.log),
+  ];
+  const truth = chosen(world, log, shown);
+  if (plan.kind === "keep") {
+    const { waived, replaces } = choiceOf(reports[0], plan);
+    const record = replacing(log.record, replaces);
+    const hosts = commit(quorum!, { ...truth, record, entry: { kind: "choice", waived } });
+    return [{ text: `disaster on ${host.name} keeps its cluster`, hosts }];
+  }
+  const id = `d${world.used.mishaps}`;
+  const recovery = { ...plan, incarnation: id, at: "", memberId: host.data.id, zones: [] };
+  const next = append(log, {
+    ...truth,
+    ...aloneIn(id, host),
+    ...(plan.isCopy ? { family: id } : { replaced: [...truth.replaced!, log.cluster.incarnation] }),
+    entry: { kind: "new-history", waived: permitByConsent(lineageOn(host), plan.shown).waived },
+    term: log.term + 1,
+    revision: log.revision + REVISION_BUMP,
+    record: readRecord(recordAfterDisaster(JSON.stringify(log.record), log.cluster, recovery), id),
+  });
+  const isMissed = (one: Log): boolean => one.family === next.family && !covers(next, one);
+  let breach: string | undefined;
+  if (world.backups.some(isMissed)) breach = "disaster is silent about newer backups";
+  const unnamed = sight.hosts
+    .filter(isRunning)
+    .filter(({ name, hasAgent }) => !hasAgent && !text.includes(urlsOf(name).join()));
+  if (
+    [...others, ...unnamed].some(
+      (one) => isMissed(one.data.log) && !areSeparate(host, one) && !isBeyondComparison(host, one),
+    )
+  )
+    breach = "disaster is silent about a host's writes";
+  const what = plan.isCopy ? "makes a separate cluster" : "recovers";
+  return [
+    {
+      text: `disaster on ${host.name} ${what}`,
+      hosts: [started(host, next, id, upgradedAt)],
+      breach,
+    },
+  ];
+}
+
+/** Restores on a new disk: unattended, and of each backup that an operator could name. */
+export function restores(world: World, host: Host): Move[] {
+  const all = world.backups.map(backupOf);
+  const restore = (log: Log, isNamed: boolean): Move => {
+    const { permit, leftOut } = permitToRestore(lineageOf(log), all, isNamed);
+    const shown = all.filter(({ name }) => isNamed && leftOut.some((one) => one.name === name));
+    const id = `e${world.used.mishaps}`;
+    const next = append(log, {
+      ...chosen(
+        world,
+        log,
+        shown.map((one) => one.log),
+      ),
+      ...aloneIn(id, host),
+      ...{
+        index: 1,
+        term: 1,
+        revision: log.revision + REVISION_BUMP,
+        replaced: [],
+        restoredAs: id,
+      },
+      entry: { kind: "new-history", waived: permit.waived },
+      record: readRecord(undefined, id),
+    });
+    const isLost = (one: Log): boolean =>
+      (one.writes & ~next.writes & ~next.givenUp & CLIENT_WRITES) !== 0;
+    return {
+      text: `${host.name} restores revision ${log.revision} ${isNamed ? "by name" : "unattended"}`,
+      hosts: [started(host, next, id)],
+      breach: world.backups.some(isLost) ? "a write is lost (restore)" : undefined,
+    };
+  };
+  const newest = chooseHistory(all).chosen;
+  return all.map((one) => restore(one.log, one !== newest));
+}
+
+export function forceNewCluster({ hosts }: Sight, host: Holder): Move[] {
+  const { log, id, upgradedAt } = host.data;
+  const sight = sightOf(hosts.filter((one) => one !== host));
+  const peers = peersOf(sight, host);
+  if (peers.some((peer) => quorumOf(sight, peer))) return [];
+  const own = lineageOn(host) ?? {
+    ...EMPTY_LINEAGE,
+    unnamedUpTo: log.index,
+    revision: log.revision,
+  };
+  const permit = permitToForce(
+    { ...log.cluster, own },
+    peers.map((peer) => peerReport(sight, peer)),
+  );
+  if (permit instanceof DataDirectoryError) return [];
+  const next = append(log, {
+    seats: [{ id, host: host.name, isLearner: false }],
+    replaced: [log.cluster.incarnation],
+    removed: [...log.removed, ...log.seats.map((seat) => seat.id).filter((one) => one !== id)],
+  });
+  const isSilent = peers.some(
+    (peer) => !covers(log, peer.data.log) && !isBeyondComparison(host, peer),
+  );
+  return [
+    {
+      text: `${host.name} starts with --force-new-cluster`,
+      hosts: [started(host, next, id, upgradedAt)],
+      breach: isSilent ? "--force-new-cluster ignores a running member's writes" : undefined,
+    },
+  ];
+}
+
+export function acceptRollback(sight: Sight, host: Holder): Move[] {
+  if (!host.data.isQuarantined) return [];
+  return peersOf(sight, host)
+    .filter((peer) => quorumOf(sight, peer)?.[0] === peer && lists(peer, host))
+    .flatMap((leader) => replacement(host, leader, true));
+}
+
+/** The flag is the operator's consent to give up all that the member has. */
+export function joinIncarnation(sight: Sight, host: Holder): Move[] {
+  const {
+    name,
+    data: { log },
+  } = host;
+  const others = sight.hosts.filter(isRunning).filter(({ data }) => !isOneCluster(log, data.log));
+  const reports = others.map((one) => peerReport(sight, one));
+  const self = {
+    name,
+    own: log.cluster.incarnation,
+    hasData: true,
+    lineage: lineageOf(log),
+    peerUrls: urlsOf(name),
+    wallMs: 0,
+  };
+  return others.flatMap(({ data: { log: theirs } }) => {
+    const wanted = theirs.cluster.incarnation;
+    try {
+      const { note, permit } = planJoinIncarnation({ ...self, wanted }, reports);
+      const next =
+        note.recovery === "accept-loss"
+          ? started(host, theirs, note.id.toString(16))
+          : emptied(host);
+      const isPrunable = host.release === "current" && !covers(theirs, log) && !permit.losesWrites;
+      const breach = isPrunable ? "the only copy of a write may be pruned" : undefined;
+      return [{ text: `${name} starts with --join-incarnation=${wanted}`, hosts: [next], breach }];
+    } catch (error) {
+      if (error instanceof DataDirectoryError) return [];
+      throw error;
+    }
+  });
+}

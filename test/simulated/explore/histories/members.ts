@@ -1,0 +1,150 @@
+/** What a running member does by itself when it meets peers, with or without an agent. */
+import { ForkFilter } from "#integrity";
+import { type Lineage, permitToGiveUp } from "#lineage";
+import { emptyRaftMessage, MessageType } from "#wire";
+import { ForkMonitor } from "../../../../src/cluster/member/core/repair/fork-monitor.ts";
+import { clusterToRejoin } from "../../../../src/cluster/member/core/repair/rejoin-choice.ts";
+import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
+import { holds, isOneCluster, isPrefix } from "./log.ts";
+import { isBeyondComparison, checkLeaving, checkStop, removedBy } from "./promises.ts";
+import { isRunning, lists, quorumOf, type Sight } from "./raft.ts";
+import { idOf, lineageOn, peerReport, TOKEN } from "./reports.ts";
+import { changed, emptied, type Holder, type Move } from "./world.ts";
+
+/** The running members of its cluster that `host` dials, or is dialed by. */
+export function peersOf({ hosts }: Sight, host: Holder): Holder[] {
+  return hosts
+    .filter(isRunning)
+    .filter(
+      (other) =>
+        other.data.id !== host.data.id &&
+        isOneCluster(host.data.log, other.data.log) &&
+        (lists(host, other) || lists(other, host)),
+    );
+}
+
+/** Whether the appends of `sender` reach the Raft node of `host` after their handshake. */
+function takesEntries(host: Holder, sender: Holder): boolean {
+  const [own, theirs] = [host, sender].map(lineageOn);
+  if (own === undefined) return true;
+  const ignore = (): void => undefined;
+  const filter = new ForkFilter({
+    showsRollback: () => false,
+    id: 1n,
+    own: () => ({ lineage: own, hasLeader: false }),
+    send: ignore,
+    onFork: ignore,
+  });
+  const history = theirs && JSON.stringify({ lineage: theirs, hasLeader: true });
+  filter.takes({
+    ...emptyRaftMessage(),
+    type: MessageType.HELLO_RESP,
+    ...(history && { history }),
+  });
+  return filter.takes({ ...emptyRaftMessage(), type: MessageType.APP });
+}
+
+function monitorOn(sight: Sight, host: Holder, applied: Lineage): ForkMonitor {
+  const isRemovedMember = (id: bigint): boolean => host.data.log.removed.includes(id.toString(16));
+  return new ForkMonitor({
+    name: host.name,
+    state: {
+      current: { alarmSet: { list: () => [] }, machine: { isRemovedMember, members: () => [] } },
+    },
+    writes: { applied },
+    raft: { isLeader: quorumOf(sight, host)?.[0] === host },
+    settings: { electionTimeoutMs: 1 },
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+  });
+}
+
+function admits(monitor: ForkMonitor, caller: Holder): boolean {
+  const lineage = JSON.stringify(lineageOn(caller));
+  return monitor.admits({
+    id: idOf(caller.data.id),
+    peerUrls: [],
+    incarnation: undefined,
+    lineage,
+  });
+}
+
+/** Whether the health report of a member without an agent shows a fork. */
+export function reportsFork(sight: Sight, host: Holder): boolean {
+  const own = lineageOn(host);
+  if (host.data.isQuarantined || own === undefined) return host.data.isQuarantined === true;
+  const monitor = monitorOn(sight, host, own);
+  for (const peer of peersOf(sight, host))
+    if (admits(monitor, peer) && !takesEntries(host, peer))
+      monitor.met(idOf(peer.data.id), lineageOn(peer)!);
+  return monitor.finding() !== undefined;
+}
+
+export function memberMoves(sight: Sight, host: Holder): Move[] {
+  return [
+    ...peersOf(sight, host).flatMap((peer) => meet(sight, host, peer)),
+    ...rejoin(sight, host),
+  ];
+}
+
+function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
+  const { name, data } = host;
+  const theirs = peer.data.log;
+  if (theirs.removed.includes(data.id) && lists(host, peer)) {
+    const lineage = lineageOn(peer);
+    if (lineage !== undefined && !admits(monitorOn(sight, peer, lineage), host)) return [];
+    const next = removedBy(host, [peer]);
+    const text = `${peer.name} tells ${name} that it was removed`;
+    // Without the gate, the agent moves the data aside at once.
+    if (host.hasAgent && host.release !== "current")
+      return [{ text, hosts: [emptied(host)], breach: checkLeaving(host, [peer], "removed") }];
+    return [{ text, hosts: [next], breach: checkStop(sight, host, next) }];
+  }
+  if (quorumOf(sight, peer)?.[0] !== peer || !lists(peer, host)) return [];
+  if (data.isQuarantined) return replacement(host, peer, false);
+  if (data.log === theirs) return [];
+  const text = `${peer.name} sends entries to ${name}`;
+  if (isPrefix(data.log, theirs))
+    return takesEntries(host, peer)
+      ? []
+      : [{ text, hosts: [], breach: "a host that only lagged is stopped" }];
+  const areForked = !holds(data.log, theirs) && !holds(theirs, data.log);
+  if (areForked && takesEntries(host, peer) && !isBeyondComparison(host, peer))
+    return [{ text, hosts: [], breach: "forked peers exchange entries" }];
+  if (quorumOf(sight, host) !== undefined) return [];
+  return [
+    {
+      text: `${name} finds that its log diverges from that of ${peer.name}`,
+      hosts: [changed(host, { isQuarantined: true })],
+    },
+  ];
+}
+
+/** A quarantined member asks to be replaced. `isAccepted`: it was given --accept-rollback. */
+export function replacement(host: Holder, leader: Holder, isAccepted: boolean): Move[] {
+  const own = lineageOn(host);
+  if (own === undefined && !isAccepted) return [];
+  if (permitToGiveUp(own, lineageOn(leader), isAccepted ? own : undefined) === undefined) return [];
+  const text = `${leader.name} replaces ${host.name}${isAccepted ? ", which has --accept-rollback" : ""}`;
+  const breach = isAccepted ? undefined : checkLeaving(host, [leader], "diverged");
+  return [{ text, hosts: [emptied(host)], breach }];
+}
+
+function rejoin(sight: Sight, host: Holder): Move[] {
+  const { log } = host.data;
+  if (log.writes !== 0) return [];
+  const foreign = sight.hosts.filter(isRunning).filter(({ data }) => !isOneCluster(log, data.log));
+  const self = {
+    ...peerReport(sight, host),
+    tokenId: TOKEN,
+    peerUrls: urlsOf(host.name),
+    memberCount: log.seats.length,
+  };
+  const found = clusterToRejoin(
+    self,
+    foreign.map((one) => peerReport(sight, one)),
+  );
+  if (!found?.members.some(({ name }) => name === host.name)) return [];
+  return [
+    { text: `${host.name} has no data, and rejoins ${found.incarnation}`, hosts: [emptied(host)] },
+  ];
+}

@@ -1,0 +1,136 @@
+/** Everything that counts against the bound on mishaps. Crashes and partitions are unbounded. */
+import { quorumSize } from "#quorum";
+import { decideEmptyStart } from "../../../../src/cluster/member/startup/empty-start.ts";
+import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
+import {
+  acceptRollback,
+  disaster,
+  forceNewCluster,
+  joinIncarnation,
+  restores,
+} from "./commands.ts";
+import { append, newCluster, writeTo } from "./log.ts";
+import { isRunning, lists, type Sight, sightOf } from "./raft.ts";
+import { idOf, peerReport, TOKEN } from "./reports.ts";
+import {
+  changed,
+  emptied,
+  hasData,
+  type Holder,
+  type Host,
+  type Move,
+  names,
+  nextBit,
+  replaced,
+  started,
+  subsetsOf,
+  type World,
+} from "./world.ts";
+
+interface Situation {
+  readonly first: World;
+  readonly world: World;
+  readonly sights: readonly Sight[];
+}
+
+export function seenIn({ hosts }: Sight, move: Move): Move {
+  return { ...move, text: `${move.text} [in reach: ${names(hosts)}]` };
+}
+
+function onAnyHost(
+  { sights }: Situation,
+  hasAgent: boolean,
+  run: (sight: Sight, host: Holder) => Move[],
+): Move[] {
+  return sights.flatMap((sight) =>
+    sight.hosts
+      .filter(hasData)
+      .filter((host) => host.hasAgent === hasAgent)
+      .flatMap((host) => run(sight, host))
+      .map((move) => seenIn(sight, move)),
+  );
+}
+
+function emptyHosts({ hosts }: World): Host[] {
+  return hosts.filter((host) => !hasData(host));
+}
+
+/** A majority without agents loses its disks, and starts with the flags of its first start. */
+function emptyStarts({ first, world }: Situation): Move[] {
+  const members = first.hosts.filter(hasData);
+  const { cluster, seats } = members[0]!.data.log;
+  const log = newCluster(cluster.id, `b${world.used.mishaps}`, seats);
+  return subsetsOf(members)
+    .filter(({ length }) => length === quorumSize(seats.length))
+    .flatMap((wiped) => {
+      const rest = world.hosts
+        .filter(isRunning)
+        .filter(({ name }) => wiped.every((one) => one.name !== name));
+      return [[], ...subsetsOf(rest)].flatMap((peers) => {
+        const reports = peers.map((peer) => peerReport(sightOf(peers), peer));
+        const bootstraps = ({ name, data }: Holder): boolean => {
+          const bootstrap = { clusterId: idOf(cluster.id), id: idOf(data.id), tokenId: TOKEN };
+          return (
+            decideEmptyStart(reports, { peerUrls: urlsOf(name), bootstrap }).kind === "configured"
+          );
+        };
+        if (!wiped.every(bootstraps)) return [];
+        const isListed = peers.some((peer) => wiped.some((one) => lists(peer, one)));
+        return {
+          text: `${names(wiped)} lose their disks and bootstrap, reaching ${names(peers) || "nobody"}`,
+          hosts: wiped.map((host) => started(host, log, host.data.id)),
+          breach: isListed ? "a cluster is created beside data" : undefined,
+        };
+      });
+    });
+}
+
+export type Mishap = keyof typeof MISHAPS;
+export const MISHAPS = {
+  wipe: ({ world }) =>
+    world.hosts
+      .filter(({ data, pledge }) => data ?? pledge)
+      .map((host) => ({ text: `${host.name} loses its disk`, hosts: [emptied(host)] })),
+  rollback: ({ first }) =>
+    subsetsOf(first.hosts.filter(hasData)).map((hosts) => ({
+      text: `${names(hosts)} are rolled back`,
+      hosts: hosts.map((host) => changed(host, {})),
+    })),
+  copy: ({ world }) => {
+    const spares = emptyHosts(world);
+    return subsetsOf(world.hosts.filter(isRunning))
+      .filter(({ length }) => length <= spares.length)
+      .map((sources) => {
+        const hosts = sources.map(({ data }, at) => changed({ ...spares[at]!, data }, {}));
+        return { text: `${names(sources)} are copied to ${names(hosts)}`, hosts };
+      });
+  },
+  "wrong-join": ({ world }) =>
+    emptyHosts(world).map((host) => {
+      const id = `f${world.used.mishaps}`;
+      const empty = newCluster(id, id, [{ id, host: host.name, isLearner: false }]);
+      const log = append(empty, writeTo(empty, nextBit(world, "mishaps")));
+      return {
+        text: `--join leads to another cluster on ${host.name}`,
+        hosts: [started(host, log, id)],
+      };
+    }),
+  upgrade: ({ world }) =>
+    subsetsOf(world.hosts.filter(({ release }) => release === "0.5.0")).map((hosts) => ({
+      text: `${names(hosts)} are upgraded`,
+      hosts: replaced(
+        // The members that start publish themselves, which begins a span as a new term does.
+        world.hosts.map((host) => (hasData(host) ? changed(host, {}) : host)),
+        hosts.map((host) => ({
+          ...(hasData(host) ? changed(host, { upgradedAt: host.data.log }) : host),
+          release: "current",
+        })),
+      ),
+    })),
+  restore: ({ world }) => world.hosts.flatMap((host) => restores(world, host)),
+  disaster: (now) => onAnyHost(now, true, (sight, host) => disaster(now.world, sight, host)),
+  "empty-start": emptyStarts,
+  "force-new-cluster": (now) => onAnyHost(now, false, forceNewCluster),
+  "accept-rollback": (now) => onAnyHost(now, false, acceptRollback),
+  "join-incarnation": (now) => onAnyHost(now, false, joinIncarnation),
+} satisfies Record<string, (now: Situation) => Move[]>;

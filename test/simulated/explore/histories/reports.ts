@@ -1,0 +1,116 @@
+/** What the shipped decisions get to see of hosts and backups. */
+import type { Lineage } from "#lineage";
+import type { PeerMember, PeerReport } from "#peer-api";
+import type { BackupHistory } from "../../../../src/cluster/backup/succession.ts";
+import type { HostReport, MemberReport, MemberRow } from "../../../../src/cluster/fleet/report.ts";
+import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
+import { lineageOf, type Log } from "./log.ts";
+import { isRunning, quorumOf, type Sight } from "./raft.ts";
+import type { Holder, Host } from "./world.ts";
+
+export const TOKEN = "token";
+
+export function idOf(hex: string): bigint {
+  return BigInt(`0x${hex}`);
+}
+
+export function lineageOn({ release, data }: Host): Lineage | undefined {
+  return release === "current" && data ? lineageOf(data.log, data.upgradedAt) : undefined;
+}
+
+function rowsOf({ seats }: Log): MemberRow[] {
+  return seats.map(({ id, host, isLearner }) => {
+    const urls = urlsOf(host);
+    return { id, name: host, peerUrls: urls, clientUrls: urls, isLearner };
+  });
+}
+
+function memberReport(sight: Sight, host: Holder): MemberReport {
+  const { id, log, isQuarantined } = host.data;
+  const leader = quorumOf(sight, host)?.[0].data;
+  return {
+    id,
+    leader: leader?.id,
+    term: (leader?.log ?? log).term,
+    applied: log.index,
+    lastTerm: log.term,
+    lastIndex: log.index,
+    revision: log.revision,
+    isServing: !isQuarantined,
+    hasLostData: isQuarantined,
+    members: rowsOf(log),
+    removed: log.removed,
+    record: log.record,
+  };
+}
+
+export function hostReport(sight: Sight, host: Host): HostReport {
+  const { name, data } = host;
+  const listedAt = data?.log.seats.find(({ id }) => id === data.id)?.host ?? name;
+  const member = isRunning(host) ? memberReport(sight, host) : undefined;
+  const servers = sight.hosts.filter((one) => !one.hasAgent && isRunning(one));
+  return {
+    id: name,
+    name,
+    zone: "",
+    version: host.release,
+    peerUrls: urlsOf(name),
+    boot: name,
+    ticket: name + host.ticket,
+    pledge: host.pledge?.ticket,
+    bootstrapExpect: host.bootstrapExpect,
+    cluster: data?.log.cluster,
+    hasData: data !== undefined,
+    member,
+    stored: data && !member ? { memberId: data.id, peerUrls: urlsOf(listedAt) } : undefined,
+    lineage: lineageOn(host),
+    replacedBy: data?.replacedBy,
+    isRemoved: data?.state === "removed",
+    backups: "none",
+    neighbors: [],
+    servers: servers.flatMap((one) => urlsOf(one.name)),
+    setAside: [],
+  };
+}
+
+export function otherAgents({ hosts }: Sight, self: Host): Host[] {
+  return hosts.filter(({ name, hasAgent }) => hasAgent && name !== self.name);
+}
+
+export function hostReports(sight: Sight, self: Host): [HostReport, ...HostReport[]] {
+  return [
+    hostReport(sight, self),
+    ...otherAgents(sight, self).map((one) => hostReport(sight, one)),
+  ];
+}
+
+export function peerMembers(log: Log): PeerMember[] {
+  return rowsOf(log).map((row) => ({ ...row, id: idOf(row.id) }));
+}
+
+export function peerReport(sight: Sight, host: Holder): PeerReport {
+  const { id, log } = host.data;
+  const leader = quorumOf(sight, host)?.[0].data.id;
+  return {
+    clusterId: idOf(log.cluster.id),
+    id: idOf(id),
+    members: peerMembers(log),
+    isHoldfast: true,
+    leader: idOf(leader ?? "0"),
+    isLeader: leader === id,
+    incarnation: log.cluster.incarnation,
+    data: { keys: 0, revision: log.revision },
+    replacing: [],
+    tokenIds: [TOKEN],
+    lineage: JSON.stringify(lineageOn(host)),
+  };
+}
+
+export function backupOf(log: Log): BackupHistory & { readonly log: Log } {
+  const {
+    serial,
+    cluster: { incarnation },
+    revision,
+  } = log;
+  return { name: `${incarnation}.${serial}`, incarnation, lineage: lineageOf(log), revision, log };
+}

@@ -1,0 +1,255 @@
+/** One host of a simulated fleet: the shipped agent and member on a simulated disk and network. */
+import {
+  Agent,
+  type AgentSettings,
+  type FleetCommand,
+  type HostedMember,
+  NothingToResume,
+  type Start,
+} from "#fleet";
+import { Prng } from "#base";
+import type { Disk, LogFields, Logger } from "#io";
+import { JoinAddresses } from "../../../src/programs/server/agent/join-addresses.ts";
+import { SimulatedProcess } from "#fakes";
+import type { SimulatedCluster } from "../cluster/harness.ts";
+import { type ClusterNode, DATA, type NodeImage } from "../cluster/node.ts";
+
+export interface World {
+  readonly cluster: SimulatedCluster;
+  readonly hosts: readonly SimulatedHost[];
+  readonly settings: Pick<AgentSettings, "size" | "bootstrapExpect" | "deadAfterMs"> &
+    Partial<Pick<AgentSettings, "voterZones">>;
+  /** The peer URLs in the fleet's SRV records; undefined while DNS is down. */
+  srvRecords(from: string): readonly string[] | undefined;
+  /** Called with each decision that a leader logs. */
+  decided?(text: string): void;
+  canReach(from: string, to: string): boolean;
+  breach(text: string): void;
+}
+
+const LATENCY_MS_MAX = 20;
+const DISK_MS_MAX = 30;
+const DNS_PERIOD_MS = 5_000;
+const DNS_LATE_MS_MAX = 8_000;
+
+/** Delays each disk call, so that a crash can come between any two calls. */
+function delayed(disk: Disk, wait: () => Promise<void>): Disk {
+  return new Proxy(disk, {
+    get: (target, name) => {
+      if (!(name in target)) return undefined;
+      return async (...parts: unknown[]): Promise<unknown> => {
+        await wait();
+        return Reflect.apply(Reflect.get(target, name), target, parts);
+      };
+    },
+  });
+}
+
+export class SimulatedHost {
+  readonly name: string;
+  readonly zone: string;
+  /** A change of the host ID takes effect at the next start. */
+  hostId: string;
+  node: ClusterNode;
+  agent: Agent | undefined;
+  restarts = 0;
+  readonly #world: World;
+  #process: SimulatedProcess;
+  #moves = 0;
+
+  constructor(world: World, name: string, zone: string) {
+    this.name = name;
+    this.zone = zone;
+    this.hostId = `id-${name}`;
+    this.#world = world;
+    this.node = world.cluster.addHost(name);
+    this.#process = new SimulatedProcess(world.cluster.time);
+  }
+
+  get isUp(): boolean {
+    return this.agent !== undefined;
+  }
+
+  start(): void {
+    if (this.isUp) return;
+    const world = this.#world;
+    const { cluster } = world;
+    const process = new SimulatedProcess(cluster.time);
+    const entropy = new Prng(cluster.prng.uint32());
+    const disk = delayed(this.node.disk.session(), () => process.sleep(entropy.below(DISK_MS_MAX)));
+    const fail = (error: Error): void => {
+      if (!process.hasEnded) world.breach(`${this.name} failed: ${error.stack}`);
+    };
+    this.#process = process;
+    const join = this.#joinAddresses(process, entropy);
+    const agent = new Agent({
+      settings: {
+        voterZones: [],
+        ...world.settings,
+        hostId: this.hostId,
+        usesMachineId: false,
+        name: this.name,
+        zone: this.zone,
+        version: "1",
+        peerUrls: this.node.peerUrls,
+        dataDirectory: DATA,
+        walDirectory: undefined,
+        electionTimeoutMs: cluster.settings.electionTimeoutMs,
+      },
+      host: {
+        startMember: (start) => this.#startMember(start, process),
+        readHoldings: () => this.node.readHoldings(disk),
+        standBy: async () => undefined,
+        findBackups: () => ({ backups: "none" }),
+        restart: () => void this.#restart(agent, process).catch(fail),
+        fail,
+      },
+      transport: {
+        report: (url, withLineage) =>
+          this.#call(url, (other) => other.report(this.node.peerUrls[0], withLineage)),
+        choose: (url, choice) => this.#call(url, (other) => other.choose(choice)),
+        peek: (url) => this.#call(url, (other) => other.report()),
+        status: (url, asksLeader) =>
+          this.#call(url, (other) => (asksLeader ? other.status() : other.localStatus())),
+        command: (url, command: FleetCommand) =>
+          this.#call(url, (other) => other.command(command, false)),
+      },
+      listings: () => join.listings,
+      disk,
+      clock: process,
+      timers: process,
+      entropy: { bytes: (count) => entropy.bytes(count) },
+      logger: this.#logger(),
+    });
+    this.agent = agent;
+    const prepare = async (): Promise<void> => {
+      await disk.makeDirectory(DATA);
+      for (const directory of ["/data", "/"]) await disk.syncDirectory(directory);
+      await join.refresh();
+      process.every(DNS_PERIOD_MS, () => void join.refresh());
+    };
+    void prepare()
+      .then(() => agent.start())
+      .catch(fail);
+  }
+
+  /** In one start of four, DNS fails for the first seconds. */
+  #joinAddresses(process: SimulatedProcess, prng: Prng): JoinAddresses {
+    const readyMs = process.monotonicMs() + (prng.below(4) === 0 ? prng.below(DNS_LATE_MS_MAX) : 0);
+    const services = async (): Promise<{ name: string; port: number }[]> => {
+      await process.sleep(prng.below(prng.below(10) === 0 ? 2_000 : LATENCY_MS_MAX));
+      const urls = process.monotonicMs() < readyMs ? undefined : this.#world.srvRecords(this.name);
+      if (urls === undefined) throw new Error("the name server does not respond");
+      return urls
+        .map((url) => new URL(url))
+        .map((url) => ({ name: url.hostname, port: Number(url.port) }));
+    };
+    return new JoinAddresses({
+      entries: [{ kind: "srv", scheme: "http", host: "fleet" }],
+      isLocalFleet: false,
+      dns: {
+        services,
+        addresses: () => Promise.reject(new Error("only SRV records are simulated")),
+      },
+      logger: this.#logger(),
+    });
+  }
+
+  /** The machine loses its power. */
+  crash(): void {
+    this.#process.end();
+    this.agent = undefined;
+    this.node.crash();
+  }
+
+  /** Gives the stopped host a new disk. */
+  wipe(): void {
+    const { peerUrls } = this.node;
+    this.#world.cluster.forget(this.node);
+    this.node = this.#world.cluster.addHost(this.name);
+    this.node.peerUrls = peerUrls;
+  }
+
+  /** Stops the host, and gives it an earlier image of its disk. */
+  rollBack(image: NodeImage): void {
+    this.crash();
+    this.node.putBack(image);
+  }
+
+  /** Gives the stopped host another address. */
+  move(): void {
+    this.#moves += 1;
+    this.node.peerUrls = [`http://${this.name}:${2380 + this.#moves}`];
+  }
+
+  async #restart(agent: Agent, process: SimulatedProcess): Promise<void> {
+    await agent.close();
+    if (process.hasEnded) return;
+    process.end();
+    this.agent = undefined;
+    this.restarts += 1;
+    this.start();
+  }
+
+  async #startMember(start: Start, process: SimulatedProcess): Promise<HostedMember> {
+    const { node } = this;
+    // Code of a process that has ended may still be resumed by a promise.
+    if (process.hasEnded) return new Promise(() => undefined);
+    const members = [{ name: this.name, peerUrls: node.peerUrls }];
+    node.wasRemoved = false;
+    node.startMode = async () => {
+      if (start.kind === "resume") throw new NothingToResume();
+      return start.kind === "join" ? start : { kind: "bootstrap", members };
+    };
+    const { promise: ended, resolve } = Promise.withResolvers<"removed" | "replaced">();
+    const member = await node.start({ agent: { onReplaced: () => resolve("replaced") } });
+    const memberProcess = node.process;
+    memberProcess.onEnd(() => {
+      if (!process.hasEnded) resolve(node.wasRemoved ? "removed" : "replaced");
+    });
+    const close = async (): Promise<void> => {
+      if (memberProcess.hasEnded) return;
+      await node.stop().catch((error: unknown) => {
+        if (!memberProcess.hasEnded) throw error;
+      });
+    };
+    return { member, ended, close };
+  }
+
+  /** A request and its response are each delayed. Reports are immutable, so they are not copied. */
+  async #call<T>(url: string, handle: (agent: Agent) => T | Promise<T>): Promise<T> {
+    const world = this.#world;
+    const process = this.#process;
+    const roundTripMs = world.cluster.network.roundTripMs?.(this.name, new URL(url).hostname) ?? 0;
+    const latency = (): Promise<void> =>
+      process.sleep(roundTripMs / 2 + 1 + world.cluster.prng.below(LATENCY_MS_MAX));
+    const timeOut = async (): Promise<never> => {
+      await process.sleep(world.cluster.settings.electionTimeoutMs);
+      throw new Error("timed out");
+    };
+    await latency();
+    const target = world.hosts.find(({ node }) => node.peerUrls.includes(url));
+    if (target?.agent === undefined || !world.canReach(this.name, target.name)) return timeOut();
+    const response = await handle(target.agent);
+    await latency();
+    return world.canReach(target.name, this.name) ? response : timeOut();
+  }
+
+  #logger(): Logger {
+    const write = (message: string, fields?: LogFields): void => {
+      this.#world.cluster.note(`${this.name} agent: ${message} ${JSON.stringify(fields ?? {})}`);
+      if (message.includes('run "holdfast disaster"'))
+        this.#world.cluster.invariants.forkReports.push(`${this.name}: ${message}`);
+      if (message === "fleet decision") this.#world.decided?.(String(fields?.["decision"]));
+    };
+    const logger: Logger = {
+      debug: () => undefined,
+      info: write,
+      warn: write,
+      error: write,
+      isEnabled: (level) => level !== "debug",
+      child: () => logger,
+    };
+    return logger;
+  }
+}

@@ -1,0 +1,115 @@
+/** The operator of a simulated fleet, who runs `holdfast disaster` and notes what it printed. */
+import assert from "node:assert/strict";
+import { type Agent, checkDisaster, type DisasterPlan } from "#fleet";
+import { forkFindings } from "../../../src/cluster/fleet/findings.ts";
+import { recover } from "./sim-disaster.ts";
+import { keysOnDisk } from "./sim-disk-keys.ts";
+import type { SimulatedHost, World } from "./sim-host.ts";
+
+/** How long a fork, or the lack of any leader, lasts before the operator acts. */
+const FORK_PATIENCE_MS = 4_000;
+const QUORUM_PATIENCE_MS = 15_000;
+/** The operator takes up to this long to answer the command's question. */
+const ANSWER_MS_MAX = 1_500;
+const SHOWN_LINE = /^ {2}(\w+)\b.* with (\d+) writes? that \w+ lacks\.$/gm;
+
+/** The `history-fork` findings of the hosts' agents. */
+function forksOn(hosts: readonly SimulatedHost[]): string[] {
+  return hosts.flatMap(({ name, agent }) =>
+    (agent ? forkFindings(agent.hosts()) : []).map((one) => `${name}: ${JSON.stringify(one)}`),
+  );
+}
+
+/** For a fleet that has only ever had one history. */
+export function assertNoOperatorNeeded({ cluster, hosts }: World): void {
+  const [request] = [...cluster.invariants.forkReports, ...forksOn(hosts)];
+  assert.ok(request === undefined, `an operator is asked to choose a history: ${request}`);
+}
+
+export class Operator {
+  /** The keys of the writes that the operator has agreed to give up. */
+  readonly shown = new Set<string>();
+  /** The keys that the chosen hosts had. */
+  readonly chosen = new Set<string>();
+  /** What each command did. */
+  readonly commands: DisasterPlan["kind"][] = [];
+  readonly #world: World;
+  #forkSinceMs: number | undefined;
+  #leaderlessSinceMs: number | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Whether a fork was reported at the last call of `attend`. */
+  get seesFork(): boolean {
+    return this.#forkSinceMs !== undefined;
+  }
+
+  /** Call it regularly. Resolves a lasting fork in favor of `side`, and recovers a lost quorum. */
+  async attend(side: readonly SimulatedHost[]): Promise<void> {
+    const { cluster, hosts } = this.#world;
+    const { nowMs } = cluster;
+    const [fork] = forksOn(hosts);
+    const hasLeader = hosts.some(({ agent }) => agent?.report().member?.leader !== undefined);
+    this.#forkSinceMs = fork === undefined ? undefined : (this.#forkSinceMs ?? nowMs);
+    this.#leaderlessSinceMs = hasLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
+    if (nowMs - (this.#forkSinceMs ?? nowMs) >= FORK_PATIENCE_MS) {
+      assert.ok(await this.disaster(side), `the side to keep refuses the command for ${fork}`);
+      this.#forkSinceMs = cluster.nowMs;
+    } else if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= QUORUM_PATIENCE_MS) {
+      assert.ok(await this.disaster([...side, ...hosts]), "no leader, and no host may recover");
+      this.#leaderlessSinceMs = undefined;
+    }
+  }
+
+  /**
+   * Runs the command on one host after another, as src/programs/disaster/with-agent.ts does.
+   * Returns the first host that does not refuse it.
+   */
+  async disaster(hosts: readonly SimulatedHost[]): Promise<SimulatedHost | undefined> {
+    for (const host of hosts) {
+      const { agent } = host;
+      const plan = agent && (await this.#round(host, agent, ["recover", "keep"]));
+      if (agent === undefined || plan === undefined) continue;
+      this.commands.push(plan.kind);
+      if (plan.isContested) await this.#round(host, agent, ["keep"]);
+      return host;
+    }
+    return undefined;
+  }
+
+  /** One question. Returns the plan if it was carried out. */
+  async #round(
+    host: SimulatedHost,
+    agent: Agent,
+    kinds: readonly DisasterPlan["kind"][],
+  ): Promise<DisasterPlan | undefined> {
+    const { cluster } = this.#world;
+    const reports = await cluster.settled(agent.freshHosts());
+    const { text, refusal, plan } = checkDisaster(reports, host.node.process.wallMs());
+    cluster.note(`operator: disaster on ${host.name}: ${JSON.stringify(refusal ?? text)}`);
+    if (plan === undefined || !kinds.includes(plan.kind)) return undefined;
+    await this.#read(text, host);
+    await cluster.run(cluster.prng.below(ANSWER_MS_MAX));
+    await cluster.settled(
+      plan.kind === "keep"
+        ? agent.keep(plan)
+        : recover(agent, host.node, plan, cluster.invariants.mayFork),
+    );
+    if (plan.isContested) await cluster.settled(agent.untilOthersStop());
+    return plan;
+  }
+
+  /** Consent covers the hosts that the text names, and only as many writes as it counts. */
+  async #read(text: string, kept: SimulatedHost): Promise<void> {
+    const own = await keysOnDisk(kept.node);
+    for (const key of own.committed) this.chosen.add(key);
+    const known = new Set([...own.logged, ...this.shown]);
+    for (const [, name = "", count] of text.matchAll(SHOWN_LINE)) {
+      const { logged } = await keysOnDisk(this.#world.cluster.node(name));
+      const lacked = [...logged].filter((key) => !known.has(key));
+      for (const key of lacked.slice(0, Number(count))) this.shown.add(key);
+    }
+  }
+}

@@ -1,0 +1,65 @@
+/** The seeds run in a process of their own, where promises cost less than under the test runner. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { randomRuns } from "../../support/harness/long-suite.ts";
+import { run } from "../../support/harness/process.ts";
+import { MISHAPS } from "./sim-forks.ts";
+import { INCIDENTS } from "./sim-incidents.ts";
+import { STEPS } from "./sim-procedures.ts";
+import { FAULTS } from "./sim-world.ts";
+
+/** Returns the names of what the seeds did. */
+async function simulate(kind: string, first: number, count: number): Promise<string[]> {
+  const args = [join(import.meta.dirname, "sim-main.ts"), String(first), String(count), kind];
+  const { code, stdout, stderr } = await run(process.execPath, args, { deadlineMs: 5_000_000 });
+  assert.equal(code, 0, stderr);
+  return Object.keys(JSON.parse(stdout)).sort();
+}
+
+test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
+  assert.deepEqual(await simulate("faults", 1, randomRuns(20, 1_000)), [...new Set(FAULTS)].sort());
+});
+
+test("fleet simulation: with replicas and switchovers among the faults → the same, and no replica votes unasked", async () => {
+  const faults = await simulate("replicas", 1, randomRuns(3, 300));
+  assert.ok(
+    faults.includes("vote at the second site") && faults.includes("cut-sites"),
+    faults.join(),
+  );
+});
+
+test("fleet simulation: single hardware faults → no host asks for an operator", async () => {
+  const faults = await simulate("hardware", 1, randomRuns(3, 300));
+  assert.ok(faults.includes("rollback"), faults.join());
+});
+
+test("fleet simulation: rollbacks, copies and recoveries fork the history → one command resolves it, and gives up only what it showed", async () => {
+  const outcomes = await simulate("forks", 0, randomRuns(2 * MISHAPS.length, 300));
+  for (const command of ["keep", "recover", "no command"])
+    assert.ok(
+      outcomes.some((outcome) => outcome.endsWith(command)),
+      outcomes.join(),
+    );
+});
+
+test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {
+  t.diagnostic((await simulate("pause", 1, randomRuns(1, 20))).join("\n"));
+});
+
+test("fleet simulation: a cut link or a killed leader at each step of a switchover → it finishes, and loses nothing", async () => {
+  const faults = await simulate("switchover", 0, randomRuns(STEPS, 300));
+  assert.equal(new Set(faults.map((fault) => /\d+$/.exec(fault)?.[0])).size, STEPS);
+});
+
+test("fleet simulation: a site is lost, also during a switchover → the other recovers, and the first returns as replicas", async () => {
+  const outcomes = await simulate("disaster", 0, randomRuns(2, 300));
+  assert.ok(outcomes.includes("east cut off, recovered"), outcomes.join());
+});
+
+test("fleet simulation: health gives one cause for a mishap, whose advice ends it, and no error for planned work", async () => {
+  assert.deepEqual(
+    await simulate("incidents", 0, randomRuns(INCIDENTS.length, 204)),
+    INCIDENTS.toSorted(),
+  );
+});

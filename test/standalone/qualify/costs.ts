@@ -1,0 +1,40 @@
+/** Reports CPU time and memory beside the previous release, with the builds taking turns. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
+import { ROOT } from "../../support/harness/process.ts";
+import { RELEASES } from "../../support/harness/release.ts";
+
+/** Rounds and loads of bench/interleaved.ts. Each gets new clusters, and so its own peak memory. */
+const RUNS = [
+  ["30", "paced"],
+  ["30", "1"],
+  ["30", "1000"],
+  ["6", "pages"],
+  ["6", "range-stream"],
+];
+
+function node(cwd: string, ...args: string[]): void {
+  execFileSync(process.execPath, args, { cwd, stdio: "inherit" });
+}
+
+/** Builds a release with its own dependencies and launcher, since both affect the figures. */
+function build(commit: string): string {
+  const root = join(ROOT, ".cache", "built-releases", commit);
+  if (!existsSync(join(root, "tools"))) {
+    mkdirSync(root, { recursive: true });
+    const archive = execFileSync("git", ["archive", commit], { cwd: ROOT, maxBuffer: 2 ** 30 });
+    execFileSync("tar", ["-x", "-C", root], { input: archive });
+  }
+  execFileSync("npm", ["run", "build"], { cwd: root, stdio: "inherit" });
+  return join(root, "bin", "holdfast");
+}
+
+const previous = Object.entries(RELEASES).findLast(([version]) => version !== HOLDFAST_VERSION);
+if (previous === undefined)
+  throw new Error("test/support/harness/release.ts lists no earlier release");
+const programs = [build(previous[1]), join(ROOT, "bin", "holdfast")];
+console.log(`this build / ${previous[0]}`);
+for (const run of RUNS) node(ROOT, "bench/interleaved.ts", ...run, ...programs);
+node(ROOT, "bench/starts.ts", "--targets", programs.join());

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { STATE_NAMES } from "../../src/health/runbook/states.ts";
+import { faultsOf } from "./proofs.ts";
+
+const all = new Set<string>(STATE_NAMES);
+const allBut = (code: string) => all.difference(new Set([code]));
+const longOnly = { "slow-disk": "it lasts for 30 s" };
+
+test("proofs: any one code is missing → the long suite fails, and names it", () => {
+  assert.deepEqual(faultsOf(all, true, longOnly), []);
+  for (const code of all) {
+    assert.match(faultsOf(allBut(code), true, longOnly).join(), new RegExp(`^no test .* ${code};`));
+  }
+});
+
+test("proofs: the full tier → exactly the codes that are not left to the long suite", () => {
+  assert.deepEqual(faultsOf(allBut("slow-disk"), false, longOnly), []);
+  assert.match(faultsOf(allBut("slow-disk"), false, {}).join(), /^no test .* slow-disk;/);
+  assert.match(faultsOf(all, false, longOnly).join(), /slow-disk is proved without the long suite/);
+});
