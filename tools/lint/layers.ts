@@ -51,6 +51,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   runbook: { only: ["base", "quorum"] },
   assessment: { uses: ["runbook"], only: ["base", "schema", "quorum"] },
+  exchange: { uses: ["assessment", "runbook"], only: ["base", "io", "schema"] },
 
   s3: { only: ["base", "io", "host", "thread"], ...PROCESS },
   wal: { never: STATE_MACHINES },
@@ -81,9 +82,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   member: { uses: ["integrity"], never: ["http2", "grpc"] },
   peer: { never: ["backend"] },
   // The backup module compresses, encrypts and verifies backups on threads of its own.
-  backup: { uses: ["health", "integrity"], never: STATE_MACHINES, usesNode: true },
-  health: { uses: ["peer"], never: ["storage"] },
-  fleet: { uses: ["health", "member", "peer"], never: ["storage"] },
+  backup: { uses: ["integrity"], never: STATE_MACHINES, usesNode: true },
+  fleet: { uses: ["member", "peer"], never: ["storage"] },
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
@@ -193,6 +193,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/process/e2e/disk-rollback.test.ts has it start a member again",
   "src/foundation/host/logging/print.ts":
     "src/programs/server/program.test.ts reads what it writes",
+  "src/foundation/io/http-body.ts": "the tests in src/cluster/peer/ read every body with it",
   "src/foundation/io/http.ts": "the HTTP tests of host and grpc read the responses that it builds",
   "src/cluster/backup/codec-thread.ts": "src/cluster/backup/thread-codec.test.ts runs it",
   "src/programs/server/startup/backup-access.ts": "test/process/e2e/backup-bucket.test.ts uses it",

@@ -1,6 +1,6 @@
 /** Keeps a member that lacks --backup-encrypt-to from uploading beside those that have it. */
 import { writeWhole } from "#datadir";
-import type { PeerEncryption } from "#health";
+import type { PeerEncryption } from "#exchange";
 import type { BackupParts } from "./types.ts";
 
 /**

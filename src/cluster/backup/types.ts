@@ -1,7 +1,7 @@
 /** The inputs, settings and metrics of the backup service. */
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
-import type { PeerEncryption } from "#health";
+import type { PeerEncryption } from "#exchange";
 import type { LineageRecorder } from "#lineage";
 import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Disk, Entropy, Logger, Timers } from "#io";

@@ -5,7 +5,7 @@
 import type { AgentState } from "#assessment";
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
-import type { KnownStandby } from "#health";
+import type { KnownStandby } from "#exchange";
 import { sleep, type Timer, waitAtMost } from "#io";
 import { type Holdings, type Permit, permitWithoutData } from "#lineage";
 import type { Finding } from "#runbook";

@@ -1,6 +1,6 @@
 /** What an agent adds to the health reports. Pure. */
 import type { AgentState } from "#assessment";
-import type { KnownStandby } from "#health";
+import type { KnownStandby } from "#exchange";
 import type { ObserverInput } from "./observer.ts";
 import { cutOffFrom } from "./plan/links.ts";
 import { improvesSpread } from "./plan/zones.ts";

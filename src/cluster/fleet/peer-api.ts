@@ -1,7 +1,12 @@
 /** The agents' calls to each other, on the peer URLs and therefore under peer TLS. */
 import { errorText, scaledTimeoutMs } from "#base";
-import type { HttpClient, HttpHeaders, HttpStreamHandler, HttpStreamRequest } from "#io";
-import { readAll } from "#peer";
+import {
+  type HttpClient,
+  type HttpHeaders,
+  type HttpStreamHandler,
+  type HttpStreamRequest,
+  readAll,
+} from "#io";
 import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
 import { CHOICE } from "./choice.ts";

@@ -1,7 +1,6 @@
 /** Requests that a process sends to a cluster before it is a member (PV-04, PV-05). */
-import type { HttpClient, HttpHeaders } from "#io";
+import { type HttpClient, type HttpHeaders, readAll, statusText } from "#io";
 import type { PeerMember, PeerVersions } from "#peer-api";
-import { readAll, statusText } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
 import { HEADER, parseId } from "./versions.ts";
 

@@ -1,10 +1,10 @@
 /** Peer RPCs other than Raft messages: client, server and error mapping. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type EtcdError, errors } from "#errors";
+import { errors, type EtcdError } from "#errors";
 import { openHttpClient, systemClock, systemTimers } from "#host";
+import { readAll } from "#io";
 import type { LostMember, PeerMember } from "#peer-api";
-import { readAll } from "./body.ts";
 import {
   CLUSTER_ID,
   connected,
@@ -13,8 +13,8 @@ import {
 } from "../../../test/support/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY, FORWARDED_CONCURRENCY_MAX } from "./limits.ts";
-import type { TransportMetrics } from "./metrics.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import { clockDifferenceSeconds } from "./prober.ts";
 
 async function startPair(t: TestContext): Promise<[TestMember, TestMember]> {

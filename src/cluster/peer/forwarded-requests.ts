@@ -1,6 +1,7 @@
 /** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
 import { assert } from "#base";
-import { type EtcdError, errors } from "#errors";
+import { errors, type EtcdError } from "#errors";
+import { readAll, statusText } from "#io";
 import {
   type LeaseAnswer,
   type LostMember,
@@ -18,15 +19,14 @@ import {
   LeaseInternalResponseSchema,
   marshal,
 } from "#wire";
-import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { decodeVersions } from "./fetch.ts";
 import {
   ANSWER_BYTES_MAX,
-  HASH_MS,
-  LEASE_ANSWER_BYTES_MAX,
   FORWARDED_CONCURRENCY,
   FORWARDED_CONCURRENCY_MAX,
+  HASH_MS,
+  LEASE_ANSWER_BYTES_MAX,
 } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { TransportMetrics } from "./metrics.ts";

@@ -1,4 +1,3 @@
-export { readAll } from "./body.ts";
 export {
   fetchCluster,
   fetchDowngradeEnabled,

@@ -5,16 +5,16 @@
  * is down may accept connections and leave them waiting. A running peer needs several: etcd answers
  * a proposal only when it has a leader, so votes must be able to pass one.
  */
-import { formatId } from "#datadir";
 import { assert, type Counter } from "#base";
+import { formatId } from "#datadir";
+import { readAll, statusText } from "#io";
 import { encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
-import { readAll, statusText } from "./body.ts";
 import { type Context, type Identity, reasonOf, requestHeaders } from "./context.ts";
 import {
+  FORWARDED_BYTES_MAX,
   PIPELINE_BYTES_MAX,
   PIPELINE_QUEUE_MAX,
   PIPELINE_WORKERS,
-  FORWARDED_BYTES_MAX,
 } from "./limits.ts";
 import type { UrlPicker } from "./url-picker.ts";
 

@@ -1,6 +1,6 @@
 /** Periodically measures a peer's round-trip time and clock skew, on reused connections (PE-05). */
 import { formatId } from "#datadir";
-import { readAll, statusText } from "./body.ts";
+import { readAll, statusText } from "#io";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { CLOCK_DIFFERENCE_SECONDS_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";

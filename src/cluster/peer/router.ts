@@ -1,6 +1,12 @@
 /** Routes requests on the peer URLs, and maps errors to HTTP responses. */
 import { errors, EtcdError } from "#errors";
-import type { HttpHeaders, HttpStreamHandler, HttpStreamRequest, HttpStreamResponse } from "#io";
+import {
+  type HttpHeaders,
+  type HttpStreamHandler,
+  type HttpStreamRequest,
+  type HttpStreamResponse,
+  readAll,
+} from "#io";
 import type { PeerMember } from "#peer-api";
 import {
   decodeLeaseKeepAliveRequest,
@@ -12,23 +18,22 @@ import {
   LeaseKeepAliveResponseSchema,
   type Message,
 } from "#wire";
-import { readAll } from "./body.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
-import type { StreamKind } from "./frame-encoder.ts";
-import { FRAME_BYTES_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
-import { decodeMembers, encodeMembers } from "./members-json.ts";
-import type { Peer } from "./peer.ts";
-import type { ProcessVerdict } from "./process-check.ts";
 import {
-  PREPARE_REMOVAL_TARGET,
   HISTORY_TARGET,
+  PREPARE_REMOVAL_TARGET,
   REMOVAL_BLOCKERS_TARGET,
   REPLACE_TARGET,
 } from "./forwarded-requests.ts";
-import type { SnapshotReceiver } from "./snapshot-receiver.ts";
-import { areCompatible, HEADER, parseId } from "./versions.ts";
+import type { StreamKind } from "./frame-encoder.ts";
+import { FORWARDED_BYTES_MAX, FRAME_BYTES_MAX } from "./limits.ts";
+import { decodeMembers, encodeMembers } from "./members-json.ts";
+import type { Peer } from "./peer.ts";
+import type { ProcessVerdict } from "./process-check.ts";
 import { skewError } from "./release.ts";
 import { callerOf, reportHeaders } from "./report.ts";
+import type { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { areCompatible, HEADER, parseId } from "./versions.ts";
 
 export interface RouterOptions {
   readonly context: Context;

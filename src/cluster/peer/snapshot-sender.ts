@@ -7,10 +7,16 @@
  */
 import { assert, type Counter, storePassMsMax, TransferChecksum } from "#base";
 import { formatId } from "#datadir";
-import { type HttpClientResponse, type HttpHeaders, sleep, waitAtMost } from "#io";
+import {
+  type HttpClientResponse,
+  type HttpHeaders,
+  readAll,
+  sleep,
+  statusText,
+  waitAtMost,
+} from "#io";
 import type { SnapshotSource } from "#peer-api";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
-import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {
   FORWARDED_BYTES_MAX,

@@ -7,9 +7,15 @@
  */
 import { MalformedError } from "#base";
 import { formatId } from "#datadir";
-import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "#io";
+import {
+  type HttpBody,
+  type HttpClientResponse,
+  type HttpHeaders,
+  readAll,
+  statusText,
+  type Timer,
+} from "#io";
 import type { Message } from "#wire";
-import { readAll, statusText } from "./body.ts";
 import { type Context, isRefused, reasonOf, requestHeaders } from "./context.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import type { StreamKind } from "./frame-encoder.ts";

@@ -4,6 +4,7 @@ export type { Disk, DiskSpaceFound, OpenFile, ReadableFile } from "./disk.ts";
 export type { Entropy } from "./entropy.ts";
 export { plainResponse } from "./http.ts";
 export type { HttpChannel, HttpHandler, HttpRequest, HttpResponse } from "./http.ts";
+export { readAll, statusText } from "./http-body.ts";
 export type {
   HttpBody,
   HttpBodyEvents,

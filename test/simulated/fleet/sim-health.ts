@@ -3,8 +3,8 @@
  * the poll and the assessment are the shipped ones. Only the requests between them are simulated.
  */
 import { type Absence, PICTURE_PATH } from "#assessment";
+import { Collector, type HostHealth } from "#exchange";
 import { fakeLogger } from "#fakes";
-import { Collector, type HostHealth } from "#health";
 import { type Assessment, assess, type ClusterReader, pollCluster } from "#health-report";
 import { MemberStateReader } from "#metrics-and-probes";
 import { alarmName } from "#wire";

@@ -1,5 +1,6 @@
 /** Runs the agent's member in this process, or holds the client ports while the host stands by. */
 import { openStoreReadOnly } from "#backend";
+import { Relay, reportRoutes } from "#exchange";
 import {
   type FoundBackups,
   type Agent,
@@ -17,7 +18,6 @@ import {
 import { readBackupHistories, withLocation } from "#backup";
 import { inspectHoldings, isRestoreUnfinished, pathsOf } from "#datadir";
 import { withAccessControl } from "#gateway";
-import { Relay, reportRoutes } from "#health";
 import { hostDisk, keptChainOf, systemClock, systemEntropy } from "#host";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { Holdings } from "#lineage";

@@ -1,6 +1,6 @@
 /** Scheduled backups (--backup-location). */
 import { errorText } from "#base";
-import type { Collector } from "#health";
+import type { Collector } from "#exchange";
 import {
   hostDisk,
   lockDirectory,

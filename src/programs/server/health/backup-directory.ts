@@ -1,6 +1,6 @@
 /** Lists whose backups a member sees, so that the hosts can tell whether they share a directory. */
 import { readdir } from "node:fs/promises";
-import type { HostHealth } from "#health";
+import type { HostHealth } from "#exchange";
 import { systemTimers } from "#host";
 import { waitAtMost } from "#io";
 import { isS3Url } from "#s3/location";

@@ -1,7 +1,7 @@
 /** A new member has saved no revocations of other hosts, so it asks before it admits a client. */
 import { errorText, scaledTimeoutMs } from "#base";
 import { formatId, pathsOf, readPeers, REJOIN_NOTE } from "#datadir";
-import { Exchange, isSameIncarnation } from "#health";
+import { Exchange, isSameIncarnation } from "#exchange";
 import { hostDisk, systemClock } from "#host";
 import type { Running } from "../features/needs.ts";
 import type { InEffect } from "./fingerprints.ts";

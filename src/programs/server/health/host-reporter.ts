@@ -1,7 +1,7 @@
 /** Puts together the health report of a host, whether it runs a member or stands by. */
 import type { HealthReport } from "#assessment";
 import { NEARLY_USED_SHARE } from "#base";
-import type { HostHealth, Reporter } from "#health";
+import type { HostHealth, Reporter } from "#exchange";
 import { countDescriptors, descriptorLimit, systemClock, systemTimers } from "#host";
 import { waitAtMost } from "#io";
 import { diagnose, type Finding, type Place } from "#runbook";

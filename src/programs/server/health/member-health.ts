@@ -12,7 +12,7 @@ import {
   type Reporter,
   relayedRoutes,
   reportRoutes,
-} from "#health";
+} from "#exchange";
 import { hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, waitAtMost } from "#io";
 import type { AuthSettings } from "#member";

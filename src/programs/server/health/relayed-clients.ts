@@ -1,5 +1,5 @@
 /** Whether this member's client port would admit a client that has connected to a standby. */
-import type { RelayedClient } from "#health";
+import type { RelayedClient } from "#exchange";
 import { refusalOfChain } from "#host";
 import type { ServerConfig } from "../config/config.ts";
 import { isExposedUrl } from "../config/tls-config.ts";

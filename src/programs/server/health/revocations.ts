@@ -10,7 +10,7 @@
  */
 import { errorText, ignoring } from "#base";
 import { readWhole, writeWhole } from "#datadir";
-import { REVOCATIONS_PATH, type Sender } from "#health";
+import { REVOCATIONS_PATH, type Sender } from "#exchange";
 import type { TlsMaterial } from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { Disk, Logger } from "#io";

@@ -2,7 +2,7 @@
 import type { AgentState } from "#assessment";
 import { errorText } from "#base";
 import { requireSpaceForStore, WriteCheck } from "#datadir";
-import type { Reporter } from "#health";
+import type { Reporter } from "#exchange";
 import { FileCheck, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, waitAtMost } from "#io";
 import { failing, type Finding } from "#runbook";

@@ -3,8 +3,8 @@
  * member with an empty data directory can find that cluster even if its flags name none of them.
  */
 import { randomUUID } from "node:crypto";
-import type { HttpClient } from "#io";
-import { callerOf, readAll } from "#peer";
+import { type HttpClient, readAll } from "#io";
+import { callerOf } from "#peer";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
 /** Further callers are not recorded. */

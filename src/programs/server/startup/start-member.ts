@@ -1,7 +1,7 @@
 /** Starts and stops a member with its directories, ports and features, for every kind of caller. */
 import type { AgentState } from "#assessment";
 import { formatId, isForceLeftOver, pathsOf, readPeers, requireSpaceForStore } from "#datadir";
-import type { KnownStandby } from "#health";
+import type { KnownStandby } from "#exchange";
 import {
   checkMemberAccess,
   explainFileError,

@@ -1,5 +1,5 @@
 /** Reads a small HTTP body into one buffer. */
-import type { HttpBody, HttpBodyEvents } from "#io";
+import type { HttpBody, HttpBodyEvents } from "./http-stream.ts";
 
 /**
  * Rejects if the body exceeds `bytesMax`, fails, or is idle for `silenceMs`. An oversized body is
@@ -14,7 +14,7 @@ export function readAll(body: HttpBody, bytesMax: number, silenceMs: number): Pr
         length += chunk.length;
         if (length <= bytesMax) return void chunks.push(chunk);
         chunks.length = 0;
-        reject(new BodyTooLong(bytesMax));
+        reject(new Error(`body is longer than ${bytesMax} bytes`));
         body.pause();
       },
       onEnd: () => resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks)),
@@ -27,11 +27,4 @@ export function readAll(body: HttpBody, bytesMax: number, silenceMs: number): Pr
 /** Describes a response that was not the expected one. */
 export function statusText(status: number, body: Buffer | string): string {
   return `status ${status}: ${body.toString().trim().slice(0, 200)}`;
-}
-
-export class BodyTooLong extends Error {
-  constructor(bytesMax: number) {
-    super(`body is longer than ${bytesMax} bytes`);
-    this.name = "BodyTooLong";
-  }
 }

@@ -4,8 +4,7 @@
  */
 import type { Absence } from "#assessment";
 import { codeOf, errorText } from "#base";
-import type { Clock, HttpClient, PeerMismatch } from "#io";
-import { readAll } from "#peer";
+import { type Clock, type HttpClient, type PeerMismatch, readAll } from "#io";
 import { parseAs } from "#schema";
 import {
   CLUSTER_HEADER,

@@ -14,8 +14,8 @@ import {
   type HttpStreamRequest,
   type PeerInfo,
   plainResponse,
+  readAll,
 } from "#io";
-import { readAll } from "#peer";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
 
 /** The client, as base64 of JSON. A browser cannot send this header to another origin. */
