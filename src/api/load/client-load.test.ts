@@ -4,7 +4,7 @@ import { Code } from "#errors";
 import { ManualTime } from "#fakes";
 import type { LogFields, Logger } from "#io";
 import { ClientLoad, type Grouping } from "./client-load.ts";
-import { dominantClientOf, loadWarnings } from "./dominance.ts";
+import { dominantClientOf, loadFindings } from "./dominance.ts";
 import { Meter } from "./meter.ts";
 
 function setUp() {
@@ -161,10 +161,10 @@ test("dominantClientOf: a client whose only use is an old watch counts as anothe
   flood.ended(Code.OK);
   time.advance(1_000);
   assert.deepEqual(dominantClientOf(load), { client: "flood", percent: 100 });
-  const [forRoot] = loadWarnings("m1", load, true);
+  const [forRoot] = loadFindings("m1", load, true);
   assert.equal(forRoot?.state, "dominant-client");
   assert.match(forRoot.problem, /the client "flood" causes 100 %/);
-  assert.doesNotMatch(JSON.stringify(loadWarnings("m1", load, false)), /flood/);
+  assert.doesNotMatch(JSON.stringify(loadFindings("m1", load, false)), /flood/);
 });
 
 test("ClientLoad: a watch that ends → the waits of its whole life are not charged to that second", () => {

@@ -32,7 +32,7 @@ export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClie
 }
 
 /** Only root learns the client's name. */
-export function loadWarnings(
+export function loadFindings(
   name: string,
   load: Pick<ClientLoad, "report">,
   isRoot: boolean,

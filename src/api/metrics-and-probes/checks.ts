@@ -1,8 +1,8 @@
 /** GET /livez and /readyz (HT-04, HT-05): named checks, alone or together, as plain text. */
 import type { HttpRequest, HttpResponse } from "#io";
+import { type FaultCheck, findingText, relationsOf } from "#runbook";
 import { AlarmType } from "#wire";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
-import { findingText, type StateName } from "#runbook";
 
 /** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (probe: Probe) => Promise<string | undefined> | string | undefined;
@@ -15,8 +15,8 @@ export const LIVE_CHECKS: Checks = new Map<string, Check>([["serializable_read",
 export const READY_CHECKS: Checks = new Map<string, Check>([
   ["data_corruption", dataCorruption],
   ["time_travel", diskRollback],
-  ["incarnation", incarnation],
-  ["data_directory", dataDirectory],
+  ["incarnation", ({ member }) => faultsText(member, "incarnation")],
+  ["data_directory", ({ member }) => faultsText(member, "data_directory")],
   ["serializable_read", serializableRead],
   ["linearizable_read", linearizableRead],
   ["non_learner", nonLearner],
@@ -32,35 +32,22 @@ function localRead(probe: Probe): string | undefined {
 
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
-  const advice = findingsText(member, ["store-repair", "faulty-hardware"]);
+  const advice = faultsText(member, "data_corruption");
   // Fail even without a CORRUPT alarm, which needs a quorum and may never be applied here.
   if (!isCorrupt) return advice;
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
 
 /** Checks that etcd does not have. Responses list them only when they fail. */
-const OWN_CHECKS: ReadonlySet<Check> = new Set([diskRollback, incarnation, dataDirectory]);
+const OWN_CHECKS: ReadonlySet<string> = new Set(["time_travel", "incarnation", "data_directory"]);
 
 function diskRollback({ member }: Probe): string | undefined {
-  if (member.rollbackEvidence === undefined) return undefined;
-  const states = ["rolled-back", "rolled-back-no-quorum", "empty", "empty-no-quorum"] as const;
-  const forks = ["rolled-back-forked", "diverged", "diverged-no-quorum"] as const;
-  return findingsText(member, [...states, ...forks, "duplicate-member"]);
+  return member.rollbackEvidence === undefined ? undefined : faultsText(member, "time_travel");
 }
 
-function incarnation({ member }: Probe): string | undefined {
-  return findingsText(member, ["incarnation-conflict", "stranded"]);
-}
-
-function dataDirectory({ member }: Probe): string | undefined {
-  return findingsText(member, ["data-directory-lost"]);
-}
-
-/** Describes, on one line, the problems of the given kinds that keep the member from serving. */
-function findingsText(member: Probe["member"], states: readonly StateName[]): string | undefined {
-  const found = member
-    .findings()
-    .filter(({ state, isBlocking }) => isBlocking && states.some((name) => name === state));
+/** Describes, on one line, the faults that fail `check`. */
+function faultsText(member: Probe["member"], check: FaultCheck): string | undefined {
+  const found = member.faults().filter((one) => one.isBlocking && relationsOf(one).fails === check);
   return found.length === 0 ? undefined : found.map(findingText).join(" ");
 }
 
@@ -101,16 +88,16 @@ export async function runChecks(
   for (const [name, check] of checks) {
     if (excluded.has(name) || excluded.has(CHECK_ALIASES[name] ?? name)) continue;
     const failure = await check(probe);
-    if (OWN_CHECKS.has(check) && failure === undefined && checks.size > 1) continue;
+    if (OWN_CHECKS.has(name) && failure === undefined && checks.size > 1) continue;
     counts.note(type, name, failure === undefined);
     hasFailed ||= failure !== undefined;
     lines.push(failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);
   }
-  // Non-blocking findings are listed, but do not fail the check.
-  const findings = checks === READY_CHECKS ? probe.member.findings() : [];
-  const warnings = findings.filter(({ isBlocking }) => !isBlocking);
-  for (const finding of warnings) lines.push(`[!]${finding.state}: ${findingText(finding)}`);
-  const isVerbose = hasFailed || warnings.length > 0 || request.query.has("verbose");
+  // Non-blocking faults are listed, but do not fail the check.
+  const faults = checks === READY_CHECKS ? probe.member.faults() : [];
+  const listed = faults.filter(({ isBlocking }) => !isBlocking);
+  for (const fault of listed) lines.push(`[!]${fault.state}: ${findingText(fault)}`);
+  const isVerbose = hasFailed || listed.length > 0 || request.query.has("verbose");
   const text = isVerbose ? `${lines.join("\n")}\n` : "";
   return {
     status: hasFailed ? 503 : 200,

@@ -8,11 +8,12 @@ import type { Audience } from "./audience.ts";
  * An unauthenticated caller sees only what response headers, /version, /metrics and /readyz show.
  * As over gRPC, the member list needs a user and store hashes need root, as do repair events, which
  * may quote hashes and keys, and quotas. `needs` names the privilege that would show more.
+ * The page has older names: `findings` for the faults, and `warnings` for the other findings.
  */
 export function detailsOf(
   member: Member,
   audience: Audience,
-  warnings: readonly Finding[],
+  hostFindings: (isRoot: boolean) => readonly Finding[] = () => [],
 ): object {
   const open = {
     memberId: member.id.toString(16),
@@ -23,18 +24,14 @@ export function detailsOf(
     revision: member.currentRevision,
     isQuarantined: member.isQuarantined,
   };
-  const findings = member.findings();
+  const faults = member.faults();
   // `parseFindings` strips the peer addresses, which an unauthenticated caller must not see.
-  if (audience === "stranger") return { ...open, findings: parseFindings(findings), needs: "user" };
+  if (audience === "stranger") return { ...open, findings: parseFindings(faults), needs: "user" };
   const members = member.members().map((row) => {
     return { ...row, id: row.id.toString(16), zone: member.negotiation.releaseOf(row.id)?.zone };
   });
-  const forUsers = {
-    ...open,
-    members,
-    findings,
-    warnings: [...warnings, ...member.warnings(audience === "root")],
-  };
+  const findings = [...hostFindings(audience === "root"), ...member.findings(audience === "root")];
+  const forUsers = { ...open, members, findings: faults, warnings: findings };
   if (audience === "user") return { ...forUsers, needs: "root" };
   const { stateDigest: digest } = member;
   return {

@@ -53,7 +53,7 @@ export async function healthProblem(
     (member.status().leader === 0n ? "RAFT NO LEADER" : rangeError(await read()));
   if (failure !== undefined) return failure;
   // A voter that is rejoining as a learner rejects client requests, so report it as unhealthy.
-  const isRejoining = member.findings().some(({ state }) => state === "rejoining");
+  const isRejoining = member.faults().some(({ state }) => state === "rejoining");
   return isRejoining ? "REJOINING AS LEARNER" : undefined;
 }
 

@@ -47,7 +47,7 @@ export interface MonitoringOptions {
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
   /** Shown to users on /health/details, such as unsafe settings. They do not affect health. */
-  readonly warnings?: (isRoot: boolean) => readonly Finding[];
+  readonly findings?: (isRoot: boolean) => readonly Finding[];
   /** Served on /health/cluster. */
   readonly picture?: PictureSource;
   /** Served on /health/load. */
@@ -109,11 +109,7 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
       probes.set(`/${type}/${name}`, route).set(`/${type}/${CHECK_ALIASES[name] ?? name}`, route);
     }
   }
-  const details = byAudience(options, (who) =>
-    json(
-      detailsOf(member, who, who === "stranger" ? [] : (options.warnings?.(who === "root") ?? [])),
-    ),
-  );
+  const details = byAudience(options, (who) => json(detailsOf(member, who, options.findings)));
   const all = new Map<string, Route>([
     ...probes,
     ["/version", () => Promise.resolve(version(options))],

@@ -33,7 +33,7 @@ export function fallbackReport(pages: Pages): HealthReport | undefined {
     leaderPriority: metrics?.value(PRIORITY_METRIC),
     isLeaderHeld: metrics?.value(HELD_METRIC) === 1,
   };
-  const { findings: faults = [], warnings: findings = [] } = details ?? {};
+  const { faults = [], findings = [] } = details ?? {};
   return { isPartial: true, member, faults, findings };
 }
 

@@ -143,8 +143,8 @@ export async function waitingMembers(
       return [`${url} is a standby and serves no clients${why}; ${next}`];
     }
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
-    const findings = report?.findings.map(findingText) ?? [];
-    if (findings.length > 0) return findings;
+    const faults = report?.faults.map(findingText) ?? [];
+    if (faults.length > 0) return faults;
     // A member's reasons are in capitals, as etcd's. An agent's is a sentence with its own advice.
     if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
     // After a disk rollback, starting other members may not help: they may all be running already.

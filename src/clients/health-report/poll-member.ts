@@ -66,7 +66,7 @@ export async function pollMember(
   const own = picture?.members.find(({ id }) => id === picture.collector)?.report;
   const foreign = foreignMember(clusterId, status, {
     id: picture === undefined ? details?.clusterId : BigInt(`0x${picture.clusterId}`),
-    hasFaults: (own?.faults ?? details?.findings ?? []).length > 0,
+    hasFaults: (own?.faults ?? details?.faults ?? []).length > 0,
   });
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);

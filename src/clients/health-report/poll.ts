@@ -113,8 +113,8 @@ async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoi
   if (picture === undefined || hasLeader(picture)) return { url, picture, duplicates: [] };
   // It may have been stopped since it gave its picture.
   const text = await fetchDetails(reader.get, url).catch(() => "");
-  const { findings = [] } = parseSelfReport(text) ?? {};
-  return { url, picture, duplicates: findings.filter(({ state }) => state === "duplicate-member") };
+  const { faults = [] } = parseSelfReport(text) ?? {};
+  return { url, picture, duplicates: faults.filter(({ state }) => state === "duplicate-member") };
 }
 
 /** Connects to each standby as a client would after its promotion. Any response will do. */

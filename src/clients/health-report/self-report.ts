@@ -12,9 +12,9 @@ export interface SelfReport {
   readonly members: readonly ClusterMember[];
   /** The zone of each of `members`, by ID. Empty for one that has none, or none that is known. */
   readonly zones: ReadonlyMap<bigint, string>;
-  readonly findings: readonly Finding[];
+  readonly faults: readonly Finding[];
   /** Unsafe settings and, for root, quotas that are nearly full or exceeded. */
-  readonly warnings: readonly Finding[];
+  readonly findings: readonly Finding[];
   /** The privilege needed to see more. "user": no credentials were sent, so `members` is empty. */
   readonly needs: "user" | "root" | undefined;
   /** Peers with another incarnation ID, which belong to a separately created cluster. */
@@ -65,16 +65,17 @@ export function parseSelfReport(page: string): SelfReport | undefined {
         isId(id) ? [[BigInt(`0x${id}`), typeof zone === "string" ? zone : ""] as const] : [],
       ),
     ),
-    findings: parseFindings(findings),
-    warnings: parseFindings(warnings),
+    // The page has older names for these two.
+    faults: parseFindings(findings),
+    findings: parseFindings(warnings),
     needs: needs === "user" || needs === "root" ? needs : undefined,
     foreign: foreignAddresses(findings),
   };
 }
 
 /** The members of other incarnations, which a finding about a conflict with them lists. */
-export function foreignAddresses(findings: unknown): Address[] {
-  return rowsOf(findings).flatMap(({ peers }) => rowsOf(peers).map(addressOf));
+export function foreignAddresses(faults: unknown): Address[] {
+  return rowsOf(faults).flatMap(({ peers }) => rowsOf(peers).map(addressOf));
 }
 
 function isId(value: unknown): value is string {

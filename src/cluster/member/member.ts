@@ -15,7 +15,7 @@ import type {
   ClusterMember,
   MemberCluster,
   MemberNegotiation,
-  MemberFinding,
+  MemberFault,
   MemberKv,
   MemberMaintenance,
   Waiter,
@@ -70,10 +70,10 @@ export interface MemberInfo {
 /** What the metrics and status pages report. */
 export interface MemberDiagnostics {
   readonly name: string;
-  /** What is wrong with this member now, and what to do about it. */
-  findings(): readonly MemberFinding[];
+  /** Why it does not take part in the cluster as it should. Anyone may read these. */
+  faults(): readonly MemberFault[];
   /** Problems that concern no probe, and that only a user, or only root, may read. */
-  warnings(isRoot: boolean): readonly Finding[];
+  findings(isRoot: boolean): readonly Finding[];
   /** Call it once for each scrape. */
   metrics(): MetricSource[];
   /** Faults found and repairs made, oldest first, across restarts. */

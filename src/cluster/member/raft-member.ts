@@ -16,7 +16,7 @@ import type {
   ClusterMember,
   MemberCluster,
   MemberNegotiation,
-  MemberFinding,
+  MemberFault,
   MemberKv,
   Waiter,
 } from "./core/common/types.ts";
@@ -191,14 +191,14 @@ class RunningMember implements CoreMember {
     return [...coreMetrics(this.core, this.runner.applier), ...ofFeatures];
   }
 
-  findings(): readonly MemberFinding[] {
+  faults(): readonly MemberFault[] {
     const ofFeatures = this.#features.flatMap(({ findings }) =>
       findings?.shownTo === "anyone" ? findings.list() : [],
     );
-    return [...this.core.repair.findings(), ...ofFeatures];
+    return [...this.core.repair.faults(), ...ofFeatures];
   }
 
-  warnings(isRoot: boolean): readonly Finding[] {
+  findings(isRoot: boolean): readonly Finding[] {
     return this.#features.flatMap(({ findings }) =>
       findings?.shownTo === "user" || (findings?.shownTo === "root" && isRoot)
         ? findings.list()

@@ -3,6 +3,6 @@ export { type ForkSide, type IncarnationSide, writesText } from "./member-states
 export { type Place, RUNNERS } from "./place.ts";
 export { diagnose, failing, relationsOf, STATE_NAMES, type StateName } from "./states.ts";
 export type { Situation, Work } from "./reach-states.ts";
-export { KINDS } from "./relations.ts";
+export { type FaultCheck, KINDS } from "./relations.ts";
 export type { History } from "./row.ts";
 export type { SyncDelay } from "./resource-states.ts";

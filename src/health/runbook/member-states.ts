@@ -112,22 +112,22 @@ const FORK: Relations = {
   kind: "fork",
   explains: ["fork", "conflict", ...(TWO_HISTORIES.explains ?? [])],
 };
-const OUT_OF_RAFT: Relations = { kind: "data-loss", explains: VOTER_EFFECTS, isOutOfRaft: true };
+const DATA_LOSS: Relations = { kind: "data-loss", isOutOfRaft: true, fails: "time_travel" };
 const REPAIR: Relations = { kind: "repair", explains: VOTER_EFFECTS };
-const REPLACEMENT: Relations = { ...REPAIR, isOutOfRaft: true, needsLeader: true };
+const REPLACEMENT: Relations = { ...DATA_LOSS, ...REPAIR, needsLeader: true };
 /** Of several such members, the one with the highest revision has the advice to follow. */
 const STUCK: Relations = {
-  ...OUT_OF_RAFT,
+  ...DATA_LOSS,
   explains: ["data-loss", ...VOTER_EFFECTS],
   replaces: ["outage"],
   isClusterWide: true,
   needsLeader: true,
 };
-const DIVERGENCE: Relations = { ...TWO_HISTORIES, kind: "divergence", isOutOfRaft: true };
+const DIVERGENCE: Relations = { ...DATA_LOSS, ...TWO_HISTORIES, kind: "divergence" };
 
 export const MEMBER_STATES = {
   "incarnation-conflict": related(
-    { ...TWO_HISTORIES, kind: "conflict" },
+    { ...TWO_HISTORIES, kind: "conflict", fails: "incarnation" },
     (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
       // Sort the two conflicting groups of members, so that both report the same text.
       const { ours, theirs } = facts;
@@ -154,7 +154,7 @@ export const MEMBER_STATES = {
     ),
   ),
   stranded: related(
-    { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS] },
+    { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
     ({ name, incarnation, place }: Facts<{ incarnation: string }>) =>
       error(
         `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
@@ -253,7 +253,7 @@ export const MEMBER_STATES = {
           ", which gives up the writes that no running member has",
       ),
   ),
-  "duplicate-member": related({ kind: "data-loss", isOutOfRaft: true }, (_: Facts) =>
+  "duplicate-member": related(DATA_LOSS, (_: Facts) =>
     error(
       "another process runs as this member and is healthy; this one has a copy of its data, or none",
       "none, since this process takes no part in the cluster",
@@ -270,7 +270,7 @@ export const MEMBER_STATES = {
         `start those members; if they are lost, restart ${name} once with --rollback-protection=detect${flagsAt(place)}`,
       ),
   ),
-  "store-repair": related({ ...REPAIR, needsLeader: true }, (_: Facts) =>
+  "store-repair": related({ ...REPAIR, needsLeader: true, fails: "data_corruption" }, (_: Facts) =>
     progress(
       "its store is corrupt or differs from the majority's; it serves no clients until it has " +
         "received the leader's",
@@ -279,7 +279,7 @@ export const MEMBER_STATES = {
     ),
   ),
   "faulty-hardware": related(
-    { explains: VOTER_EFFECTS },
+    { explains: VOTER_EFFECTS, fails: "data_corruption" },
     (facts: Facts<{ id: string; repairs: number }>) => {
       const { name, place, repairs } = facts;
       const drain = ctlLine("fleet drain", [name]);
@@ -293,7 +293,7 @@ export const MEMBER_STATES = {
     },
   ),
   "data-directory-lost": related(
-    { explains: VOTER_EFFECTS, replaces: ["outage"], isOutOfRaft: true },
+    { explains: VOTER_EFFECTS, replaces: ["outage"], isOutOfRaft: true, fails: "data_directory" },
     ({ what }: Facts<{ what: string }>) =>
       error(
         `its ${what} was deleted, moved or replaced while it ran, so it takes no more writes`,

@@ -30,6 +30,8 @@ export const KINDS = [
 ] as const;
 export type Kind = (typeof KINDS)[number];
 
+export type FaultCheck = "data_corruption" | "data_directory" | "incarnation" | "time_travel";
+
 export interface Relations {
   readonly kind?: Kind;
   /** Findings of these kinds are its symptoms, if they concern one of its hosts, or no host. */
@@ -44,6 +46,8 @@ export interface Relations {
   readonly isOutOfRaft?: true;
   /** The member waits for a repair that only a Holdfast leader makes. */
   readonly needsLeader?: true;
+  /** The check of /readyz that fails while it keeps the member from serving. */
+  readonly fails?: FaultCheck;
   /** Its place in the move to the cluster secret. Only the earliest step is reported. */
   readonly step?: number;
 }

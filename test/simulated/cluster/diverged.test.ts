@@ -23,7 +23,7 @@ async function diverged() {
     return cluster.settled(node.start(options));
   };
   const reports = (node: ClusterNode, state: string) =>
-    cluster.until(() => node.member?.findings()[0]?.state === state, `${node.host}: ${state}`);
+    cluster.until(() => node.member?.faults()[0]?.state === state, `${node.host}: ${state}`);
   await cluster.run(1_500);
   const images = others.map((node) => ({ node, image: node.image() }));
   for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
@@ -117,14 +117,14 @@ async function outgrown(
   return { cluster, intact, others, restart, rejoined };
 }
 
-const stateOf = ({ running }: ClusterNode) => running.findings()[0]?.state;
+const stateOf = ({ running }: ClusterNode) => running.faults()[0]?.state;
 
 test("rollback of a majority: it writes past the intact member's log → it goes on serving, and that member's data can be kept", async () => {
   const { cluster, intact, others, restart } = await outgrown(3);
   await cluster.settled(cluster.putOn(others[0], "new", "30"));
   assert.equal(stateOf(intact), "diverged");
   assert.match(
-    intact.running.findings()[0].problem,
+    intact.running.faults()[0].problem,
     /holds 5 writes that the others lack, and they held 60/,
   );
   for (const node of others) node.crash();

@@ -8,13 +8,12 @@ import type { ClusterNode } from "./node.ts";
 export function observe(cluster: SimulatedCluster, only?: readonly ClusterNode[]): Observer {
   const look = (nodes = only ?? cluster.nodes): HealthCheck => ({
     isHealthy: nodes.every(
-      ({ member }) =>
-        member !== undefined && member.leader !== 0n && member.findings().length === 0,
+      ({ member }) => member !== undefined && member.leader !== 0n && member.faults().length === 0,
     ),
     findings: nodes.flatMap(({ member }) =>
       member === undefined
         ? []
-        : [...member.findings(), ...member.warnings(true), ...member.files.warnings()],
+        : [...member.faults(), ...member.findings(true), ...member.files.findings()],
     ),
   });
   return {

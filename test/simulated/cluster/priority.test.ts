@@ -36,7 +36,7 @@ async function start(t: TestContext, flags: number[], more: Partial<ClusterOptio
 const recordOf = (node: ClusterNode) =>
   node.running.core.state.current.machine.stored.priorities.text;
 
-const statesOf = (node: ClusterNode) => node.running.warnings(false).map(({ state }) => state);
+const statesOf = (node: ClusterNode) => node.running.findings(false).map(({ state }) => state);
 
 function move(cluster: SimulatedCluster, from: ClusterNode, to: ClusterNode): Promise<void> {
   return cluster.settled(
@@ -130,7 +130,7 @@ test("priority: the preferred member is cut off again and again → it waits lon
   await leads(m1);
   await cutOff();
   await stays(m2, 5_000);
-  const [found] = m2.running.warnings(false);
+  const [found] = m2.running.findings(false);
   assert.equal(found?.state, "preferred-leader-backoff");
   assert.match(found.problem, /waits another \d+ s because it has lost leadership.* 2 times/);
   assert.deepEqual(found.commands, ["holdfast ctl member priority --release"]);
@@ -145,7 +145,7 @@ test("priority: the preferred member cannot reach a member that the leader serve
   await cluster.settled(m1.start());
   await stays(m2, 10_000);
   await cluster.settled(cluster.putOn(m3, "still", "served"));
-  const [found] = m2.running.warnings(false);
+  const [found] = m2.running.findings(false);
   assert.deepEqual([found?.state, found?.member], ["preferred-leader-disconnected", "m1"]);
   assert.match(found?.problem ?? "", /no connection to m3/);
   const observer = observe(cluster);

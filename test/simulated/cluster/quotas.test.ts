@@ -59,7 +59,7 @@ test("quotas: a member that lacks them → prevents the first, cannot join, and 
   const joiner = await cluster.join("m4", { isLearner: true });
   await cluster.run(3_000);
   assert.equal(joiner.running.status().raftAppliedIndex, 0);
-  const states = () => leader.running.warnings(true).map(({ state }) => state);
+  const states = () => leader.running.findings(true).map(({ state }) => state);
   assert.deepEqual(states(), ["member-lacks-quotas"]);
   await prove(observe(cluster), "member-lacks-quotas", {
     remedy: () => cluster.settled(quotas.delete(QUOTA, ANONYMOUS)),

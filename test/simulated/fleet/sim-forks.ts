@@ -215,7 +215,7 @@ function namesOf(hosts: readonly SimulatedHost[]): string[] {
 }
 
 function viewOf({ name, agent, node }: SimulatedHost): string {
-  const findings = [...(node.member?.findings() ?? []), ...(agent?.findings() ?? [])];
+  const findings = [...(node.member?.faults() ?? []), ...(agent?.findings() ?? [])];
   const text = agent?.report().note ?? agent?.localStatus().plan.text;
   return `  ${name}: ${text} [${findings.map(({ state }) => state)}]\n`;
 }

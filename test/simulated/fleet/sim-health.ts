@@ -59,7 +59,7 @@ async function reportsOf(world: World): Promise<Reports> {
     const member = agent.report().member && node.member;
     const findings = member ? agent.findings() : [];
     reports.set(host, {
-      ...{ name, findings, findingsForUsers: findings, faults: member?.findings() ?? [] },
+      ...{ name, findings, findingsForUsers: findings, faults: member?.faults() ?? [] },
       ...{ settings: {}, unchangedSeconds: 0, encryptsBackups: false, revocations: "" },
       place: { runner: "process", isFleet: true },
       member: member && (readers.get(member) ?? readerOf(node, world)).current(),

@@ -119,7 +119,7 @@ test("monitoring: a disk rollback fails the /readyz check time_travel, which is 
   ]);
   const finding = diagnose("rolled-back", { name: "default", evidence: "its log ends at 3" });
   t.mock.getter(service.member, "rollbackEvidence", () => "its log ends at 3");
-  t.mock.method(service.member, "findings", () => [{ ...finding, isBlocking: true }]);
+  t.mock.method(service.member, "faults", () => [{ ...finding, isBlocking: true }]);
   assert.equal((await get("/readyz")).status, 503);
   for (const name of ["time_travel", "disk_rollback"]) {
     const [status, body] = answer(await get(`/readyz/${name}`));

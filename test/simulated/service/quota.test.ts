@@ -69,7 +69,7 @@ test("prefix quota: concurrent writes → exactly as many succeed as fit, also a
   const before = store.service.member.quotas.list();
   await store.service.crash();
   assert.deepEqual(store.service.member.quotas.list(), before);
-  const [finding] = store.service.member.warnings(true);
+  const [finding] = store.service.member.findings(true);
   assert.equal(finding?.problem, 'the quota of prefix "own/" is used up: 10 of 10 keys');
 });
 
@@ -88,7 +88,7 @@ test("rate quota: a user over its rate → refused, but renews leases, and other
   await store.service.untilTrue(() => renewal.messages.length > 0);
   await store.must(put("own/1"));
   await store.service.pass(1_000);
-  assert.match(store.service.member.warnings(true)[0]?.problem ?? "", /"ann" .* 3 of 2 per second/);
+  assert.match(store.service.member.findings(true)[0]?.problem ?? "", /"ann" .* 3 of 2 per second/);
   assert.equal((await store.send(put("own/1"), store.ann)).status, "OK");
 });
 

@@ -173,7 +173,7 @@ class DiskLossRun {
     const states = cluster.nodes.map(({ host, member }) => {
       return `${host}: ${
         member
-          ?.findings()
+          ?.faults()
           .map(({ state }) => state)
           .join(" ") ?? "down"
       }`;
@@ -184,7 +184,7 @@ class DiskLossRun {
   #commands(kept: string | undefined): [ClusterNode, StartOptions][] {
     const { live } = this.#cluster;
     const saying = (state: string): ClusterNode[] =>
-      live.filter(({ running }) => running.findings().some((one) => one.state === state));
+      live.filter(({ running }) => running.faults().some((one) => one.state === state));
     const losers = live.filter((node) => (node.running.incarnation ?? kept) !== kept);
     if (kept !== undefined && losers.length > 0) {
       const silent = live.find(
@@ -201,7 +201,7 @@ class DiskLossRun {
     const empties = [...saying("empty-no-quorum"), ...saying("stranded")].flatMap(
       (node): [ClusterNode, StartOptions][] => {
         const text = node.running
-          .findings()
+          .faults()
           .filter(({ state }) => state !== "incarnation-conflict")
           .map(({ action }) => action)
           .join();

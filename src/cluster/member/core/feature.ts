@@ -7,7 +7,7 @@ import type { LeaseAnswer } from "#peer-api";
 import type { MetricSource } from "#prometheus";
 import type { Finding } from "#runbook";
 import type { Message, RaftRequest } from "#wire";
-import type { MemberFinding, Waiter } from "./common/types.ts";
+import type { MemberFault, Waiter } from "./common/types.ts";
 import type { MemoryLimit } from "./replication/proposer.ts";
 import type { LocalStore } from "./store/local-store.ts";
 
@@ -40,9 +40,9 @@ export interface Feature<Service = unknown> {
   readonly applied?: (request: RaftRequest) => void;
 }
 
-/** Health findings, and who may read them. Those for anyone also show on /readyz. */
+/** Health findings, and who may read them. Those for anyone are faults, and show on /readyz. */
 export type Findings =
-  | { readonly shownTo: "anyone"; readonly list: () => readonly MemberFinding[] }
+  | { readonly shownTo: "anyone"; readonly list: () => readonly MemberFault[] }
   | { readonly shownTo: "user" | "root"; readonly list: () => readonly Finding[] };
 
 export interface Ports {

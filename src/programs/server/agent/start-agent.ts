@@ -18,7 +18,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { prepareAudit } from "../features/audit-log.ts";
 import { prepareV2 } from "../features/v2.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
-import { agentWarnings } from "../features/settings.ts";
+import { agentFindings } from "../features/settings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
@@ -54,7 +54,7 @@ export async function startAgent(
     zone: settings.zone,
     "peer-urls": settings.peerUrls,
   });
-  for (const finding of agentWarnings(config)) logger.warn(findingText(finding));
+  for (const finding of agentFindings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
   // Fail now, and not only when this host is needed as a member.

@@ -1,11 +1,11 @@
 /** The features of the server around its member. They are prepared, and started, in this order. */
 import { systemClock, systemTimers } from "#host";
-import { ClientLoad, loadWarnings } from "#load";
+import { ClientLoad, loadFindings } from "#load";
 import { peerMetrics } from "#metrics-and-probes";
 import { diagnose, failing } from "#runbook";
 import { type PreparedHealth, startHealth } from "../health/member-health.ts";
-import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
-import { clientMemoryWarnings } from "../listeners/client-memory.ts";
+import { clientCertificateFindings } from "../listeners/certificate-findings.ts";
+import { clientMemoryFindings } from "../listeners/client-memory.ts";
 import {
   clientCertificateMetrics,
   connectionMetrics,
@@ -19,7 +19,7 @@ import { prepareBackups } from "./backups.ts";
 import { prepareProfiles, prepareTracing } from "./diagnostics.ts";
 import type { Feature, Parts } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
-import { startSettings, tlsFileWarnings } from "./settings.ts";
+import { startSettings, tlsFileFindings } from "./settings.ts";
 import { prepareV2 } from "./v2.ts";
 
 /** Returns the function that starts the features. Its type is inferred to give `Services`. */
@@ -60,8 +60,8 @@ function startCertificates({ config, member: { name }, ports, peerPorts }: Runni
     service: undefined,
     close: undefined,
     findings: (isRoot) => [
-      ...tlsFileWarnings(config, ports, peerPorts),
-      ...clientCertificateWarnings(name, certificates, Date.now(), isRoot),
+      ...tlsFileFindings(config, ports, peerPorts),
+      ...clientCertificateFindings(name, certificates, Date.now(), isRoot),
     ],
     metrics: tls && [...tlsMetrics(tls), ...clientCertificateMetrics(certificates)],
   };
@@ -77,7 +77,7 @@ function startProcess({ config, logger, threads, member, ports, peers }: Running
     findings: (isRoot) => [
       ...failing("log-output-failing", name, logger.outputProblem),
       ...threads.problems.map((problem) => diagnose("thread-failed", { name, ...problem })),
-      ...clientMemoryWarnings(name, ports.memories, isRoot),
+      ...clientMemoryFindings(name, ports.memories, isRoot),
     ],
     metrics: [
       ...hostMetrics(),
@@ -98,7 +98,7 @@ function startLoad({ config, logger, member }: Running): Feature<ClientLoad> {
   return {
     service: load,
     close: { stage: "calls", run: () => load.close() },
-    findings: (isRoot) => loadWarnings(member.name, load, isRoot),
+    findings: (isRoot) => loadFindings(member.name, load, isRoot),
     metrics: undefined,
   };
 }

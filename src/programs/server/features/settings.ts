@@ -1,7 +1,7 @@
-/** The warnings about a member's settings, for its log, `holdfast health` and the console. */
+/** The findings about a member's settings, for its log, `holdfast health` and the console. */
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
-import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
+import { ownCertificateFindings } from "../listeners/certificate-findings.ts";
 import { agentExposure, harmfulPeerExposure, peerExposure } from "../listeners/peer-exposure.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { transitionStep } from "../listeners/transition-step.ts";
@@ -9,26 +9,26 @@ import type { Feature } from "./feature.ts";
 import type { Running } from "./needs.ts";
 
 /** An agent logs these when it starts, since a standby has no member. */
-export function agentWarnings(config: ServerConfig): Finding[] {
+export function agentFindings(config: ServerConfig): Finding[] {
   return config.peerTls.movesFrom === undefined ? agentExposure(config) : [];
 }
 
 /** Reports a secret file that has become unusable since the start. The secret logs this itself. */
-export function secretFileWarnings(name: string, secret: PeerPorts["secret"]): Finding[] {
+export function secretFileFindings(name: string, secret: PeerPorts["secret"]): Finding[] {
   const failure = secret?.failure;
   return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];
 }
 
 /** About the host's own secret and certificates. A generated certificate renews itself. */
-export function tlsFileWarnings(
+export function tlsFileFindings(
   { name, clientTls, peerTls }: ServerConfig,
   ports: Pick<Running["ports"], "tls">,
   peerPorts: Pick<PeerPorts, "secret" | "tls">,
 ): Finding[] {
   return [
-    ...secretFileWarnings(name, peerPorts.secret),
-    ...ownCertificateWarnings(name, clientTls.files && ports.tls, Date.now()),
-    ...ownCertificateWarnings(name, peerTls.files && peerPorts.tls, Date.now()),
+    ...secretFileFindings(name, peerPorts.secret),
+    ...ownCertificateFindings(name, clientTls.files && ports.tls, Date.now()),
+    ...ownCertificateFindings(name, peerTls.files && peerPorts.tls, Date.now()),
   ];
 }
 
@@ -36,7 +36,7 @@ export function tlsFileWarnings(
 export function startSettings(running: Running): Feature {
   const { config, logger, member, ports, peerPorts, isAgent } = running;
   const { name, listenPeerUrls } = config;
-  const fromAgent = isAgent ? agentWarnings(config) : [];
+  const fromAgent = isAgent ? agentFindings(config) : [];
   // The agent's warning and the transition's already say that the peer port is open.
   const isCovered = fromAgent.length > 0 || config.peerTls.movesFrom !== undefined;
   const settings = { name, listenPeerUrls, clientTls: ports.tls, peerTls: peerPorts.tls };

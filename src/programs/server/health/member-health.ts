@@ -101,7 +101,7 @@ export function startHealth(options: MemberHealthOptions): Feature<Collector> {
   return {
     service: health.collector,
     close: { stage: "member", run: () => health.close() },
-    findings: (isRoot) => [...member.files.warnings(), ...revocations.findings(isRoot)],
+    findings: (isRoot) => [...member.files.findings(), ...revocations.findings(isRoot)],
     metrics: healthMetrics(() => health.clusterFindings),
   };
 }
@@ -195,8 +195,8 @@ class MemberHealth {
       agent: this.#options.agentState?.(),
       incarnation: member.incarnation,
       backupDirectory: await backupDirectory,
-      faults: member.findings(),
-      findings: (isRoot) => [...findings(isRoot), ...member.warnings(isRoot), ...ofKey],
+      faults: member.faults(),
+      findings: (isRoot) => [...findings(isRoot), ...member.findings(isRoot), ...ofKey],
     };
   }
 

@@ -7,7 +7,7 @@ import { FileCheck, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, waitAtMost } from "#io";
 import { failing, type Finding } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
-import { agentWarnings, tlsFileWarnings } from "../features/settings.ts";
+import { agentFindings, tlsFileFindings } from "../features/settings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { requireWitness } from "../startup/writable-paths.ts";
@@ -144,8 +144,8 @@ export class StandbyHealth {
       ...failing("witness-failing", name, witness),
       ...failing("backup-failing", name, this.#backups?.check()),
       ...failing("log-output-failing", name, logger.outputProblem),
-      ...agentWarnings(config),
-      ...tlsFileWarnings(config, ports, peerPorts),
+      ...agentFindings(config),
+      ...tlsFileFindings(config, ports, peerPorts),
     ];
   }
 }

@@ -37,7 +37,7 @@ export function admissionOf({ connections }: ClientMemories, isTls: boolean): Co
 }
 
 /** Only root learns the client's name. */
-export function clientMemoryWarnings(
+export function clientMemoryFindings(
   name: string,
   { calls, connections }: ClientMemories,
   isRoot: boolean,

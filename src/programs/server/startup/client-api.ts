@@ -48,7 +48,7 @@ export function serveClientApi(
     metrics: parts.metrics(),
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: parts.findings,
+    findings: parts.findings,
     picture: (waitMs, isRoot) => health.picture(waitMs, isRoot),
     load,
     profiles,

@@ -9,7 +9,7 @@ import type { HttpClient } from "#io";
 import { withAgentDefaults } from "../agent/agent-flags.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
-import { agentWarnings } from "../features/settings.ts";
+import { agentFindings } from "../features/settings.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { differsInSchemeOnly } from "./peer-scheme.ts";
 
@@ -51,9 +51,9 @@ test("configuration: a transition keeps the agent's http URLs; without one, plai
   };
   const moving = await agent("10.0.0.1", BOTH);
   assert.deepEqual(moving.advertisePeerUrls, ["http://10.0.0.1:2380"]);
-  assert.match(agentWarnings(await agent("10.0.0.1", {}))[0]?.action ?? "", /holdfast pki init/);
+  assert.match(agentFindings(await agent("10.0.0.1", {}))[0]?.action ?? "", /holdfast pki init/);
   for (const quiet of [moving, await agent("10.0.0.1", SECRET), await agent("127.0.0.1", {})]) {
-    assert.deepEqual(agentWarnings(quiet), []);
+    assert.deepEqual(agentFindings(quiet), []);
   }
   assert.throws(() => configOf({ "tls-transition": "true" }), /needs --cluster-secret-file/);
   const plain = { ...SECRET, "initial-advertise-peer-urls": "http://10.0.0.1:2380" };

@@ -43,7 +43,7 @@ export interface SnapshotStream {
 }
 
 /** A diagnosed problem, and whether clients should be sent to another member because of it. */
-export interface MemberFinding extends Finding {
+export interface MemberFault extends Finding {
   readonly isBlocking: boolean;
   /** In a conflict between two cluster incarnations, the members of the other one. */
   readonly peers?: readonly Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">[];

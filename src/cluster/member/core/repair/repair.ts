@@ -14,7 +14,7 @@ import { type Permit, permitToGiveUp } from "#lineage";
 import type { PeerCaller } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import type { Entry, Message } from "#wire";
-import type { MemberFinding } from "../common/types.ts";
+import type { MemberFault } from "../common/types.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
 import { FileMonitor, type FileMonitorOptions } from "./file-monitor.ts";
 import { ForkMonitor, type ForkMonitorOptions } from "./fork-monitor.ts";
@@ -99,8 +99,8 @@ export class Repair {
     return this.#rollback.quarantine;
   }
 
-  findings(): MemberFinding[] {
-    return this.#diagnosis.findings();
+  faults(): MemberFault[] {
+    return this.#diagnosis.faults();
   }
 
   /** Whether a peer's HTTP request may be served. */

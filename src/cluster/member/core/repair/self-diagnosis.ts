@@ -9,7 +9,7 @@ import type { ForkMonitor } from "./fork-monitor.ts";
 import type { IncarnationMonitor } from "./incarnation-monitor.ts";
 import type { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
-import type { MemberFinding } from "../common/types.ts";
+import type { MemberFault } from "../common/types.ts";
 
 export interface SelfDiagnosisOptions {
   readonly id: bigint;
@@ -36,7 +36,7 @@ export class SelfDiagnosis {
     this.#options = options;
   }
 
-  findings(): MemberFinding[] {
+  faults(): MemberFault[] {
     const { incarnations, place } = this.#options;
     const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
       ...diagnose("incarnation-conflict", { name: "", place, ours, theirs }),
@@ -47,15 +47,15 @@ export class SelfDiagnosis {
         clientUrls: row.clientUrls,
       })),
     }));
-    const faults = [this.#lostData(), this.#badStore()].flatMap((finding) =>
+    const blocking = [this.#lostData(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
     // A member that has left Raft says in its own finding what each side holds.
-    const fork = faults.length === 0 ? this.#options.forks.finding() : undefined;
+    const fork = blocking.length === 0 ? this.#options.forks.finding() : undefined;
     const others = [fork, this.#waiting()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: false }],
     );
-    return [...conflicts, ...faults, ...others];
+    return [...conflicts, ...blocking, ...others];
   }
 
   #waiting(): Finding | undefined {
@@ -105,19 +105,19 @@ export class SelfDiagnosis {
   /** Logs each state when it begins, again while it lasts, and when it ends. */
   tick(nowMs: number): void {
     const { logger, rollback } = this.#options;
-    const findings = this.findings();
+    const faults = this.faults();
     for (const state of this.#loggedAtMs.keys()) {
-      if (findings.some((finding) => finding.state === state)) continue;
+      if (faults.some((fault) => fault.state === state)) continue;
       this.#loggedAtMs.delete(state);
       logger.info("no longer in this state", { state });
     }
-    for (const finding of findings) {
-      const { state, severity } = finding;
+    for (const fault of faults) {
+      const { state, severity } = fault;
       const loggedAtMs = this.#loggedAtMs.get(state) ?? Number.NEGATIVE_INFINITY;
       if (nowMs - loggedAtMs < BLOCKED_REPEAT_MS) continue;
       this.#loggedAtMs.set(state, nowMs);
       const { refusals, awaited } = rollback;
-      logger[severity === "error" ? "error" : "warn"](findingText(finding), {
+      logger[severity === "error" ? "error" : "warn"](findingText(fault), {
         state,
         ...(refusals.length > 0 && { refusals }),
         ...(awaited !== undefined && { missing: awaited.map(formatId) }),

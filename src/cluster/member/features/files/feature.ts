@@ -21,8 +21,8 @@ export interface MemberFiles {
   /** The member has halted because its files are gone. */
   readonly isLost: boolean;
   readonly isUnwritable: boolean;
-  /** Not among the member's findings, which anyone may read, because these name paths. */
-  warnings(): Finding[];
+  /** Not among the member's faults, which anyone may read, because these name paths. */
+  findings(): Finding[];
 }
 
 export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: Ports["files"] } {
@@ -58,7 +58,7 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
       get isUnwritable() {
         return writes.problem(clock.monotonicMs()) !== undefined;
       },
-      warnings: () => {
+      findings: () => {
         const nowMs = clock.monotonicMs();
         const unwritable = lost === undefined ? writes.problem(nowMs) : undefined;
         const { problem: scrubbing } = core.repair.files.scrubber;

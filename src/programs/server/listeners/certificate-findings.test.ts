@@ -8,7 +8,7 @@ import { ClientCertificates, TlsMaterial } from "#host";
 import { Authority, newSecretFile } from "#host/pki";
 import { RecordingLogger } from "../../../../test/support/fixtures/peer.ts";
 import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
-import { clientCertificateWarnings, ownCertificateWarnings } from "./certificate-warnings.ts";
+import { clientCertificateFindings, ownCertificateFindings } from "./certificate-findings.ts";
 
 const DAY_MS = 86_400_000;
 const START_MS = Date.UTC(2030, 0, 1);
@@ -20,7 +20,7 @@ function issue(name: string, days: number) {
   return authority.issue({ ...spec, validForMs: days * DAY_MS });
 }
 
-test("clientCertificateWarnings: a month before a yearly certificate expires, and a week before a monthly one", () => {
+test("clientCertificateFindings: a month before a yearly certificate expires, and a week before a monthly one", () => {
   const certificates = new ClientCertificates();
   const connect = (name: string, days: number): EventEmitter => {
     const socket = Object.assign(new EventEmitter(), { remoteAddress: "::1", destroyed: false });
@@ -28,7 +28,7 @@ test("clientCertificateWarnings: a month before a yearly certificate expires, an
     return socket;
   };
   const problemOn = (day: number): string =>
-    clientCertificateWarnings("m1", certificates, START_MS + day * DAY_MS, true)
+    clientCertificateFindings("m1", certificates, START_MS + day * DAY_MS, true)
       .map(({ problem }) => problem)
       .join();
   connect("hourly", -6.9);
@@ -44,15 +44,15 @@ test("clientCertificateWarnings: a month before a yearly certificate expires, an
   assert.equal(certificates.firstExpiryMs, START_MS + 365 * DAY_MS);
 });
 
-test("ownCertificateWarnings: a month before it expires → a finding that names the file", async () => {
+test("ownCertificateFindings: a month before it expires → a finding that names the file", async () => {
   const directory = temporaryDirectory("own");
   const files = { certFile: join(directory, "cert.pem"), keyFile: join(directory, "key.pem") };
   const { cert, key } = issue("m1", 365);
   writeFileSync(files.certFile, cert);
   writeFileSync(files.keyFile, key);
   const tls = await TlsMaterial.load(files, new RecordingLogger());
-  assert.deepEqual(ownCertificateWarnings("m1", tls, START_MS + 334 * DAY_MS), []);
-  const [finding] = ownCertificateWarnings("m1", tls, START_MS + 336 * DAY_MS);
+  assert.deepEqual(ownCertificateFindings("m1", tls, START_MS + 334 * DAY_MS), []);
+  const [finding] = ownCertificateFindings("m1", tls, START_MS + 336 * DAY_MS);
   assert.equal(finding?.state, "certificate-expiring");
   assert.match(finding.problem, /cert\.pem expires on 2031-01-01/);
 });

@@ -11,7 +11,7 @@ function expiryText(expiresAtMs: number, nowMs: number): string {
 }
 
 /** Only root learns who the clients are. */
-export function clientCertificateWarnings(
+export function clientCertificateFindings(
   name: string,
   certificates: ClientCertificates,
   nowMs: number,
@@ -28,7 +28,7 @@ export function clientCertificateWarnings(
 }
 
 /** `tls` is that of a port with certificate files. */
-export function ownCertificateWarnings(
+export function ownCertificateFindings(
   name: string,
   tls: TlsMaterial | undefined,
   nowMs: number,
