@@ -1,6 +1,7 @@
 export type { StartMode, BootstrapMember, JoinMode } from "./core/cluster/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./core/cluster/cluster-version.ts";
-export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
+export { openMember, type Outcome, type Repeat, untilStarted } from "./startup/open-member.ts";
+export type { OpenMemberOptions } from "./startup/options.ts";
 export type {
   AppliedEntry,
   ChangeObserver,
@@ -23,6 +24,6 @@ export type { MemberMemory } from "./features/memory/memory-guard.ts";
 export type { MemberPriority } from "./features/priority/priorities.ts";
 export type { QuotaStatus } from "./features/quotas/quota-service.ts";
 export { bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
-export { decideEmptyStart } from "./startup/empty-start.ts";
+export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./startup/empty-start.ts";
 export { takeNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";

@@ -4,7 +4,7 @@ import { isValue, type Settings } from "./config/command-line.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { FLAG_BY_NAME } from "./config/flag-table.ts";
 import { resolveConfig } from "./config/server-config.ts";
-import { startMember } from "./startup/running-member.ts";
+import { runMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 
 /** Only `dataDirectory` is required. */
@@ -42,7 +42,7 @@ export async function startEmbedded(options: StartMemberOptions): Promise<Embedd
   const advertiseClientUrls = options.advertiseClientUrls;
   // A single member needs no peer port, so none is opened unless the flag is given.
   const listenPeerUrls = settings.has("listen-peer-urls") ? config.listenPeerUrls : [];
-  const member = await startMember({ ...config, advertiseClientUrls, listenPeerUrls }, logger);
+  const member = await runMember({ ...config, advertiseClientUrls, listenPeerUrls }, logger);
   const failure = await Promise.race([member.serving, member.failed]);
   if (failure === undefined) return withClients(member);
   await member.close();

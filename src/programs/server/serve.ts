@@ -27,8 +27,8 @@ import { startWatchdogPings, notifySystemd } from "./process/notify-systemd.ts";
 import { tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import { awaitPaths } from "./startup/named-paths.ts";
-import { startMember } from "./startup/running-member.ts";
-import { MemberRemoved, type RunningMember } from "./startup/start-member.ts";
+import { MemberRemoved, runMember } from "./startup/running-member.ts";
+import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "#host/print";
 import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-signals.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
@@ -99,7 +99,7 @@ async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger):
 }
 
 async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
-  const member = await startMember(config, logger);
+  const member = await runMember(config, logger);
   stopAtSignal((signal) => {
     logger.info("received signal; shutting down", { signal });
     end(member, logger);

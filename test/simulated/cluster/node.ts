@@ -4,7 +4,15 @@ import { inspectHoldings, pathsOf } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { assert, Prng } from "#base";
 import { systemDigests } from "#host";
-import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";
+import {
+  type Discovery,
+  type StartMode,
+  type MemberSettings,
+  openMember,
+  type OpenMemberOptions,
+  type RaftMember,
+  untilStarted,
+} from "#member";
 import type { Disk, LogFields, Logger } from "#io";
 import {
   plainHasher,
@@ -19,7 +27,7 @@ import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
 import { startAfterWipe, survey } from "./start-after-wipe.ts";
 
-export type ClusterMember = Awaited<ReturnType<typeof openMember>>;
+export type ClusterMember = RaftMember;
 
 /** The process ended, so its pending requests get no response. */
 export class ProcessGone extends Error {
@@ -29,7 +37,7 @@ export class ProcessGone extends Error {
   }
 }
 
-export type ClusterAuth = Omit<Parameters<typeof openMember>[0]["auth"], "hasher">;
+export type ClusterAuth = Omit<OpenMemberOptions["auth"], "hasher">;
 
 export interface NodeContext {
   readonly auth: ClusterAuth;
@@ -207,7 +215,7 @@ export class ClusterNode {
       hints: () => this.listedUrls,
       survey: (urls) => survey(network, this.host, process, urls),
     };
-    const opened = openMember({
+    const given: OpenMemberOptions = {
       auth: { hasher: plainHasher(), ...this.#context.auth },
       dataDirectory: DATA,
       walDirectory: undefined,
@@ -247,10 +255,10 @@ export class ClusterNode {
       },
       openNetwork: () =>
         network.open({ host: this.host, urls: this.peerUrls, process, isReplica: this.isReplica }),
-    });
+    };
+    const opened = untilStarted((previous) => openMember(given, previous));
     try {
       const member = await this.whileRunning(opened);
-      assert(member !== undefined, "the start was not called off");
       if (process === this.process) this.member = member;
       return member;
     } catch (error) {

@@ -117,7 +117,7 @@ export class Service {
   async #start(): Promise<void> {
     const settings = { ...MEMBER_SETTINGS, ...this.#options.settings };
     this.backend = new MemoryBackend({ storage: this.storage });
-    const member = await this.until(
+    const outcome = await this.until(
       openMember({
         auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
         dataDirectory: "/data/default.etcd",
@@ -146,8 +146,8 @@ export class Service {
         onRemoved: () => undefined,
       }),
     );
-    assert(member !== undefined, "the start was not called off");
-    this.member = member;
+    assert(outcome.kind === "started", "a single member starts at its first attempt");
+    this.member = outcome.member;
     await this.until(this.member.published);
     await this.until(versionDecided(this.member, this.time));
     this.rpc = openRpc({

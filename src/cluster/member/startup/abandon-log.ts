@@ -6,15 +6,12 @@
  * Each step is durable before the next: record the loss in the boot epoch file, move store and WAL
  * aside, create an empty WAL. After a crash between the steps, the next start repeats them.
  */
-import type { Backend } from "#backend";
-import type { EventLog } from "#integrity";
 import {
   type DataDirectory,
-  DataDirectoryError,
   bootEpochPaths,
   inspectHoldings,
+  type KnownPeers,
   readBootEpoch,
-  readPeers,
   setLogAside,
   setStoreAside,
   type StoredBootEpoch,
@@ -22,32 +19,11 @@ import {
 } from "#datadir";
 import type { Clock, Disk } from "#io";
 import { permitWithoutData } from "#lineage";
-import { quorumSize } from "#quorum";
-import { createWal, WalCorrupt, walExists, type WalOptions } from "#wal";
+import { createWal } from "#wal";
+import type { Opening } from "./options.ts";
 
-/** The WAL is missing, or ends before the store's applied index. */
-export class LogLost extends DataDirectoryError {}
-
-export function isLogLost(error: unknown): error is Error {
-  return error instanceof WalCorrupt || error instanceof LogLost;
-}
-
-export interface AbandonLogOptions {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly paths: DataDirectory;
-  readonly openBackend: (directory: string) => Promise<Backend>;
-  readonly walOptions: WalOptions;
-  readonly eventLog: EventLog;
-}
-
-/** Rejects with `cause`, changing nothing, if too few other voters exist to replace this member. */
-export async function abandonLog(options: AbandonLogOptions, cause: Error): Promise<void> {
+export async function abandonLog(options: Opening, known: KnownPeers, cause: Error): Promise<void> {
   const { disk, clock, paths, walOptions, eventLog } = options;
-  const known = await readPeers(disk, paths);
-  const voters = known?.members.filter(({ isLearner }) => !isLearner) ?? [];
-  const others = voters.filter(({ id }) => id !== known?.id);
-  if (known === undefined || others.length < quorumSize(voters.length)) throw cause;
   const at = bootEpochPaths(paths);
   const bootEpoch = await bootEpochOf(disk, at.bootEpoch, clock);
   const lost = bootEpoch.lost ?? cause.message;
@@ -72,13 +48,6 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
 async function bootEpochOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
   const epoch = Math.floor(clock.wallMs() / 1_000);
   return (await readBootEpoch(disk, path)) ?? { epoch, nonce: 0, base: 0 };
-}
-
-/** Throws LogLost if a loss is recorded and there is no WAL: the member must not bootstrap. */
-export async function checkLost(disk: Disk, paths: DataDirectory): Promise<void> {
-  const lost = await knownLoss(disk, paths);
-  if (lost === undefined || (await walExists(disk, paths.wal))) return;
-  throw new LogLost(lost);
 }
 
 /** The loss that an earlier start recorded, if any. */

@@ -22,6 +22,10 @@ export interface EmptyMember {
     | undefined;
 }
 
+export interface EmptySurvey extends Pick<EmptyMember, "bootstrap"> {
+  readonly reports: readonly PeerReport[];
+}
+
 export type EmptyStart =
   /** No running cluster overrides the flags, so the member bootstraps or joins as configured. */
   | { readonly kind: "configured" }

@@ -20,46 +20,43 @@ import {
 const ELECTION_TIMEOUTS = 3;
 const POLL_MS = 200;
 
-export interface ForceCheckOptions {
+interface SurveyOptions {
   /** Undefined if the data directory does not record the cluster ID. */
   readonly clusterId: bigint | undefined;
-  readonly incarnation: string | undefined;
-  /** The writes of this member's store and WAL together. */
-  readonly own: Lineage;
   readonly knownMembers: readonly PeerMember[];
   readonly discovery: Discovery;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly logger: Logger;
 }
 
-/** Throws DataDirectoryError. */
-export async function checkForce(options: ForceCheckOptions): Promise<Permit> {
+/** Asks the peers until they have a leader, or it is clear that they will get none. */
+export async function surveyBeforeForce(options: SurveyOptions): Promise<PeerReport[]> {
   const { clusterId, knownMembers, discovery, electionTimeoutMs, clock, timers } = options;
   const deadlineMs = clock.monotonicMs() + ELECTION_TIMEOUTS * electionTimeoutMs;
   for (;;) {
     const all = await discover(discovery, peerUrlsOf(knownMembers));
-    const reports = all.filter((report) => report.clusterId === (clusterId ?? report.clusterId));
-    const isLate = clock.monotonicMs() >= deadlineMs;
+    const reports = ofCluster(all, clusterId);
     // A follower still reports its leader for a while after the leader has stopped.
-    const led = reports.find(({ isLeader, leader }) => isLeader || (isLate && leader !== 0n));
-    if (led !== undefined) throw refusal(led);
-    if (isLate || !mayGetLeader(reports)) {
-      const permit = permitToForce(options, reports);
-      if (permit instanceof DataDirectoryError) throw permit;
-      warnOfSilentPeers(options, all);
-      return permit;
-    }
+    const isSettled = reports.some(({ isLeader }) => isLeader) || !mayGetLeader(reports);
+    if (isSettled || clock.monotonicMs() >= deadlineMs) return all;
     await sleep(timers, POLL_MS);
   }
 }
 
-/** `reports` are those of the cluster's running members, which have no leader. Pure. */
+function ofCluster(reports: readonly PeerReport[], id: bigint | undefined): PeerReport[] {
+  return reports.filter(({ clusterId }) => clusterId === (id ?? clusterId));
+}
+
+/** `own` has the writes of this member's store and WAL together. Pure. */
 export function permitToForce(
-  { incarnation, own }: Pick<ForceCheckOptions, "incarnation" | "own">,
-  reports: readonly PeerReport[],
+  { clusterId, incarnation }: { clusterId: bigint | undefined; incarnation: string | undefined },
+  own: Lineage,
+  all: readonly PeerReport[],
 ): Permit | DataDirectoryError {
+  const reports = ofCluster(all, clusterId);
+  const led = bestReport(reports.filter(({ isLeader, leader }) => isLeader || leader !== 0n));
+  if (led !== undefined) return refusal(led);
   const peers = reports.filter((report) => report.incarnation === incarnation);
   const self = { lineage: own, revision: own.revision };
   const best = bestReport(peers.filter((report) => isMissingWrites(self, progressOf(report))));
@@ -79,13 +76,14 @@ export function permitToForce(
   );
 }
 
-function warnOfSilentPeers(
-  { knownMembers, discovery, logger }: ForceCheckOptions,
+export function warnOfSilentPeers(
+  logger: Logger,
+  self: { readonly knownMembers: readonly PeerMember[]; readonly peerUrls: readonly string[] },
   reports: readonly PeerReport[],
 ): void {
-  const silent = knownMembers.filter(
+  const silent = self.knownMembers.filter(
     ({ id, peerUrls }) =>
-      !peerUrls.some((url) => discovery.peerUrls.includes(url)) &&
+      !peerUrls.some((url) => self.peerUrls.includes(url)) &&
       !reports.some((report) => report.id === id),
   );
   if (silent.length === 0) return;

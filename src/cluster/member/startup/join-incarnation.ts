@@ -20,25 +20,25 @@ export interface JoinIncarnationOptions {
   readonly wallMs: number;
 }
 
-/** Returns the record that makes startup move the data aside. Pure. Throws DataDirectoryError. */
+/** Returns the record that makes startup move the data aside. Pure. */
 export function planJoinIncarnation(
   options: JoinIncarnationOptions,
   reports: readonly PeerReport[],
-): { note: Rejoin; permit: Permit } {
+): { note: Rejoin; permit: Permit } | DataDirectoryError {
   const { name, wanted, own, hasData, lineage, peerUrls, wallMs } = options;
   const holders = reports.filter(({ incarnation }) => incarnation === wanted);
   const report = bestReport(holders);
   const refused = `cannot join incarnation ${wanted}, and no data was moved`;
   if (report === undefined) {
     const found = new Set(reports.flatMap(({ incarnation }) => incarnation ?? []));
-    throw new DataDirectoryError(
+    return new DataDirectoryError(
       `${refused}: no reachable peer has it (found: ${[...found].join(", ") || "none"}); start a ` +
         "member of that incarnation and list it in --initial-cluster, or remove --join-incarnation",
     );
   }
   const row = rowAt(report, peerUrls);
   if (row === undefined) {
-    throw new DataDirectoryError(
+    return new DataDirectoryError(
       `${refused}: this member is not in its member list; add it there first: ` +
         ctlLine("member add", [name], `--peer-urls=${peerUrls.join(",")}`),
     );
@@ -48,7 +48,7 @@ export function planJoinIncarnation(
   const isVoteNeeded = join.recovery === "replace" && report.leader === 0n;
   const learner = isVoteNeeded ? learnerAhead(holders) : undefined;
   if (learner !== undefined) {
-    throw new DataDirectoryError(
+    return new DataDirectoryError(
       `${refused}: ${learner} has newer data than any running voter, and has no vote, so it cannot ` +
         `be elected; start any stopped voters, or stop ${learner} and run \`holdfast disaster\` on ` +
         `its data; to give up its newer writes, stop ${learner} and start this member again`,

@@ -20,7 +20,6 @@ import {
   type WalReader,
   type WalSnapshot,
 } from "#wal";
-import { LogLost } from "./abandon-log.ts";
 import type { Entry, HardState } from "#wire";
 
 export interface LogRecoveryOptions {
@@ -50,7 +49,7 @@ export interface RaftLogFound {
 /** Changes nothing on disk. Throws DataDirectoryError, WalCorrupt or an I/O error. */
 export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogFound> {
   const { disk, walDirectory, applied, catchUpEntries, logger } = options;
-  await checkStartMode(disk, walDirectory, applied.index);
+  await checkStoreReachesWal(disk, walDirectory, applied.index);
   const termsFrom = Math.max(0, applied.index - catchUpEntries);
   const reader = await readWal(disk, walDirectory, applied, termsFrom);
   const entries: Entry[] = [];
@@ -86,6 +85,9 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
   };
 }
 
+/** The WAL is missing, or ends before the store's applied index. */
+export class LogLost extends DataDirectoryError {}
+
 /** The WAL begins after the store's applied index: the store is missing or outdated. */
 export class StoreBehindLog extends DataDirectoryError {}
 
@@ -93,7 +95,7 @@ export class StoreBehindLog extends DataDirectoryError {}
  * Rejects with StoreBehindLog if there is a gap between the store and the WAL. Segments are purged
  * only once the store covers them, so a gap means that the store is the wrong one (DB-02).
  */
-export async function checkStartMode(
+export async function checkStoreReachesWal(
   disk: Disk,
   walDirectory: string,
   storeIndex: number,

@@ -17,7 +17,7 @@ import {
   rowAt,
 } from "../core/cluster/discovery.ts";
 import type { RaftMember } from "../raft-member.ts";
-import type { OpenMemberOptions } from "./open-member.ts";
+import type { OpenMemberOptions } from "./options.ts";
 
 interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
   readonly peerUrls: readonly string[];

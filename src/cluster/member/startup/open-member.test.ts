@@ -9,8 +9,9 @@ import { pathsOf, readPeers } from "#datadir";
 import { walExists } from "#wal";
 import { MEMBER_SETTINGS } from "../../../../test/support/fixtures/member-settings.ts";
 import { unreached } from "../../../../test/support/fixtures/local-store.ts";
-import { LogLost } from "./abandon-log.ts";
-import { openMember, type OpenMemberOptions } from "./open-member.ts";
+import { LogLost } from "./log-recovery.ts";
+import { openMember } from "./open-member.ts";
+import type { OpenMemberOptions } from "./options.ts";
 
 /** Real timers, and the set of periodic ones that have not been cancelled. */
 function countedTimers() {
@@ -70,14 +71,17 @@ test("openMember: a failure after the store was opened leaves none of its timers
   assert.equal(left, 0);
 });
 
-test("openMember: a start that is called off → no member, no WAL and no running timer", async () => {
+test("openMember: a start that adopts another version → no member, no WAL and no running timer", async () => {
   const { timers, periodic } = countedTimers();
   const options = optionsOf(new MemoryBackend(), timers);
-  const member = await openMember({ ...options, startMode: () => Promise.resolve(undefined) });
+  const outcome = await openMember({
+    ...options,
+    startMode: () => Promise.resolve({ kind: "version-adopted" }),
+  });
   const left = periodic.size;
   for (const timer of periodic) timer.cancel();
   const hasWal = await walExists(options.disk, pathsOf("/data").wal);
-  assert.deepEqual([member, hasWal, left], [undefined, false, 0]);
+  assert.deepEqual([outcome.kind, hasWal, left], ["version-adopted", false, 0]);
 });
 
 test("openMember: a bootstrap, or data without peers.json → the file exists before any peer is contacted", async () => {

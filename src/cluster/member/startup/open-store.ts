@@ -16,7 +16,7 @@ import {
   type WalSnapshot,
 } from "#wal";
 import type { LocalStore } from "../core/store/local-store.ts";
-import { checkStartMode, StoreBehindLog } from "./log-recovery.ts";
+import { checkStoreReachesWal, StoreBehindLog } from "./log-recovery.ts";
 
 export interface OpenStoreOptions {
   readonly disk: Disk;
@@ -73,7 +73,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
   try {
     const { disk, paths } = options;
     const hasLog = await walExists(disk, paths.wal);
-    if (hasLog) await checkStartMode(disk, paths.wal, backend.applied.index);
+    if (hasLog) await checkStoreReachesWal(disk, paths.wal, backend.applied.index);
     const isForced = options.forceNewCluster === true || options.acceptsRollback === true;
     if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);
     return await options.openStore(backend);

@@ -1,43 +1,92 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decideStart, type StartDecision, type StartFacts } from "./start-decision.ts";
+import { EMPTY_LINEAGE } from "#lineage";
+import { decideStart } from "./start-decision.ts";
 
-const EMPTY: StartFacts = {
+const members = [1n, 2n, 3n].map((id) => ({
+  id,
+  name: `m${id}`,
+  peerUrls: [`http://m${id}`],
+  clientUrls: ["http://c"],
+  isLearner: false,
+}));
+const known = { clusterId: 9n, id: 1n, members };
+const leader = {
+  ...known,
+  id: 2n,
+  leader: 2n,
+  isLeader: true,
+  isHoldfast: true,
+  incarnation: "b",
+  replacing: [],
+};
+const EMPTY = {
+  kind: "readable",
+  name: "m1",
+  peerUrls: ["http://m1"],
+  wallMs: 0,
   hasWal: false,
   appliedIndex: 0,
-  own: undefined,
-  wanted: undefined,
-  hasPeersFile: false,
-  rejoin: undefined,
+  lineage: EMPTY_LINEAGE,
+  reports: [],
 };
-const RAN = { hasWal: true, appliedIndex: 7, own: "a", hasPeersFile: true };
-const REPLACED = { wanted: "b", rejoin: { recovery: "replace" } } as const;
-const change = (hasData: boolean) =>
-  ({ kind: "change-incarnation", wanted: "b", hasData }) as const;
+const RAN = { hasWal: true, appliedIndex: 7, own: "a", known };
+const WANTS = { wanted: "b", reports: [leader] };
+const REPLACED = { ...WANTS, rejoin: { recovery: "replace" } };
+const FORCED = { ...RAN, isForced: true };
+const LOST = { kind: "wal-lost", cause: new Error("corrupt"), known, mayReplace: true };
+const CHANGE = "change-incarnation incarnation-a";
 
-const CASES: [string, Partial<StartFacts>, StartDecision][] = [
-  ["an empty directory", {}, { kind: "create" }],
-  ["a WAL and a store", RAN, { kind: "resume" }],
-  ["a WAL and an empty store", { ...RAN, appliedIndex: 0 }, { kind: "resume" }],
-  ["a store without a WAL", { ...RAN, hasWal: false }, { kind: "log-lost" }],
-  ["data of the wanted incarnation", { ...RAN, wanted: "a" }, { kind: "resume" }],
-  ["data of another incarnation", { ...RAN, wanted: "b" }, change(true)],
-  ["another incarnation, WAL lost", { ...RAN, hasWal: false, wanted: "b" }, change(true)],
-  ["another incarnation, store lost", { ...RAN, appliedIndex: 0, wanted: "b" }, change(true)],
-  ["data without an incarnation", { ...RAN, own: undefined, wanted: "b" }, change(true)],
-  ["an empty directory and a wanted incarnation", { wanted: "b" }, change(false)],
-  ["data that was just moved aside", REPLACED, { kind: "create" }],
-  ["a replacement that is still awaited", { ...REPLACED, hasPeersFile: true }, change(false)],
+const CASES = [
+  ["an empty directory", {}, "empty configured"],
+  ["an empty directory that a cluster lists", { reports: [leader] }, "empty join"],
+  ["a WAL and a store", RAN, "resume"],
+  ["a WAL and an empty store", { ...RAN, appliedIndex: 0 }, "resume"],
+  ["a lost WAL", LOST, "replace-wal"],
+  ["a lost WAL that must not be replaced", { ...LOST, mayReplace: false }, "exit"],
+  ["a lost WAL without peers.json", { ...LOST, known: undefined }, "exit"],
+  [
+    "a lost WAL, one of two voters",
+    { ...LOST, known: { ...known, members: members.slice(0, 2) } },
+    "exit",
+  ],
+  ["forced, alone", FORCED, "resume forced"],
+  ["forced beside its leader", { ...FORCED, reports: [leader] }, "exit"],
+  [
+    "forced beside a follower with a leader",
+    { ...FORCED, reports: [{ ...leader, isLeader: false }] },
+    "exit",
+  ],
+  [
+    "forced beside another cluster",
+    { ...FORCED, reports: [{ ...leader, clusterId: 8n }] },
+    "resume forced",
+  ],
+  ["data of the wanted incarnation", { ...RAN, wanted: "a" }, "resume"],
+  ["data of another incarnation", { ...RAN, ...WANTS }, CHANGE],
+  ["an incarnation that no peer has", { ...RAN, ...WANTS, wanted: "c" }, "exit"],
+  ["another incarnation, WAL lost", { ...RAN, ...WANTS, hasWal: false }, CHANGE],
+  ["another incarnation, store lost", { ...RAN, ...WANTS, appliedIndex: 0 }, CHANGE],
+  [
+    "data without an incarnation",
+    { ...RAN, ...WANTS, own: undefined },
+    "change-incarnation incarnation-unknown",
+  ],
+  ["an empty directory and a wanted incarnation", WANTS, "change-incarnation empty"],
+  ["data that was just moved aside", REPLACED, "rejoin"],
+  ["a replacement that is still awaited", { ...REPLACED, known }, "change-incarnation empty"],
   [
     "a rejoin under the old ID that is under way",
-    { wanted: "b", rejoin: { recovery: "accept-loss" }, hasPeersFile: true, hasWal: true },
-    { kind: "resume" },
+    { ...WANTS, rejoin: { recovery: "accept-loss" }, known, hasWal: true },
+    "resume",
   ],
-  ["a rejoin into another incarnation", { ...RAN, wanted: "b", rejoin: {} }, change(true)],
+  ["a rejoin into another incarnation", { ...RAN, ...WANTS, rejoin: {} }, CHANGE],
 ];
 
 for (const [name, facts, wanted] of CASES) {
-  test(`decideStart: ${name} → ${wanted.kind}`, () => {
-    assert.deepEqual(decideStart({ ...EMPTY, ...facts }), wanted);
+  test(`decideStart: ${name} → ${wanted}`, () => {
+    const { kind, how, note, force } = decideStart({ ...EMPTY, ...facts });
+    const words = [kind, how?.kind, note?.label.replace(/^\w+-/, ""), force && "forced"];
+    assert.equal(words.filter(Boolean).join(" "), wanted);
   });
 }

@@ -1,35 +1,99 @@
-/** Decides how a member starts, from what its data directory holds and its flags ask for (pure). */
-import type { Rejoin } from "#datadir";
+/**
+ * Decides how a member starts, from its files, its flags and its peers' reports. Pure.
+ * ARCHITECTURE.md, "The path of a start", shows what comes before and after.
+ */
+import { DataDirectoryError, type KnownPeers, type Rejoin } from "#datadir";
+import type { Lineage, Permit } from "#lineage";
+import type { PeerMember } from "#peer-api";
+import { quorumSize } from "#quorum";
+import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
+import { permitToForce } from "./force-check.ts";
+import { planJoinIncarnation } from "./join-incarnation.ts";
 
-export interface StartFacts {
+/** The WAL is corrupt, or lacks entries that the store has applied. */
+export interface LostWalFacts {
+  readonly kind: "wal-lost";
+  readonly cause: Error;
+  /** The contents of peers.json. */
+  readonly known: KnownPeers | undefined;
+  /**
+   * False with --force-new-cluster or --accept-rollback, and if this start has replaced it once.
+   */
+  readonly mayReplace: boolean;
+}
+
+export interface DiskFacts {
   readonly hasWal: boolean;
   readonly appliedIndex: number;
+  /** The contents of peers.json. */
+  readonly known: KnownPeers | undefined;
+  /** The members that the store or peers.json lists. */
+  readonly knownMembers: readonly PeerMember[];
   /** The incarnation of the data, which peers.json remembers when the store is lost. */
   readonly own: string | undefined;
-  /** The incarnation that --join-incarnation names. */
+  /** The writes in the store. With --force-new-cluster, those in the WAL too. */
+  readonly lineage: Lineage;
+  /** A rejoin that was begun earlier. The old data has been moved aside. */
+  readonly rejoin: Rejoin | undefined;
+  /** --join-incarnation. */
   readonly wanted: string | undefined;
-  readonly hasPeersFile: boolean;
-  /** A rejoin that an earlier start began. */
-  readonly rejoin: Pick<Rejoin, "recovery"> | undefined;
+  /** --force-new-cluster, unless it is left over from an earlier use. */
+  readonly isForced: boolean;
+}
+
+/** `reports` is empty for an ordinary restart, which asks no peer. */
+export interface ReadableFacts extends DiskFacts, EmptySurvey {
+  readonly kind: "readable";
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly wallMs: number;
 }
 
 export type StartDecision =
-  /** Moves the data aside, and starts again as a member of the wanted incarnation. */
-  | { readonly kind: "change-incarnation"; readonly wanted: string; readonly hasData: boolean }
-  | { readonly kind: "resume" }
-  /** There is a store without a WAL. */
-  | { readonly kind: "log-lost" }
-  /** Creates a WAL, to bootstrap a cluster or to join one. */
-  | { readonly kind: "create" };
+  | { readonly kind: "exit"; readonly error: Error }
+  /** Moves store and WAL aside. The member then waits for a leader to replace it. */
+  | { readonly kind: "replace-wal"; readonly cause: Error; readonly known: KnownPeers }
+  /** Records that the data is to be moved aside for that of another incarnation. */
+  | { readonly kind: "change-incarnation"; readonly note: Rejoin; readonly permit: Permit }
+  /** Goes on with its data. With `force`, it first removes all other members. */
+  | { readonly kind: "resume"; readonly force: Permit | undefined }
+  /** Joins without data, under the ID that rejoin.json records. */
+  | { readonly kind: "rejoin"; readonly force: Permit | undefined; readonly rejoin: Rejoin }
+  /** Bootstraps, joins or exits, as `how` says. */
+  | { readonly kind: "empty"; readonly force: Permit | undefined; readonly how: EmptyStart };
 
-export function decideStart(facts: StartFacts): StartDecision {
-  const { hasWal, appliedIndex, own, wanted, hasPeersFile, rejoin } = facts;
-  // A member that awaits replacement polls its peers again: they may have lost their quorum.
-  const isWaiting = rejoin?.recovery === "replace" && hasPeersFile;
-  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
-  if (wanted !== undefined && wanted !== own && !isUnderway) {
-    return { kind: "change-incarnation", wanted, hasData: appliedIndex > 0 || own !== undefined };
+export function decideStart(facts: LostWalFacts | ReadableFacts): StartDecision {
+  if (facts.kind === "wal-lost") {
+    const { cause, known, mayReplace } = facts;
+    const isReplaceable = mayReplace && known !== undefined && haveOthersQuorum(known);
+    return isReplaceable ? { kind: "replace-wal", cause, known } : { kind: "exit", error: cause };
   }
-  if (hasWal) return { kind: "resume" };
-  return { kind: appliedIndex > 0 ? "log-lost" : "create" };
+  const { reports, rejoin, own, lineage } = facts;
+  const cluster = { clusterId: facts.known?.clusterId, incarnation: own };
+  const force = facts.isForced ? permitToForce(cluster, lineage, reports) : undefined;
+  if (force instanceof DataDirectoryError) return { kind: "exit", error: force };
+
+  const wanted = incarnationToJoin(facts);
+  if (wanted !== undefined) {
+    const hasData = facts.appliedIndex > 0 || own !== undefined;
+    const plan = planJoinIncarnation({ ...facts, wanted, hasData }, reports);
+    if (plan instanceof DataDirectoryError) return { kind: "exit", error: plan };
+    return { kind: "change-incarnation", ...plan };
+  }
+  if (facts.hasWal) return { kind: "resume", force };
+  if (rejoin !== undefined) return { kind: "rejoin", force, rejoin };
+  return { kind: "empty", force, how: decideEmptyStart(reports, facts) };
+}
+
+/** The value of --join-incarnation, unless the member has that incarnation or is joining it. */
+export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): string | undefined {
+  // A member that awaits replacement polls its peers again: they may have lost their quorum.
+  const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
+  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
+  return wanted === own || isUnderway ? undefined : wanted;
+}
+
+function haveOthersQuorum({ id, members }: KnownPeers): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  return voters.filter((voter) => voter.id !== id).length >= quorumSize(voters.length);
 }

@@ -34,7 +34,7 @@ import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts"
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
 import { isSnapshotFile, RestoreFailed } from "../startup/initial-restore.ts";
-import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
+import { startMember } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";
 import { describeBackups, describeSnapshot } from "./describe-backups.ts";
 import { ExpectedPods } from "./expected-pods.ts";
@@ -100,23 +100,13 @@ export class ProcessHost implements MemberHost {
   }
 
   async startMember(start: Start): Promise<HostedMember> {
-    const { logger, peerPorts, onServing } = this.#options;
+    const { logger, onServing } = this.#options;
     const agent = this.#options.agent();
     await this.releaseClientPorts();
     const config = await this.#configFor(start);
-    // The agent's listener outlives the member, which closes its own outgoing connections only.
-    const http = guardedClient(peerPorts.openClient(), agent);
-    const running = await startOnce(config, logger, {
-      peerPorts: {
-        ...peerPorts,
-        http,
-        open: (handle) => this.answerPeers(handle),
-        close: async () => {
-          this.answerPeers();
-          http.close();
-        },
-      },
-      startMode: async () => startModeOf(start, config),
+    const running = await startMember(config, logger, {
+      sharePeerPorts: () => this.#sharePeerPorts(),
+      startMode: () => startModeOf(start, config),
       feature: {
         service: {
           routes: (next) => clientRoutes(agent, publicHostId, next),
@@ -137,11 +127,18 @@ export class ProcessHost implements MemberHost {
     });
     this.#clientTls = running.clientTls;
     this.#serving = running.serving.then(onServing);
-    const ended = running.failed.then((error) => {
-      if (error instanceof MemberRemoved) return "removed";
-      return error instanceof MemberReplaced ? "replaced" : error;
-    });
-    return { member: running.member, ended, close: () => running.close() };
+    return running;
+  }
+
+  /** The agent's listener outlives the member, which closes its own outgoing connections only. */
+  #sharePeerPorts(): PeerPorts {
+    const { peerPorts, agent } = this.#options;
+    const http = guardedClient(peerPorts.openClient(), agent());
+    const close = async (): Promise<void> => {
+      this.answerPeers();
+      http.close();
+    };
+    return { ...peerPorts, http, open: (handle) => this.answerPeers(handle), close };
   }
 
   /** Only the leader reports them, so that each is shown once. */

@@ -37,17 +37,14 @@ export async function adoptEtcdData(
   return { ...config, minorVersion, keptMinorVersion: minorVersion };
 }
 
-/**
- * A joining member without --compat adopts the etcd version that its cluster runs as. The result is
- * then undefined, since the start must begin again with that version.
- */
+/** A joining member without --compat adopts the etcd version that its cluster runs as. */
 export async function adoptKeptVersion(
   config: ServerConfig,
-  mode: StartMode | undefined,
-): Promise<StartMode | undefined> {
-  const kept = mode?.kind === "join" ? mode.keptMinorVersion : undefined;
+  mode: StartMode,
+): Promise<StartMode | { kind: "version-adopted" }> {
+  const kept = mode.kind === "join" ? mode.keptMinorVersion : undefined;
   if (kept === undefined || givenVersion(config) !== undefined) return mode;
   if (kept === config.minorVersion || !MINOR_VERSIONS.includes(kept)) return mode;
   await writeCompat(hostDisk, config.dataDirectory, kept);
-  return undefined;
+  return { kind: "version-adopted" };
 }

@@ -13,10 +13,11 @@ import {
   systemTimers,
   withoutSync,
 } from "#host";
-import type { MemberSettings, OpenMemberOptions } from "#member";
+import type { MemberSettings, OpenMemberOptions, StartMode } from "#member";
 import { openPeers, type Peers } from "#peer";
 import type { ThreadMonitor } from "#thread";
-import { decideStartMode, discoveryOf } from "./start-mode.ts";
+import { adoptKeptVersion } from "./etcd-import.ts";
+import { discoveryOf, startModeOf, surveyEmpty } from "./start-mode.ts";
 import { advertised } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
@@ -47,11 +48,19 @@ function backendOpener(
 export function memberOptions(
   { config, logger, threads, ports, peerPorts: { http }, place }: Bound,
   callers: () => readonly string[],
+  agentMode: (() => StartMode) | undefined,
   ends: Pick<OpenMemberOptions, "onFatal" | "onReplaced" | "onRemoved">,
 ): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
   const { flags } = config;
   const serverVersion = serverVersionOf(config.minorVersion);
-  const discovering = { config, http, callers };
+  const discovering = {
+    config,
+    http,
+    callers,
+    logger,
+    digests: systemDigests,
+    resolve: systemResolve,
+  };
   const network: { peers?: Peers } = {};
   const options: Omit<OpenMemberOptions, "auth"> = {
     dataDirectory: config.dataDirectory,
@@ -59,13 +68,9 @@ export function memberOptions(
     name: config.name,
     place,
     clientUrls: advertised(config.advertiseClientUrls, ports.clientUrls),
-    startMode: () =>
-      decideStartMode({
-        ...discovering,
-        digests: systemDigests,
-        resolve: systemResolve,
-        logger,
-      }),
+    surveyEmpty: agentMode ? undefined : () => surveyEmpty(discovering),
+    startMode: async (decided, reports) =>
+      adoptKeptVersion(config, agentMode?.() ?? (await startModeOf(discovering, decided, reports))),
     clusterToken: config.clusterToken,
     tokenId: tokenIdOf(config),
     keptMinorVersion: config.keptMinorVersion,

@@ -1,18 +1,26 @@
 /**
- * Keeps a member running. After a disk rollback it is closed and restarted in the same process,
- * under the new ID that the cluster has added for it (docs/design/integrity.md).
+ * Keeps a member without an agent running. After a disk rollback it starts again in the same
+ * process, under the new ID that the cluster has added for it (docs/design/integrity.md).
  */
+import { assert, toError } from "#base";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { withDiscoveredCluster } from "./srv-discovery.ts";
-import { MemberReplaced, type RunningMember, startOnce } from "./start-member.ts";
+import { type RunningMember, startMember } from "./start-member.ts";
+
+/** The cluster has removed this member. This is an orderly end, not a fault. */
+export class MemberRemoved extends Error {
+  constructor() {
+    super("the member has been permanently removed from the cluster");
+    this.name = "MemberRemoved";
+  }
+}
 
 /** Resolves once the member has started, whether or not its cluster has a quorum. */
-export async function startMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
+export async function runMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
   const config = await withDiscoveredCluster(given, logger);
   const serving = Promise.withResolvers<void>();
-  const failed = Promise.withResolvers<Error>();
-  let current = await startOnce(config, logger);
+  let current = await startMember(config, logger);
   // A restart reuses the bound client ports, even those that the OS chose for port 0.
   const same = { ...config, listenClientUrls: current.clientUrls };
   let restarting: Promise<void> = Promise.resolve();
@@ -20,21 +28,24 @@ export async function startMember(given: ServerConfig, logger: Logger): Promise<
   let isClosed = false;
 
   const restart = async (): Promise<void> => {
+    assert(!isClosed, "only a running member may restart");
     isClosed = true;
     await current.close();
     if (isClosing) return;
-    current = await startOnce(same, logger);
+    current = await startMember(same, logger);
     isClosed = false;
-    follow(current);
   };
-  const follow = (member: RunningMember): void => {
-    void member.serving.then(serving.resolve);
-    void member.failed.then((error) => {
-      if (!(error instanceof MemberReplaced)) return failed.resolve(error);
-      if (!isClosing) restarting = restart().catch(failed.resolve);
-    });
+  const follow = async (): Promise<Error> => {
+    while (!isClosed) {
+      void current.serving.then(serving.resolve);
+      const ending = await current.ended;
+      if (ending !== "replaced") return ending === "removed" ? new MemberRemoved() : ending;
+      if (isClosing) break;
+      await (restarting = restart());
+    }
+    // A member that was closed has not failed.
+    return new Promise(() => undefined);
   };
-  follow(current);
 
   return {
     get clientUrls() {
@@ -50,10 +61,11 @@ export async function startMember(given: ServerConfig, logger: Logger): Promise<
       return current.clusterId;
     },
     serving: serving.promise,
-    failed: failed.promise,
+    failed: follow().catch(toError),
     close: async () => {
       isClosing = true;
-      await restarting;
+      // `failed` reports the error of a restart.
+      await Promise.allSettled([restarting]);
       if (!isClosed) await current.close();
     },
   };

@@ -13,7 +13,15 @@ import {
   systemTimers,
 } from "#host";
 import { type Logger, waitAtMost } from "#io";
-import { openMember, type RaftMember, type StartMode, takeNewRegistration } from "#member";
+import {
+  openMember,
+  type Outcome,
+  type RaftMember,
+  type Repeat,
+  type StartMode,
+  takeNewRegistration,
+  untilStarted,
+} from "#member";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,
@@ -36,7 +44,7 @@ import { type ApiExtension, serveClientApi } from "./client-api.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
-import { adoptEtcdData, adoptKeptVersion } from "./etcd-import.ts";
+import { adoptEtcdData } from "./etcd-import.ts";
 import { refuseForeignMember } from "./foreign-data.ts";
 import { memberOptions } from "./member-options.ts";
 import { followPeerScheme } from "./peer-scheme.ts";
@@ -46,25 +54,6 @@ import { systemResolve } from "./same-urls.ts";
 const STOP_WAIT_MS = 3_000;
 /** The member's own pending writes get this much more. */
 const LAST_WRITES_MS = 200;
-
-/** The cluster has removed this member. This is an orderly end, not a fault. */
-export class MemberRemoved extends Error {
-  constructor() {
-    super("the member has been permanently removed from the cluster");
-    this.name = "MemberRemoved";
-  }
-}
-
-/**
- * The cluster has added the member under a new ID, as after a rollback of its disk. Close it and
- * start it again with the same configuration.
- */
-export class MemberReplaced extends Error {
-  constructor() {
-    super("the member is restarting to rejoin its cluster");
-    this.name = "MemberReplaced";
-  }
-}
 
 export interface RunningMember {
   /** The URLs that it listens on, with port 0 replaced by the real port. */
@@ -84,23 +73,24 @@ export interface RunningMember {
 /** What an agent gives the member that it runs. The agent holds the directories' locks. */
 export interface SupervisingAgent {
   readonly feature: Feature<ApiExtension>;
-  readonly peerPorts: PeerPorts;
+  readonly sharePeerPorts: () => PeerPorts;
   readonly standbys: () => readonly KnownStandby[];
   readonly agentState: () => AgentState;
   /** Decides whether the member bootstraps or joins, in place of the --initial-cluster flags. */
-  readonly startMode: () => Promise<StartMode>;
+  readonly startMode: () => StartMode;
 }
 
-type StartedMember = RunningMember & {
+/** "replaced": the cluster has added the member under a new ID. Close it, and start it again. */
+type Ending = "removed" | "replaced" | Error;
+
+export interface StartedMember extends Omit<RunningMember, "failed"> {
   readonly member: RaftMember;
   readonly clientTls: ClientPorts["tls"];
-};
+  readonly ended: Promise<Ending>;
+}
 
-/**
- * Resolves once the member has started, whether or not its cluster has a quorum. If `failed`
- * resolves with MemberReplaced, running-member.ts starts the member again.
- */
-export async function startOnce(
+/** Resolves once the member has started, whether or not its cluster has a quorum. */
+export function startMember(
   config: ServerConfig,
   logger: Logger,
   supervisor?: SupervisingAgent,
@@ -109,26 +99,26 @@ export async function startOnce(
   if (reason !== undefined) {
     logger.warn("cannot load @node-rs/crc32; checksums will use more CPU time", { error: reason });
   }
-  const started = await compose(logger, (parts) => start(config, logger, parts, supervisor)).catch(
-    (error: unknown) => Promise.reject(explainFileError(error, config.dataDirectory)),
-  );
-  return started ?? startOnce(config, logger, supervisor);
+  return untilStarted((previous) =>
+    compose(logger, (parts) => attempt(config, logger, parts, supervisor, previous)),
+  ).catch((error: unknown) => Promise.reject(explainFileError(error, config.dataDirectory)));
 }
 
-/** Resolves to undefined if the member has adopted its cluster's etcd version instead. */
-async function start(
+async function attempt(
   given: ServerConfig,
   logger: Logger,
   parts: Parts,
   supervisor: SupervisingAgent | undefined,
-): Promise<StartedMember | undefined> {
+  previous: Repeat | undefined,
+): Promise<Outcome<StartedMember>> {
+  // Prepare the host: directories, ports, etcd's data, and the checks for a clone.
   const auth = await openAuthSettings(given, logger);
   const isAgent = supervisor !== undefined;
   const starting = { config: given, logger, threads: new ThreadMonitor(logger), isAgent };
   const startFeatures = await prepareFeatures(starting, parts, () =>
     prepareDirectories(starting, parts),
   );
-  const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
+  const peerPorts = supervisor?.sharePeerPorts() ?? (await bindPeerPorts(given, logger));
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(given, peerPorts, logger);
@@ -142,21 +132,24 @@ async function start(
   parts.atClose("calls", () => ports.close());
 
   const bound = { ...starting, config, ports, peerPorts, place: placeOf(config, isAgent) };
-  const failure = Promise.withResolvers<Error>();
+  const { promise: ended, resolve: end } = Promise.withResolvers<Ending>();
   const standbys = (): readonly KnownStandby[] => supervisor?.standbys() ?? [];
   const ofFleet = { standbys, agentState: supervisor?.agentState };
-  const health = await prepareHealth({ ...bound, ...ofFleet, auth, onFatal: failure.resolve });
+  const health = await prepareHealth({ ...bound, ...ofFleet, auth, onFatal: end });
   const mustAsk = await lacksRevocations(health.host);
   if (!mustAsk) admitClients();
-  const { options, network } = memberOptions(bound, callers, {
-    onFatal: (error) => failure.resolve(explainFileError(error, config.dataDirectory)),
-    onReplaced: () => failure.resolve(new MemberReplaced()),
-    onRemoved: () => failure.resolve(new MemberRemoved()),
+
+  // Gather, decide and act.
+  const { options, network } = memberOptions(bound, callers, supervisor?.startMode, {
+    onFatal: (error) => end(explainFileError(error, config.dataDirectory)),
+    onReplaced: () => end("replaced"),
+    onRemoved: () => end("removed"),
   });
-  const decide = supervisor?.startMode ?? options.startMode;
-  const startMode = async () => adoptKeptVersion(config, await decide());
-  const member = await openMember({ ...options, startMode, auth });
-  if (member === undefined) return parts.close().then(() => undefined);
+  const outcome = await openMember({ ...options, auth }, previous);
+  if (outcome.kind !== "started") return parts.close().then(() => outcome);
+
+  // Serve.
+  const { member } = outcome;
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers };
   const services = startFeatures(running, health);
@@ -167,7 +160,7 @@ async function start(
   // In a fleet, the leader's agent updates the peer URLs.
   if (!isAgent && peerSecretUseOf(config) !== undefined)
     parts.atClose("serving", followPeerScheme(running));
-  return {
+  const started: StartedMember = {
     member,
     clientTls: ports.tls,
     clientUrls: ports.clientUrls,
@@ -175,14 +168,15 @@ async function start(
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
     serving: Promise.race([member.published, member.replica.leaderless]).then((isPublished) => {
-      // The member stopped before it could serve, which `failed` or `close` reports.
+      // The member stopped before it could serve, which `ended` or `close` reports.
       if (isPublished === false) return new Promise<never>(() => undefined);
       serveGrpc();
       return announce(ports.clientUrls, logger);
     }),
-    failed: isAgent ? failure.promise : unlessAddedAgain(failure.promise, member, options, parts),
+    ended: isAgent ? ended : unlessAddedAgain(ended, member, options, parts),
     close: () => parts.close(),
   };
+  return { kind: "started", member: started };
 }
 
 /** Returns a function that says how long a stop may still wait. Its first call starts that time. */
@@ -201,18 +195,18 @@ async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: numbe
 
 /** Turns a removal that the member learns of at its start into a replacement, if it has one. */
 async function unlessAddedAgain(
-  failed: Promise<Error>,
+  ended: Promise<Ending>,
   member: RaftMember,
   options: Parameters<typeof takeNewRegistration>[1],
   parts: Parts,
-): Promise<Error> {
+): Promise<Ending> {
   let isStarting = true;
   void member.published.then((isPublished) => (isStarting &&= !isPublished));
   parts.atClose("serving", () => void (isStarting = false));
-  const failure = await failed;
-  if (!(failure instanceof MemberRemoved) || !isStarting) return failure;
+  const ending = await ended;
+  if (ending !== "removed" || !isStarting) return ending;
   const outcome = takeNewRegistration(member, options).then(
-    (isTaken) => (isTaken ? new MemberReplaced() : failure),
+    (isTaken): Ending => (isTaken ? "replaced" : ending),
     (error: Error) => explainFileError(error, options.dataDirectory),
   );
   parts.atClose("member", async () => void (await outcome));

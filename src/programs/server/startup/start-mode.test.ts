@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deriveMemberId } from "#datadir";
 import { systemDigests as digests } from "#host";
-import type { StartMode } from "#member";
+import { decideEmptyStart, type StartMode } from "#member";
 import type { HttpClient } from "#io";
-import { decideStartMode, type StartModeParts } from "./start-mode.ts";
+import { startModeOf, type StartModeParts, surveyEmpty } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 
 const A = "http://10.0.0.1:2380";
@@ -64,14 +64,14 @@ function network(remotes: Readonly<Record<string, Remote>>): HttpClient {
   };
 }
 
-function begin(
+async function begin(
   cluster: string,
   remotes: Readonly<Record<string, Remote>>,
   more: Partial<StartModeParts["config"]> = {},
 ): Promise<StartMode> {
   const silent = { debug() {}, info() {}, warn() {}, error() {}, isEnabled: () => false };
   const logger = { ...silent, child: () => logger };
-  return decideStartMode({
+  const parts: StartModeParts = {
     config: {
       name: "c",
       dataDirectory: "/data",
@@ -88,7 +88,9 @@ function begin(
     digests,
     resolve: async (host) => (host === "c.example" ? "10.0.0.3" : Promise.reject(new Error(host))),
     logger,
-  });
+  };
+  const { reports, bootstrap } = await surveyEmpty(parts);
+  return startModeOf(parts, decideEmptyStart(reports, { peerUrls: [C], bootstrap }), reports);
 }
 
 const ROWS: readonly Row[] = [
@@ -98,7 +100,7 @@ const ROWS: readonly Row[] = [
 ];
 const ALL = `a=${A},b=${B},c=${C}`;
 
-test("decideStartMode: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
+test("empty start: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
   const wanted = {
     kind: "bootstrap",
     members: [
@@ -113,7 +115,7 @@ test("decideStartMode: bootstrap uses the configured members, whichever of them 
   assert.deepEqual(await begin(ALL, { [A]: { rows: [young] } }, bootstrap), wanted);
 });
 
-test("decideStartMode: an already bootstrapped member without data is refused among etcd members", async () => {
+test("empty start: an already bootstrapped member without data is refused among etcd members", async () => {
   const id = deriveMemberId([C], "token", digests);
   const remote = { rows: [{ id, url: C, clientUrl: "http://10.0.0.3:2379" }] };
   await assert.rejects(
@@ -122,7 +124,7 @@ test("decideStartMode: an already bootstrapped member without data is refused am
   );
 });
 
-test("decideStartMode: a joining member takes the IDs from the first peer that responds (PV-04, PV-05)", async () => {
+test("empty start: a joining member takes the IDs from the first peer that responds (PV-04, PV-05)", async () => {
   const mode = await begin(ALL, { [B]: { rows: ROWS } });
   assert.equal(mode.kind, "join");
   assert.ok(mode.kind === "join");
@@ -134,12 +136,12 @@ test("decideStartMode: a joining member takes the IDs from the first peer that r
   );
 });
 
-test("decideStartMode: peer URLs are compared after DNS resolution (PV-04)", async () => {
+test("empty start: peer URLs are compared after DNS resolution (PV-04)", async () => {
   const mode = await begin(`a=${A},b=${B},c=http://c.example:2380`, { [A]: { rows: ROWS } });
   assert.ok(mode.kind === "join" && mode.id === 7n);
 });
 
-test("decideStartMode: a member list that differs from the cluster's is refused with etcd's messages (PV-04)", async () => {
+test("empty start: a member list that differs from the cluster's is refused with etcd's messages (PV-04)", async () => {
   const remotes = { [A]: { rows: ROWS } };
   await assert.rejects(begin(`a=${A},c=${C}`, remotes), (error: Error) => {
     assert.match(
@@ -161,7 +163,7 @@ test("decideStartMode: a member list that differs from the cluster's is refused 
   await assert.rejects(begin(`a=${A}`, remotes), /couldn't find local name "c"/);
 });
 
-test("decideStartMode: an older member can join a newer cluster only during a downgrade (PV-03, PV-04)", async () => {
+test("empty start: an older member can join a newer cluster only during a downgrade (PV-03, PV-04)", async () => {
   const newer = { rows: ROWS, version: "3.7.0" };
   const given = (minorVersion: number) => ({
     minorVersion,
@@ -178,7 +180,7 @@ test("decideStartMode: an older member can join a newer cluster only during a do
   await assert.rejects(begin(ALL, { [A]: young }), /no member reported the cluster version/);
 });
 
-test("decideStartMode: without --compat, a member joins a newer cluster as its version, if it knows that", async () => {
+test("empty start: without --compat, a member joins a newer cluster as its version, if it knows that", async () => {
   const keptIn = async (version: string, isDowngrading = false) => {
     const mode = await begin(ALL, { [A]: { rows: ROWS, version, isDowngrading } });
     return mode.kind === "join" ? mode.keptMinorVersion : mode.kind;
@@ -189,7 +191,7 @@ test("decideStartMode: without --compat, a member joins a newer cluster as its v
   await assert.rejects(keptIn("3.9.0"), /the cluster has version 3\.9\.0/);
 });
 
-test("decideStartMode: a cluster with more learners than --max-learners is refused (CL-03)", async () => {
+test("empty start: a cluster with more learners than --max-learners is refused (CL-03)", async () => {
   const rows = ROWS.map((row) => ({ ...row, isLearner: row.id !== 1n }));
   await assert.rejects(begin(ALL, { [A]: { rows } }), /too many learner members in cluster/);
   assert.equal(
@@ -199,7 +201,7 @@ test("decideStartMode: a cluster with more learners than --max-learners is refus
 });
 
 /** Regression: etcd 3.4 members crashed on Holdfast's first entry, and again at every restart. */
-test("decideStartMode: joining etcd 3.4 is refused, with upgrade advice (PV-04)", async () => {
+test("empty start: joining etcd 3.4 is refused, with upgrade advice (PV-04)", async () => {
   const old = { rows: ROWS, version: "3.4.0", etcd: "3.4.23" };
   await assert.rejects(
     begin(ALL, { [A]: old }),

@@ -6,9 +6,10 @@ import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
-  decideEmptyStart,
   discover,
   type Discovery,
+  type EmptyStart,
+  type EmptySurvey,
   type JoinMode,
   type StartMode,
 } from "#member";
@@ -67,8 +68,8 @@ export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "
   };
 }
 
-/** Rejects with ConfigError. */
-export async function decideStartMode(parts: StartModeParts): Promise<StartMode> {
+/** Asks the peers that the flags name, and those that dial in. Rejects with ConfigError. */
+export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
   const isNew = config.initialClusterState === "new";
@@ -93,19 +94,29 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
       members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
       (!isNew && members.some(({ name }) => name === config.name)),
   );
-  const start = decideEmptyStart(related, { peerUrls, bootstrap });
+  return { reports: related, bootstrap };
+}
+
+/** Carries out the decision for an empty member. Rejects with ConfigError. */
+export async function startModeOf(
+  parts: StartModeParts,
+  start: EmptyStart,
+  related: readonly PeerReport[],
+): Promise<StartMode> {
+  const { config } = parts;
+  const { peerUrls } = discoveryOf(parts);
   const add = (...flags: string[]): string =>
     ctlLine("member add", [config.name], ...flags, `--peer-urls=${peerUrls.join(",")}`);
   switch (start.kind) {
     case "configured":
-      if (!isNew) return withClusterFacts(await join(parts), related);
+      if (config.initialClusterState !== "new") return withClusterFacts(await join(parts), related);
       if (config.flags.replica) {
         throw new ConfigError(
           `a replica cannot create a cluster; run ${add("--learner")}, ` +
             "and start it with the flags that this prints",
         );
       }
-      warnOfOtherCluster(parts, related, bootstrap?.clusterId);
+      warnOfOtherCluster(parts, related, bootstrapIds(parts).clusterId);
       return { kind: "bootstrap", members: config.initialCluster };
     case "join":
       return withClusterFacts(start, related);

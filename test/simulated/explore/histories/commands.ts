@@ -1,5 +1,4 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
-import { DataDirectoryError } from "#datadir";
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
 import { permitToRestore } from "../../../../src/cluster/backup/restore-permit.ts";
 import { chooseHistory } from "../../../../src/cluster/backup/succession.ts";
@@ -10,14 +9,13 @@ import {
   recordAfterDisaster,
   replacing,
 } from "../../../../src/cluster/fleet/record.ts";
-import { permitToForce } from "../../../../src/cluster/member/startup/force-check.ts";
-import { planJoinIncarnation } from "../../../../src/cluster/member/startup/join-incarnation.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { append, covers, isOneCluster, lineageOf, type Log, REVISION_BUMP } from "./log.ts";
 import { peersOf, replacement } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { commit, isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { backupOf, hostReports, lineageOn, otherAgents, peerReport } from "./reports.ts";
+import { startOf } from "./start.ts";
 import {
   CLIENT_WRITES,
   emptied,
@@ -147,17 +145,13 @@ export function forceNewCluster({ hosts }: Sight, host: Holder): Move[] {
   const { log, id, upgradedAt } = host.data;
   const sight = sightOf(hosts.filter((one) => one !== host));
   const peers = peersOf(sight, host);
-  if (peers.some((peer) => quorumOf(sight, peer))) return [];
   const own = lineageOn(host) ?? {
     ...EMPTY_LINEAGE,
     unnamedUpTo: log.index,
     revision: log.revision,
   };
-  const permit = permitToForce(
-    { ...log.cluster, own },
-    peers.map((peer) => peerReport(sight, peer)),
-  );
-  if (permit instanceof DataDirectoryError) return [];
+  const reports = peers.map((peer) => peerReport(sight, peer));
+  if (startOf(host, { isForced: true, lineage: own, reports }).kind === "exit") return [];
   const next = append(log, {
     seats: [{ id, host: host.name, isLearner: false }],
     replaced: [log.cluster.incarnation],
@@ -190,28 +184,15 @@ export function joinIncarnation(sight: Sight, host: Holder): Move[] {
   } = host;
   const others = sight.hosts.filter(isRunning).filter(({ data }) => !isOneCluster(log, data.log));
   const reports = others.map((one) => peerReport(sight, one));
-  const self = {
-    name,
-    own: log.cluster.incarnation,
-    hasData: true,
-    lineage: lineageOf(log),
-    peerUrls: urlsOf(name),
-    wallMs: 0,
-  };
   return others.flatMap(({ data: { log: theirs } }) => {
     const wanted = theirs.cluster.incarnation;
-    try {
-      const { note, permit } = planJoinIncarnation({ ...self, wanted }, reports);
-      const next =
-        note.recovery === "accept-loss"
-          ? started(host, theirs, note.id.toString(16))
-          : emptied(host);
-      const isPrunable = host.release === "current" && !covers(theirs, log) && !permit.losesWrites;
-      const breach = isPrunable ? "the only copy of a write may be pruned" : undefined;
-      return [{ text: `${name} starts with --join-incarnation=${wanted}`, hosts: [next], breach }];
-    } catch (error) {
-      if (error instanceof DataDirectoryError) return [];
-      throw error;
-    }
+    const start = startOf(host, { wanted, reports });
+    if (start.kind !== "change-incarnation") return [];
+    const { note, permit } = start;
+    const next =
+      note.recovery === "accept-loss" ? started(host, theirs, note.id.toString(16)) : emptied(host);
+    const isPrunable = host.release === "current" && !covers(theirs, log) && !permit.losesWrites;
+    const breach = isPrunable ? "the only copy of a write may be pruned" : undefined;
+    return [{ text: `${name} starts with --join-incarnation=${wanted}`, hosts: [next], breach }];
   });
 }

@@ -1,7 +1,5 @@
 /** Everything that counts against the bound on mishaps. Crashes and partitions are unbounded. */
 import { quorumSize } from "#quorum";
-import { decideEmptyStart } from "../../../../src/cluster/member/startup/empty-start.ts";
-import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import {
   acceptRollback,
   disaster,
@@ -12,6 +10,7 @@ import {
 import { append, newCluster, writeTo } from "./log.ts";
 import { isRunning, lists, type Sight, sightOf } from "./raft.ts";
 import { idOf, peerReport, TOKEN } from "./reports.ts";
+import { startOf } from "./start.ts";
 import {
   changed,
   emptied,
@@ -68,11 +67,10 @@ function emptyStarts({ first, world }: Situation): Move[] {
         .filter(({ name }) => wiped.every((one) => one.name !== name));
       return [[], ...subsetsOf(rest)].flatMap((peers) => {
         const reports = peers.map((peer) => peerReport(sightOf(peers), peer));
-        const bootstraps = ({ name, data }: Holder): boolean => {
-          const bootstrap = { clusterId: idOf(cluster.id), id: idOf(data.id), tokenId: TOKEN };
-          return (
-            decideEmptyStart(reports, { peerUrls: urlsOf(name), bootstrap }).kind === "configured"
-          );
+        const bootstraps = (host: Holder): boolean => {
+          const bootstrap = { clusterId: idOf(cluster.id), id: idOf(host.data.id), tokenId: TOKEN };
+          const start = startOf(emptied(host), { reports, bootstrap });
+          return start.kind === "empty" && start.how.kind === "configured";
         };
         if (!wiped.every(bootstraps)) return [];
         const isListed = peers.some((peer) => wiped.some((one) => lists(peer, one)));

@@ -1,0 +1,70 @@
+/** Begins the boot epoch by which peers detect a rollback of this member's disk. */
+import { parentOf } from "#base";
+import {
+  bootEpochPaths,
+  EMPTY_DATA_DIRECTORY,
+  nextBootEpoch,
+  readWatermarks,
+  type StoredBootEpoch,
+  withLoss,
+  writeBootEpoch,
+  writeRejoin,
+} from "#datadir";
+import { permitWithoutData } from "#lineage";
+import { rejoinNote } from "../core/cluster/discovery.ts";
+import type { JoinMode } from "../core/cluster/start-mode.ts";
+import type { BootState } from "../core/repair/rollback-recovery.ts";
+import type { Opening } from "./options.ts";
+
+/** The new epoch is durable before any peer is told of it. */
+export async function beginBootEpoch(
+  opening: Opening,
+  join: JoinMode | undefined,
+): Promise<BootState> {
+  const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
+  const at = bootEpochPaths(paths);
+  const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
+  const wallMs = clock.wallMs();
+  const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, at.bootEpoch, { nonce, wallMs });
+  if (isDamaged)
+    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.bootEpoch });
+  const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
+  const epoch = isForced ? withNewBase(next, wallMs) : next;
+  const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
+  let { rejoin } = opening;
+  if (rejoin === undefined && join?.replaces !== undefined) {
+    rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
+    await writeRejoin(disk, paths.root, rejoin, permitWithoutData());
+  }
+  await writeBootEpoch(disk, at.bootEpoch, stored);
+  const watermarks = await readWatermarks(disk, at.watermarks);
+  if (watermarks === undefined) {
+    logger.warn("cannot read the peer watermark file; rebuilding it from peers", {
+      path: at.watermarks,
+    });
+  }
+  const witness = await openWitness(opening);
+  // A flag that was left in place gives up nothing that the member has not reported since.
+  const isLeftOver = next.base > 0 && next.base === next.epoch - 1 && next.lost === undefined;
+  const acceptsLoss = acceptsRollback && !isLeftOver;
+  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss };
+}
+
+/** Opens this member's rollback-detection file in a directory that other members may share. */
+async function openWitness(opening: Opening): Promise<BootState["witness"]> {
+  const { disk, name, witnessDirectory, logger } = opening;
+  if (witnessDirectory === undefined) return undefined;
+  await disk.makeDirectory(witnessDirectory, 0o700);
+  await disk.syncDirectory(parentOf(witnessDirectory));
+  const path = `${witnessDirectory}/${name}.witness`;
+  const watermarks = await readWatermarks(disk, path);
+  if (watermarks === undefined)
+    logger.warn("cannot read the rollback witness file; recreating it", { path });
+  return { path, watermarks: watermarks ?? [] };
+}
+
+/** An epoch above any that peers have seen, which makes them drop their older watermarks. */
+function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
+  const later = Math.max(epoch, Math.floor(wallMs / 1_000));
+  return { epoch: later, nonce, base: later };
+}

@@ -1,0 +1,198 @@
+/** The first step of a start: opens the files, and asks the peers what the decision depends on. */
+import { migrateAuthMode } from "#auth";
+import type { Backend } from "#backend";
+import {
+  type DataDirectory,
+  finishInstall,
+  isForceLeftOver,
+  openDataDirectory,
+  readHoldings,
+  readPeers,
+  recordFormat,
+  resumeRejoin,
+  SnapshotInbox,
+  unmarkForced,
+  writeCompat,
+} from "#datadir";
+import { EventLog } from "#integrity";
+import { MaintenancePacer } from "#scheduler";
+import { WalCorrupt, walExists } from "#wal";
+import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";
+import { compressImported } from "../core/store/compress-imported.ts";
+import { LocalStore } from "../core/store/local-store.ts";
+import { knownLoss } from "./abandon-log.ts";
+import type { EmptySurvey } from "./empty-start.ts";
+import { surveyBeforeForce } from "./force-check.ts";
+import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
+import { openStore } from "./open-store.ts";
+import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
+import {
+  type DiskFacts,
+  incarnationToJoin,
+  type LostWalFacts,
+  type ReadableFacts,
+} from "./start-decision.ts";
+
+/** The facts, with the open store and the WAL that they were read from. */
+export interface Gathered extends ReadableFacts {
+  readonly recovery: Recovery;
+  readonly log: RaftLogFound | undefined;
+}
+
+/** Finishes what an earlier start has recorded, such as moving the data aside. */
+export async function openDirectory(
+  options: OpenMemberOptions,
+  keptEvents: EventLog | undefined,
+): Promise<Opening> {
+  const { disk, clock, dataDirectory, walDirectory, keptMinorVersion } = options;
+  const rejoin = await resumeRejoin(disk, dataDirectory, walDirectory);
+  const paths = await openDataDirectory(disk, dataDirectory, walDirectory);
+  if (rejoin !== undefined && keptMinorVersion !== undefined) {
+    await writeCompat(disk, paths.root, keptMinorVersion);
+  }
+  const isForced = await isForceDue(options, paths);
+  const eventLog = keptEvents ?? (await EventLog.open({ ...options, path: paths.eventLog }));
+  const { logSegmentBytes: segmentBytes } = options.settings;
+  const walOptions = segmentBytes === undefined ? { clock } : { clock, segmentBytes };
+  return { ...options, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
+}
+
+async function isForceDue(
+  { disk, logger, forceNewCluster }: OpenMemberOptions,
+  paths: DataDirectory,
+): Promise<boolean> {
+  if (!forceNewCluster) {
+    await unmarkForced(disk, paths);
+    return false;
+  }
+  if (!(await isForceLeftOver(disk, paths))) return true;
+  logger.warn(
+    "ignoring --force-new-cluster: it has already taken effect here, and other members have " +
+      `joined since; remove the flag, or, to force a new cluster again, delete ${paths.forced} and restart`,
+  );
+  return false;
+}
+
+/** The store stays open only if the facts are "readable". */
+export async function gather(
+  opening: Opening,
+  isWalNew: boolean,
+): Promise<Gathered | LostWalFacts> {
+  const { disk, paths, name, discovery, clock } = opening;
+  const recordedLoss = await knownLoss(disk, paths);
+  let recovery: Recovery | undefined;
+  try {
+    // A start that crashed while it replaced the WAL must not be followed by a bootstrap.
+    if (recordedLoss !== undefined && !(await walExists(disk, paths.wal)))
+      throw new LogLost(recordedLoss);
+    // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
+    recovery = await withStore(opening);
+    const found = await readDiskFacts(recovery);
+    const log =
+      incarnationToJoin(found) === undefined ? await readLogOf(recovery, found) : undefined;
+    const survey = await askPeers(recovery, found);
+    const self = { name, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
+    return { kind: "readable", ...found, ...survey, ...self, recovery, log };
+  } catch (cause) {
+    await recovery?.local.close(true);
+    // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
+    const isLeftover = cause instanceof StoreBehindLog && recordedLoss !== undefined;
+    if (!(isLeftover || cause instanceof WalCorrupt || cause instanceof LogLost)) throw cause;
+    // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
+    // rollback must keep the data that it has.
+    const mayReplace = !opening.forceNewCluster && !opening.acceptsRollback && !isWalNew;
+    return { kind: "wal-lost", cause, known: await readPeers(disk, paths), mayReplace };
+  }
+}
+
+async function withStore(opening: Opening): Promise<Recovery> {
+  const { disk, paths } = opening;
+  // Before the first compressed record, or an earlier release would take the store for corrupt.
+  if (opening.settings.compressesValues === true) await recordFormat(disk, paths, "active");
+  await finishInstall(opening);
+  const inbox = await SnapshotInbox.open(opening, paths.snapshots);
+  const maintenancePacer = new MaintenancePacer(opening.clock, opening.timers);
+  const openLocal = (backend: Backend) => openLocalStore(opening, maintenancePacer, backend);
+  const parts = { ...opening, inbox, maintenancePacer, openStore: openLocal };
+  return { ...parts, ...(await openStore(parts)) };
+}
+
+async function openLocalStore(
+  options: Opening,
+  maintenancePacer: MaintenancePacer,
+  backend: Backend,
+): Promise<LocalStore> {
+  const { paths } = options;
+  await compressImported(backend, options.logger);
+  migrateAuthMode(backend);
+  const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);
+  await onRewritten();
+  if (backend.compression === "active") options.logger.info("value compression is on");
+  else if (backend.compression === "inactive") {
+    options.logger.info("value compression is off; old values stay compressed until a defrag");
+  }
+  const directory = paths.store;
+  return LocalStore.open(backend, { ...options, maintenancePacer, directory, onRewritten });
+}
+
+async function readDiskFacts(recovery: Recovery): Promise<DiskFacts> {
+  const { disk, paths, rejoin, discovery, forceNewCluster: isForced } = recovery;
+  const { backend, machine, store } = recovery.local;
+  const known = await readPeers(disk, paths);
+  const lineage = isForced
+    ? (await readHoldings(disk, paths.wal, backend, store.currentRevision)).logged
+    : machine.lineage.current;
+  return {
+    hasWal: await walExists(disk, paths.wal),
+    appliedIndex: backend.applied.index,
+    known,
+    knownMembers: [...machine.members(), ...(known?.members ?? [])],
+    own: machine.incarnation ?? known?.incarnation,
+    lineage,
+    rejoin,
+    wanted: discovery && recovery.joinIncarnation,
+    isForced,
+  };
+}
+
+async function readLogOf(
+  recovery: Recovery,
+  { hasWal, appliedIndex }: DiskFacts,
+): Promise<RaftLogFound | undefined> {
+  const { paths } = recovery;
+  if (hasWal) return readLog(recovery);
+  if (appliedIndex === 0) return undefined;
+  throw new LogLost(
+    `the store in ${paths.store} is at index ${appliedIndex}, but there is no WAL in ` +
+      `${paths.wal}; check --wal-dir, or put back the WAL or a copy of the whole data directory`,
+  );
+}
+
+export function readLog(recovery: Recovery): Promise<RaftLogFound> {
+  const { disk, logger, settings, paths, local, loss } = recovery;
+  const applied = loss?.base ?? local.backend.applied;
+  const catchUpEntries = settings.snapshotCatchUpEntries;
+  return readRaftLog({ disk, walDirectory: paths.wal, applied, catchUpEntries, logger });
+}
+
+async function askPeers(recovery: Recovery, found: DiskFacts): Promise<EmptySurvey> {
+  const { discovery, surveyEmpty, clock, timers, settings } = recovery;
+  const { knownMembers, known, hasWal, rejoin } = found;
+  const isChanging = incarnationToJoin(found) !== undefined;
+  const none = { reports: [], bootstrap: undefined };
+  const isEmpty = !hasWal && rejoin === undefined && !isChanging;
+  const survey = isEmpty && surveyEmpty !== undefined ? await surveyEmpty() : none;
+  if (discovery === undefined || !(found.isForced || isChanging)) return survey;
+  const asking = {
+    ...settings,
+    clusterId: known?.clusterId,
+    knownMembers,
+    discovery,
+    clock,
+    timers,
+  };
+  const reports = found.isForced
+    ? await surveyBeforeForce(asking)
+    : await discover(discovery, peerUrlsOf(knownMembers));
+  return { ...survey, reports };
+}

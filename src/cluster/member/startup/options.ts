@@ -1,0 +1,51 @@
+/** What a start is given, and what it has opened so far. */
+import type { Backend } from "#backend";
+import type { DataDirectory, Rejoin, SnapshotInbox } from "#datadir";
+import type { EventLog } from "#integrity";
+import type { PeerReport } from "#peer-api";
+import type { MaintenancePacer } from "#scheduler";
+import type { WalOptions } from "#wal";
+import type { StartMode } from "../core/cluster/start-mode.ts";
+import type { MemberEnvironment, MemberOwner } from "../core/inputs.ts";
+import type { EmptyStart, EmptySurvey } from "./empty-start.ts";
+import type { OpenedStore } from "./open-store.ts";
+
+export interface OpenMemberOptions
+  extends Omit<MemberEnvironment, "id" | "clusterId">,
+    Omit<MemberOwner, "openStore"> {
+  readonly dataDirectory: string;
+  readonly walDirectory: string | undefined;
+  readonly clientUrls: readonly string[];
+  /** Asks the peers of an empty member. An agent has done so already, and leaves it out. */
+  readonly surveyEmpty?: (() => Promise<EmptySurvey>) | undefined;
+  /** How an empty member carries out the decision. Rejects if that is a refusal. */
+  readonly startMode: (
+    decided: EmptyStart,
+    reports: readonly PeerReport[],
+  ) => Promise<StartMode | { readonly kind: "version-adopted" }>;
+  readonly clusterToken: string;
+  /** The cluster incarnation to join. Data of any other incarnation is moved aside. */
+  readonly joinIncarnation?: string | undefined;
+  /** Removes all other members from the cluster, keeping everything that was committed. */
+  readonly forceNewCluster: boolean;
+  /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
+  readonly openReadOnly?: (directory: string) => Promise<Backend>;
+  /** A directory on another volume, where this member's boot epoch is also recorded. */
+  readonly witnessDirectory: string | undefined;
+  /** Start even after a disk rollback, accepting the loss of the rolled-back writes. */
+  readonly acceptsRollback: boolean;
+}
+
+/** A start's options, with the data directory that it has opened. */
+export interface Opening extends OpenMemberOptions {
+  readonly paths: DataDirectory;
+  readonly rejoin: Rejoin | undefined;
+  readonly eventLog: EventLog;
+  readonly walOptions: WalOptions;
+}
+
+/** An `Opening` whose store is open too. */
+export interface Recovery extends Opening, OpenedStore, Pick<MemberOwner, "openStore"> {
+  readonly inbox: SnapshotInbox;
+  readonly maintenancePacer: MaintenancePacer;
+}
