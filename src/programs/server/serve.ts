@@ -26,7 +26,7 @@ import { USAGE } from "./config/help.ts";
 import { startWatchdogPings, notifySystemd } from "./process/notify-systemd.ts";
 import { tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
-import { awaitPaths } from "./startup/named-paths.ts";
+import { awaitPaths } from "./process/named-paths.ts";
 import { MemberRemoved, runMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "#host/print";

@@ -32,7 +32,7 @@ import { StandbyHealth } from "../health/standby-health.ts";
 import { TokenKey } from "../health/token-key.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
-import { backupAccess } from "../startup/backup-access.ts";
+import { backupAccess } from "../config/backup-access.ts";
 import { isSnapshotFile, RestoreFailed } from "../startup/initial-restore.ts";
 import { startMember } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
 import { showInitialCluster } from "./initial-cluster.ts";
-import { differenceOf, type Resolve } from "../startup/same-urls.ts";
+import { differenceOf, type Resolve } from "./same-urls.ts";
 
 type Wanted = Pick<
   ServerConfig,

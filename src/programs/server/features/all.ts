@@ -13,7 +13,7 @@ import {
   timingMetrics,
   tlsMetrics,
 } from "../metrics/host-metrics.ts";
-import { announceVersion } from "../startup/announcement.ts";
+import { announceVersion } from "../process/announcement.ts";
 import { prepareAudit } from "./audit-log.ts";
 import { prepareBackups } from "./backups.ts";
 import { prepareProfiles, prepareTracing } from "./diagnostics.ts";

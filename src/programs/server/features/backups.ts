@@ -12,7 +12,7 @@ import {
 import { diagnose } from "#runbook";
 import { IdleOutput } from "../health/idle-output.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
-import { backupAccess } from "../startup/backup-access.ts";
+import { backupAccess } from "../config/backup-access.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
 

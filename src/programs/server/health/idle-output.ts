@@ -7,7 +7,7 @@ import { errorText } from "#base";
 import { FileCheck, reachFileSystem } from "#host";
 import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
-import { requireWritable } from "../startup/writable-paths.ts";
+import { requireWritable } from "../process/writable-paths.ts";
 
 const FREE_BYTES_MIN = 1024 * 1024;
 

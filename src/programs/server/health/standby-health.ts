@@ -10,7 +10,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { agentFindings, tlsFileFindings } from "../features/settings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
-import { requireWitness } from "../startup/writable-paths.ts";
+import { requireWitness } from "../process/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
 import type { IdleBucket } from "./idle-bucket.ts";
 import { IdleOutput } from "./idle-output.ts";

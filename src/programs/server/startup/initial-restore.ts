@@ -30,7 +30,7 @@ import { SnapshotCorrupt } from "#snapshot";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isBootstrapped } from "../config/bootstrap-checks.ts";
-import { backupAccess } from "./backup-access.ts";
+import { backupAccess } from "../config/backup-access.ts";
 
 /** The backups in --initial-restore-from are damaged, or cannot be decrypted. */
 export class RestoreFailed extends BackupRefused {}

@@ -16,13 +16,13 @@ import {
 import type { MemberSettings, OpenMemberOptions, StartMode } from "#member";
 import { openPeers, type Peers } from "#peer";
 import type { ThreadMonitor } from "#thread";
-import { adoptKeptVersion } from "./etcd-import.ts";
+import { adoptKeptVersion } from "../conversion/etcd-import.ts";
 import { discoveryOf, startModeOf, surveyEmpty } from "./start-mode.ts";
 import { advertised } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
 import type { Bound } from "../features/needs.ts";
-import { systemResolve } from "./same-urls.ts";
+import { systemResolve } from "../config/same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 
 const SYSTEM = {

@@ -5,7 +5,7 @@
 import { assert, toError } from "#base";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
-import { withDiscoveredCluster } from "./srv-discovery.ts";
+import { withDiscoveredCluster } from "../config/srv-discovery.ts";
 import { type RunningMember, startMember } from "./start-member.ts";
 
 /** The cluster has removed this member. This is an orderly end, not a fault. */

@@ -38,17 +38,17 @@ import { prepareHealth } from "../health/member-health.ts";
 import { placeOf } from "../health/place.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
-import { announce } from "./announcement.ts";
-import { openAuthSettings } from "./auth-settings.ts";
-import { type ApiExtension, serveClientApi } from "./client-api.ts";
+import { announce } from "../process/announcement.ts";
+import { openAuthSettings } from "../config/auth-settings.ts";
+import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
-import { adoptEtcdData } from "./etcd-import.ts";
+import { adoptEtcdData } from "../conversion/etcd-import.ts";
 import { refuseForeignMember } from "./foreign-data.ts";
 import { memberOptions } from "./member-options.ts";
-import { followPeerScheme } from "./peer-scheme.ts";
-import { systemResolve } from "./same-urls.ts";
+import { followPeerScheme } from "../listeners/peer-scheme.ts";
+import { systemResolve } from "../config/same-urls.ts";
 
 /** All waits of a stop for peers and open calls share this, so that it stays under 5 s (FR-13). */
 const STOP_WAIT_MS = 3_000;

@@ -22,7 +22,7 @@ import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
-import { differenceOf, type Resolve } from "./same-urls.ts";
+import { differenceOf, type Resolve } from "../config/same-urls.ts";
 
 /** A peer that does not respond delays a start by this much, at the default election timeout. */
 const SURVEY_MS_MAX = 500;

@@ -11,7 +11,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { agentFindings } from "../features/settings.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
-import { differsInSchemeOnly } from "./peer-scheme.ts";
+import { differsInSchemeOnly } from "../listeners/peer-scheme.ts";
 
 type Given = Readonly<Record<string, string>>;
 

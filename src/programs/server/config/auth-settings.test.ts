@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
-import { resolveConfig } from "../config/server-config.ts";
+import { resolveConfig } from "./server-config.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 
 test("auth settings: --bcrypt-cost is used, or replaced by the default with a warning (AR-08)", async () => {

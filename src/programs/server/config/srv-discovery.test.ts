@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Logger } from "#io";
-import { refuseDiscoveryService } from "../config/bootstrap-checks.ts";
-import type { ServerConfig } from "../config/config.ts";
-import { showInitialCluster } from "../config/initial-cluster.ts";
-import { resolveConfig } from "../config/server-config.ts";
+import { refuseDiscoveryService } from "./bootstrap-checks.ts";
+import type { ServerConfig } from "./config.ts";
+import { showInitialCluster } from "./initial-cluster.ts";
+import { resolveConfig } from "./server-config.ts";
 import { withDiscoveredCluster } from "./srv-discovery.ts";
 
 /** SRV ports by query name. Every record's target is localhost, which needs no further DNS. */

@@ -3,7 +3,7 @@ import type { LocationOptions } from "#backup";
 import { hostDisk } from "#host";
 import type { Logger } from "#io";
 import { ThreadMonitor } from "#thread";
-import type { ServerConfig } from "../config/config.ts";
+import type { ServerConfig } from "./config.ts";
 
 /** Has no identity: a member cannot read its encrypted backups. */
 export function backupAccess(

@@ -4,8 +4,8 @@ import { bcryptHasher } from "#auth";
 import { openJwtSigner } from "#host";
 import type { Logger } from "#io";
 import type { AuthSettings } from "#member";
-import { parseAuthToken } from "../config/auth-token.ts";
-import type { ServerConfig } from "../config/config.ts";
+import { parseAuthToken } from "./auth-token.ts";
+import type { ServerConfig } from "./config.ts";
 
 const BCRYPT_COST = { min: 4, max: 31, default: 10 };
 /** libuv's pool may have only four threads, and the WAL is written through it. */

@@ -14,9 +14,9 @@ import { checkListenOverlap } from "../config/url-flags.ts";
 import { bindClientPorts } from "../listeners/client-ports.ts";
 import { openPeerClient } from "../listeners/peer-ports.ts";
 import { loadTls, openClusterSecret } from "../listeners/tls-files.ts";
-import { openAuthSettings } from "./auth-settings.ts";
-import { areFlagsForeign } from "./foreign-data.ts";
-import { requireLogs, requireWitness, requireWritable } from "./writable-paths.ts";
+import { openAuthSettings } from "../config/auth-settings.ts";
+import { areFlagsForeign } from "../startup/foreign-data.ts";
+import { requireLogs, requireWitness, requireWritable } from "../process/writable-paths.ts";
 
 export const PEER_RESPONSE_MS_MAX = 2_000;
 

@@ -3,10 +3,10 @@ import dns from "node:dns/promises";
 import { errorText } from "#base";
 import { lookupSrv } from "#host";
 import type { Logger } from "#io";
-import { isBootstrapped } from "../config/bootstrap-checks.ts";
-import { ConfigError } from "../config/config-error.ts";
-import type { ServerConfig } from "../config/config.ts";
-import { readInitialCluster } from "../config/initial-cluster.ts";
+import { isBootstrapped } from "./bootstrap-checks.ts";
+import { ConfigError } from "./config-error.ts";
+import type { ServerConfig } from "./config.ts";
+import { readInitialCluster } from "./initial-cluster.ts";
 
 const SERVICES = [
   { scheme: "https", service: "etcd-server-ssl" },
