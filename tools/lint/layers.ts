@@ -187,6 +187,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/process/fleet/standby-health.test.ts runs it",
   "src/programs/server/health/token-key.ts":
     "test/process/e2e/findings-member.test.ts removes the key",
+  "src/programs/server/process/writable-paths.ts":
+    "src/programs/server/conversion/import-checks.test.ts runs it",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":

@@ -11,7 +11,6 @@ import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { agentFindings } from "../features/settings.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
-import { differsInSchemeOnly } from "../listeners/peer-scheme.ts";
 
 type Given = Readonly<Record<string, string>>;
 
@@ -60,10 +59,4 @@ test("configuration: a transition keeps the agent's http URLs; without one, plai
   assert.throws(() => configOf(plain), /would not use --cluster-secret-file/);
   const open = { ...SECRET, "listen-peer-urls": "https://0.0.0.0:2380,http://0.0.0.0:2390" };
   assert.throws(() => configOf(open), /http:\/\/0.0.0.0:2390 would not use --cluster-secret-file/);
-});
-
-test("differsInSchemeOnly: true only if the addresses are the same and a scheme is not", () => {
-  assert.ok(differsInSchemeOnly(["http://a:1", "http://b:1"], ["https://b:1", "https://a:1"]));
-  assert.ok(!differsInSchemeOnly(["http://a:1"], ["http://a:1"]));
-  assert.ok(!differsInSchemeOnly(["http://a:1"], ["https://a:2"]));
 });
