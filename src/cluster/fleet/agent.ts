@@ -74,7 +74,6 @@ export class Agent {
   #holdings: Holdings | undefined;
   #isRemoved = false;
   #isOpening = false;
-  #originalAt: string | undefined;
   #setAside: readonly string[] = [];
   #holders: readonly HostReport[] = [];
   #note: string | undefined;
@@ -147,7 +146,7 @@ export class Agent {
       secretUse: this.#options.settings.secretUse,
       formerUrls: this.#memory.state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
       unconfirmed: this.#memory.state.unconfirmed,
-      originalAt: this.#originalAt,
+      originalAt: this.#memory.originalAt,
       boot: this.#boot,
       ticket: this.#ticket,
       cluster,
@@ -295,7 +294,7 @@ export class Agent {
       await this.#stopMember();
       try {
         const result = await work();
-        this.#originalAt = undefined;
+        this.#memory.recovered();
         mayRun = true;
         await this.#memory.save({ replacedBy: undefined });
         return result;
@@ -373,10 +372,10 @@ export class Agent {
     if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
     await this.#memory.remember(this.hosts());
-    const originalAt = await this.#memory.findOriginal(this.hosts());
+    const original = await this.#memory.findOriginal(this.hosts());
     // --join may only just have led to the original. Its report must come before any decision.
-    if (originalAt === undefined && this.#originalAt !== undefined) await this.#poll();
-    this.#originalAt = originalAt;
+    if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
+    await this.#memory.apply({ kind: "searched", original });
     let step: HostStep;
     do {
       step = this.#nextStep();
@@ -437,13 +436,10 @@ export class Agent {
       case "enter":
         assert(!this.#hasData, "a host with data enters another cluster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
-        this.#originalAt = undefined;
-        return this.#memory.save({
-          cluster: decision.cluster,
-          pledge: undefined,
-          copyOf: undefined,
-          memberUrls: undefined,
-        });
+        return this.#memory.apply(
+          { kind: "entered" },
+          { cluster: decision.cluster, pledge: undefined, memberUrls: undefined },
+        );
       case "forget":
         assert(!this.#hasData, "a host with data forgets its cluster");
         logger.warn("the cluster has lost all its members; looking for the restored one");
@@ -458,6 +454,7 @@ export class Agent {
     const { host, settings, clock, logger } = this.#options;
     if (this.#isClosed) return;
     assert(this.#running === undefined, "second member on one host");
+    assert(this.#memory.originalAt === undefined, "member on a host that is held as a copy");
     assert(start.kind === "resume" || !this.#hasData, "new member over existing data", start.kind);
     if (start.kind === "bootstrap") {
       assert(this.#cluster() === undefined, "bootstrap by a host in a cluster");

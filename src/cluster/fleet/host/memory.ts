@@ -2,11 +2,13 @@
 import type { AgentOptions } from "../ports.ts";
 import { isSameCluster } from "../record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "../report.ts";
+import { type CopyEvent, type CopyState, heldBy, nextCopyState, proofOf } from "./copy-state.ts";
 import type { Neighbors } from "./neighbors.ts";
 import type { HostState, HostStorage } from "./storage.ts";
 import {
   hasAddress,
   mayBeCopy,
+  type Original,
   originalAmong,
   splitRemembered,
   stillUnconfirmed,
@@ -24,6 +26,7 @@ export class HostMemory {
   readonly #storage: HostStorage;
   readonly #neighbors: Neighbors;
   #state: HostState = { peerUrls: [] };
+  #copy: CopyState = { kind: "settled", unconfirmed: [] };
 
   constructor(options: Options, storage: HostStorage, neighbors: Neighbors) {
     this.#options = options;
@@ -33,6 +36,10 @@ export class HostMemory {
 
   get state(): HostState {
     return this.#state;
+  }
+
+  get originalAt(): string | undefined {
+    return heldBy(this.#copy);
   }
 
   /** Throws DataDirectoryError. */
@@ -56,33 +63,29 @@ export class HostMemory {
   }
 
   /** Where this host's cluster runs, if that is only at URLs that --join does not lead to. */
-  async findOriginal([self, ...others]: Hosts): Promise<string | undefined> {
-    const { unconfirmed = [], copyOf } = this.#state;
+  async findOriginal([self, ...others]: Hosts): Promise<Original | undefined> {
+    const url = proofOf(this.#copy);
     // Proof stands even if another copy, which could not reach the original, runs its member.
-    if (copyOf !== undefined) return copyOf;
+    if (url !== undefined) return { url, isProof: true };
     if (!mayBeCopy(self, others)) return undefined;
-    const original = originalAmong(self, await this.#neighbors.peek(unconfirmed));
-    if (original?.isProof) await this.save({ copyOf: original.url });
-    return original?.url;
+    return originalAmong(self, await this.#neighbors.peek(this.#copy.unconfirmed));
   }
 
   async rememberIdentity(stored: StoredMember | undefined): Promise<void> {
     const { usesMachineId, peerUrls } = this.#options.settings;
     const [url = ""] = peerUrls;
-    const { ownUrls = [] } = this.#state;
-    await this.save({
-      ...splitRemembered(this.#state, stored, { peerUrls, listed: this.listed() }),
-      usesMachineId,
-      ownUrls: [...ownUrls.filter((other) => other !== url), url].slice(-OWN_URLS_MAX),
-    });
+    const { ownUrls: former = [], copyOf } = this.#state;
+    const ownUrls = [...former.filter((other) => other !== url), url].slice(-OWN_URLS_MAX);
+    const urls = splitRemembered(this.#state, stored, { peerUrls, listed: this.listed() });
+    const event = { kind: "started", unconfirmed: urls.unconfirmed, copyOf } as const;
+    await this.apply(event, { ...urls, usesMachineId, ownUrls });
   }
 
   /** Saves the cluster's identity and the peers' URLs, for when the --join list is out of date. */
   async remember([self, ...others]: Hosts): Promise<void> {
     const { cluster, neighbors } = self;
     const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
-    const isCopy = self.member === undefined && unconfirmed.includes(this.#state.copyOf ?? "");
-    await this.save({ unconfirmed, copyOf: isCopy ? this.#state.copyOf : undefined });
+    await this.apply({ kind: "polled", unconfirmed, runsMember: self.member !== undefined });
     const leader = leaderAmong(others.filter((host) => isSameCluster(host.cluster, cluster)));
     const listed = leader?.member?.members.flatMap((row) => row.peerUrls.slice(0, 1));
     await this.save({ memberUrls: self.hasData ? undefined : (listed ?? this.#state.memberUrls) });
@@ -90,6 +93,18 @@ export class HostMemory {
     if (isNewPeer) await this.save({ peerUrls: neighbors });
     if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
     await this.save({ cluster, pledge: undefined });
+  }
+
+  /** Changes the copy state, and saves it in one write with `changes`. */
+  async apply(event: CopyEvent, changes: Partial<HostState> = {}): Promise<void> {
+    const next = nextCopyState(this.#copy, event);
+    await this.save({ ...changes, unconfirmed: next.unconfirmed, copyOf: proofOf(next) });
+    this.#copy = next;
+  }
+
+  /** Writes nothing, so that no disk fault keeps a recovered host held. */
+  recovered(): void {
+    this.#copy = nextCopyState(this.#copy, { kind: "recovered" });
   }
 
   /** Saves the host's state. A change appears in the host's report only once it is durable. */

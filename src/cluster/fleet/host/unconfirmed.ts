@@ -20,7 +20,7 @@ export function splitRemembered(
   { peerUrls, ownUrls = [], unconfirmed = [] }: HostState,
   stored: StoredMember | undefined,
   host: { readonly peerUrls: readonly string[]; readonly listed: readonly string[] },
-): Required<Pick<HostState, "peerUrls" | "unconfirmed">> {
+): { peerUrls: string[]; unconfirmed: string[] } {
   const left = [ownUrls.slice(-1), stored?.peerUrls ?? []]
     .filter((urls) => !urls.some((url) => hasAddress(host.peerUrls, url)))
     .flat();
