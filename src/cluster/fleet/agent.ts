@@ -389,13 +389,9 @@ export class Agent {
     const [self, ...others] = this.hosts();
     this.#holders = holdersAfter(this.#holders, [self, ...others]);
     const { pledge, memberUrls } = this.#memory.state;
-    const step = nextStep(self, others, (side) =>
-      decideHost(self, side, pledge, memberUrls, this.#holders),
-    );
-    // A quarantined member is removed as part of its own repair, and then stops by itself.
-    return step.kind === "stop-removed" && this.#running?.local.isQuarantined
-      ? { kind: "none" }
-      : step;
+    const propose = (side: readonly HostReport[]): HostDecision =>
+      decideHost(self, side, pledge, memberUrls, this.#holders);
+    return nextStep(self, others, propose, this.#running?.local.isQuarantined);
   }
 
   async #execute(decision: HostStep): Promise<void> {

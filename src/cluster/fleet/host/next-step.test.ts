@@ -42,6 +42,13 @@ test("nextStep: a removal → counts only from a side that has the member's writ
   assert.deepEqual(steps, ["none", "none", "stop-removed"]);
 });
 
+test("nextStep: a quarantined member is removed → its own repair stops it", () => {
+  const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
+  const kindIf = (isQuarantined: boolean): string =>
+    nextStep(voter("c", LATE), [leader], () => ({ kind: "retire" }), isQuarantined).kind;
+  assert.deepEqual([kindIf(false), kindIf(true)], ["stop-removed", "none"]);
+});
+
 test("nextStep: the removal was rolled back → leaves for a leader that has its writes", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   assert.equal(step(removed, voter("a", LATE, { leader: "a" })), "leave");

@@ -37,8 +37,11 @@ export function nextStep(
   self: HostReport,
   others: readonly HostReport[],
   propose: (others: readonly HostReport[]) => HostDecision,
+  isQuarantined = false,
 ): HostStep {
   const step = stepOf(self, others, propose);
+  // A quarantined member is removed as part of its own repair, and then stops by itself.
+  if (step.kind === "stop-removed" && isQuarantined) return { kind: "none" };
   // Other hosts and `holdfast disaster` must see what a host holds while it waits.
   const isUnread = self.omitsLineage === true && (step.kind === "wait" || step.kind === "leave");
   return isUnread ? { kind: "inspect" } : step;
