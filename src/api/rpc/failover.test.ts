@@ -5,7 +5,9 @@ import { Failover } from "./failover.ts";
 
 function setUp(obstacle: string | undefined, isUnsteady = false) {
   const time = new ManualTime();
-  const member = { leader: 0n, serving: { obstacle, isUnsteady, withdraw: () => undefined } };
+  const isStalled = obstacle === "cut off";
+  const serving = { obstacle, isStalled, isUnsteady, withdraw: () => undefined };
+  const member = { leader: 0n, serving };
   const failover = new Failover(
     { member, clock: time, timers: time, electionTimeoutMs: 1_000 },
     new Map(),

@@ -81,7 +81,7 @@ export class Failover {
     admit: (call: ServerStream, request: Buffer) => void,
   ): boolean {
     const { member, clock, electionTimeoutMs } = this.#options;
-    const { obstacle, isUnsteady } = member.serving;
+    const { obstacle, isStalled, isUnsteady } = member.serving;
     if ((obstacle === undefined && !isUnsteady) || !isRetried(call)) return false;
     if (isUnderRepair(obstacle) && inQuarantine === "served") return false;
     if (!(typeof isSentOn === "boolean" ? isSentOn : isSentOn(request))) return false;
@@ -96,10 +96,10 @@ export class Failover {
     // Without a deadline, equal requests look like one, so their age proves nothing.
     const hasDeadline = Number.isFinite(call.deadlineMs);
     const isStuck = hasDeadline && ageMs >= EXPLAIN_ELECTION_TIMEOUTS * electionTimeoutMs;
-    if (isStuck && hasOwnError(obstacle)) return false;
+    if (isStuck && !isStalled) return false;
     const holdMs = Math.min(HOLD_SHARE * ageMs, HOLD_ELECTION_TIMEOUTS_MAX * electionTimeoutMs);
     // Such a call was never served by waiting, and one that polls would wait ever longer.
-    const isPoll = !hasDeadline && hasOwnError(obstacle);
+    const isPoll = !hasDeadline && !isStalled;
     if (holdMs < 1 || isPoll || this.#isClosed) this.#sendOn(call);
     else if (this.#heldBytes >= HELD_BYTES_MAX) return false;
     else this.#hold(call, holdMs, HELD_CALL_BYTES + request.length, () => admit(call, request));
@@ -121,11 +121,6 @@ export class Failover {
     if (!isRetried(call)) return;
     this.#streams.set(call, gains);
     call.atEnd(() => this.#streams.delete(call));
-  }
-
-  get isStalled(): boolean {
-    const { obstacle } = this.#options.member.serving;
-    return obstacle !== undefined && !hasOwnError(obstacle);
   }
 
   get isClosed(): boolean {
@@ -233,8 +228,4 @@ function isCall(requester: Requester): requester is ServerCall {
 /** An operator must still be able to log in to such a member, and examine it. */
 function isUnderRepair(obstacle: Obstacle | undefined): boolean {
   return obstacle === "quarantined" || obstacle === "halted";
-}
-
-function hasOwnError(obstacle: Obstacle): boolean {
-  return isUnderRepair(obstacle) || obstacle === "catching up" || obstacle === "stopping";
 }

@@ -59,7 +59,7 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   };
   const health = new HealthService({
     isHealthy: () => member.serving.lastingObstacle === undefined || isClusterCorrupt(member),
-    isStalled: () => failover.isStalled,
+    isStalled: () => member.serving.isStalled,
     clock: options.clock,
   });
   const versions = new ClientVersions();

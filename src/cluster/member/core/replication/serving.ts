@@ -21,6 +21,8 @@ export interface MemberServing {
   readonly obstacle: Obstacle | undefined;
   /** The same, but a stall counts only once it has outlasted an ordinary election. */
   readonly lastingObstacle: Obstacle | undefined;
+  /** The obstacle is a stall. Every other obstacle has its own error for clients. */
+  readonly isStalled: boolean;
   /** Its link to the leader keeps losing packets, so another member may serve better. */
   readonly isUnsteady: boolean;
   /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
@@ -96,6 +98,10 @@ export class Serving implements MemberServing {
 
   get lastingObstacle(): Obstacle | undefined {
     return this.#condition ?? this.#lastingStall;
+  }
+
+  get isStalled(): boolean {
+    return this.#condition === undefined && this.#checker.stall !== undefined;
   }
 
   get #condition(): Obstacle | undefined {
