@@ -251,8 +251,8 @@ export class Peer {
     this.#message?.tick(nowMs);
   }
 
-  /** Messages then go by POST, on connections that this member dials, until the peer redials. */
-  replaceDeadStreams(): void {
+  /** Samples packet loss, and ends dead streams. Messages go by POST until the peer redials. */
+  checkDelivery(): void {
     const { timers, writeTimeoutMs } = this.#context;
     this.packetLoss.sample(this.#message?.isRetransmitting === true);
     for (const writer of [this.#msgapp, this.#message]) {

@@ -68,7 +68,7 @@ class Network implements PeerNetwork {
         for (const peer of this.#peers.values()) peer.tick(nowMs);
       }),
       timers.every(context.electionTimeoutMs / 2, () => {
-        for (const peer of this.#peers.values()) peer.replaceDeadStreams();
+        for (const peer of this.#peers.values()) peer.checkDelivery();
       }),
       timers.every(PROBE_PERIOD_MS, () => {
         for (const peer of this.#peers.values()) peer.probe();
