@@ -11,10 +11,8 @@ import { type Holdings, type Permit, permitWithoutData } from "#lineage";
 import type { Finding } from "#runbook";
 import { type Choice, choiceOf, isOtherSideRunning } from "./choice.ts";
 import type { DisasterPlan } from "./disaster-check.ts";
-import { fleetFindings, forkFindings } from "./findings.ts";
-import { agentStateOf, knownStandbys } from "./health-state.ts";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
-import { areInStep, lineageFields, withoutForks } from "./host/forks.ts";
+import { areInStep, lineageFields } from "./host/forks.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostStep, nextStep } from "./host/next-step.ts";
@@ -23,8 +21,8 @@ import { HostWarnings } from "./host-warnings.ts";
 import { LocalMember, parseId } from "./local-member.ts";
 import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
+import { Overview } from "./overview.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
-import { plan } from "./plan/plan.ts";
 import {
   type AgentOptions,
   type HostedMember,
@@ -32,10 +30,9 @@ import {
   RestoreWithdrawn,
   type Start,
 } from "./ports.ts";
-import { type ClusterRef, isSameCluster } from "./record.ts";
-import { type HostReport, isLeader, leaderAmong, type StoredMember } from "./report.ts";
-import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
-import { zoneFindings } from "./zone-findings.ts";
+import type { ClusterRef } from "./record.ts";
+import type { HostReport, StoredMember } from "./report.ts";
+import type { FleetStatus } from "./status.ts";
 
 /** A report is valid for this many election timeouts. */
 const REPORT_TIMEOUTS = 3;
@@ -198,57 +195,32 @@ export class Agent {
     return this.hosts();
   }
 
-  /** The fleet's status as this host sees it. */
-  localStatus(): FleetStatus {
-    const input = this.#observerInput();
-    const { local } = input;
-    const hosts = this.hosts();
-    const view = this.#observer.view(input);
-    if (view === undefined) return statusWithoutMembers(hosts[0], hosts);
-    const next = view.leader === undefined ? NO_LEADER : plan(view, this.#options.settings.size);
-    const lagOf = (host: HostReport) => (local?.leaderTerm ? this.#observer.lag(host) : undefined);
-    return statusOf(view, next, hosts, lagOf);
+  overview(): Overview {
+    const all = { local: this.#running?.local, hosts: this.hosts() };
+    return new Overview(all, this.#observer, this.#options.settings.size);
   }
 
-  /** For `holdfast health`. Only the leader reports most of them, so that each is shown once. */
   findings(): Finding[] {
-    const hosts = this.hosts();
-    const forks = forkFindings(hosts);
-    if (this.#running?.local.leaderTerm === undefined) return forks;
-    const status = this.localStatus();
-    const found = fleetFindings(status, hosts, this.#warnings.texts);
-    return [...forks, ...found, ...zoneFindings(status, hosts)];
+    return this.overview().findings(this.#warnings.texts);
   }
 
   standbys(): KnownStandby[] {
-    const view = this.#observer.view(this.#observerInput());
-    return view === undefined ? [] : knownStandbys(view);
+    return this.overview().standbys();
   }
 
   healthState(): AgentState {
-    return agentStateOf(this.hosts(), this.#observer.view(this.#observerInput()));
-  }
-
-  /** The peer URLs of the other hosts that run a member of this cluster, the leader first. */
-  memberUrls(): string[] {
-    const [self, ...others] = this.hosts();
-    const own = self.replacedBy ?? self.cluster;
-    const rank = (host: HostReport) =>
-      Number(isLeader(host)) + Number(Boolean(host.member?.leader));
-    return others
-      .filter(({ member, cluster }) => member !== undefined && isSameCluster(cluster, own))
-      .sort((a, b) => rank(b) - rank(a))
-      .flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    return this.overview().healthState();
   }
 
   /** The fleet's status as the leader sees it. A standby may have to ask through a member. */
   async status(): Promise<FleetStatus> {
-    const leaderUrl = this.#leaderUrl();
-    const url = leaderUrl ?? (this.#hasData ? undefined : this.memberUrls()[0]);
-    if (url === undefined) return this.localStatus();
+    const overview = this.overview();
+    const leaderUrl = overview.leaderUrl();
+    const url = leaderUrl ?? (this.#hasData ? undefined : overview.memberUrls()[0]);
+    if (url === undefined) return overview.status();
     return this.#options.transport.status(url, url !== leaderUrl).catch((error: unknown) => {
       this.#options.logger.debug("cannot get the leader's status", { error: errorText(error) });
-      return this.localStatus();
+      return this.overview().status();
     });
   }
 
@@ -256,16 +228,18 @@ export class Agent {
   async command(command: FleetCommand, mayForward: boolean): Promise<string> {
     if (this.#running?.local.leaderTerm !== undefined)
       return this.#running.manager.command(command);
-    const url = mayForward ? this.#leaderUrl() : undefined;
+    const overview = this.overview();
+    const url = mayForward ? overview.leaderUrl() : undefined;
     if (url !== undefined) return this.#options.transport.command(url, command);
-    if (this.localStatus().plan.rule !== "no-agent") throw errors.NoLeader;
+    if (overview.status().plan.rule !== "no-agent") throw errors.NoLeader;
     throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
   }
 
   /** Carries out a plan of `holdfast disaster` on a cluster that has a leader. */
   async keep(plan: DisasterPlan): Promise<void> {
-    const choice = choiceOf(this.report(), plan);
-    const url = this.#leaderUrl();
+    const overview = this.overview();
+    const choice = choiceOf(overview.hosts[0], plan);
+    const url = overview.leaderUrl();
     await (url === undefined ? this.choose(choice) : this.#options.transport.choose(url, choice));
     await this.#running?.local.barrier();
   }
@@ -308,28 +282,11 @@ export class Agent {
     return this.#options.entropy.bytes(8).toString("hex");
   }
 
-  #observerInput(): ObserverInput {
-    const [self, ...others] = this.hosts();
-    return { local: this.#running?.local, hosts: [self, ...withoutForks(self, others)] };
-  }
-
   #cluster(): ClusterRef | undefined {
     const running = this.#running?.local.cluster;
     const stored = this.#memory.state.cluster;
     const isLessKnown = running?.incarnation === undefined && running?.id === stored?.id;
     return isLessKnown ? stored : (running ?? stored);
-  }
-
-  /** The peer URL of the leader's agent. Undefined if this host leads or none responds. */
-  #leaderUrl(): string | undefined {
-    const { hosts } = this.#observerInput();
-    const [self] = hosts;
-    const own = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
-    const known = own.find(
-      ({ member }) => member !== undefined && member.id === self.member?.leader,
-    );
-    const leader = known ?? leaderAmong(own);
-    return leader === self ? undefined : leader?.peerUrls[0];
   }
 
   async #poll(): Promise<void> {
@@ -344,9 +301,9 @@ export class Agent {
 
   #tick(): void {
     void this.#poll();
-    const input = this.#observerInput();
+    const { hosts, input } = this.overview();
     this.#observer.tick(input);
-    this.#warnings.update(this.hosts(), this.#options.clock.monotonicMs());
+    this.#warnings.update(hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(input.hosts.slice(1));
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
@@ -473,7 +430,7 @@ export class Agent {
     }
     const local = new LocalMember(hosted.member);
     const view = () => {
-      const input = this.#observerInput();
+      const { input } = this.overview();
       const { isServing, record } = input.hosts[0].member ?? {};
       return input.local === local && isServing && record ? this.#observer.view(input) : undefined;
     };

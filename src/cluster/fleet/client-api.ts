@@ -58,7 +58,7 @@ export function serveCommand(
 ): void {
   const command = parseAs(FLEET_COMMAND, request.toString());
   if (command === undefined) return call.fail(Code.INVALID_ARGUMENT, "unknown fleet command");
-  agent.command(withRealId(command, agent.localStatus(), publicId), true).then(
+  agent.command(withRealId(command, agent.overview().status(), publicId), true).then(
     (decision) => call.respond(Buffer.from(JSON.stringify({ decision }))),
     (error: unknown) => {
       const isFinal = error instanceof FleetRefusal;
@@ -70,7 +70,7 @@ export function serveCommand(
 /** Metrics of the fleet as this host sees it. */
 export function fleetMetrics(agent: Agent): Metric[] {
   const of = (name: string, help: string, read: (status: FleetStatus) => number): Metric =>
-    gauge(`holdfast_fleet_${name}`, help, () => read(agent.localStatus()));
+    gauge(`holdfast_fleet_${name}`, help, () => read(agent.overview().status()));
   return [
     of("size", "Number of voters wanted.", ({ size }) => size),
     of("voters", "Number of voters.", ({ voters }) => voters),

@@ -43,7 +43,7 @@ async function answer(agent: Agent, request: HttpStreamRequest): Promise<[number
       return [200, agent.report(from, WITH_LINEAGE in request.headers)];
     if (request.path === "/fleet/status") {
       const asksLeader = ASK_LEADER in request.headers && agent.report().hasData;
-      return [200, asksLeader ? await agent.status() : agent.localStatus()];
+      return [200, asksLeader ? await agent.status() : agent.overview().status()];
     }
     if (request.path === "/fleet/choice") {
       const choice = parseAs(CHOICE, body.toString());

@@ -187,7 +187,10 @@ export class ForkingFleet implements World {
   #isOneCluster(): boolean {
     const { cluster, hosts, settings } = this;
     const leader = cluster.leader();
-    const status = hosts.find(({ node }) => node === leader)?.agent?.localStatus();
+    const status = hosts
+      .find(({ node }) => node === leader)
+      ?.agent?.overview()
+      .status();
     return (
       status?.plan.state === "converged" &&
       status.healthyVoters === settings.size &&
@@ -216,6 +219,6 @@ function namesOf(hosts: readonly SimulatedHost[]): string[] {
 
 function viewOf({ name, agent, node }: SimulatedHost): string {
   const findings = [...(node.member?.faults() ?? []), ...(agent?.findings() ?? [])];
-  const text = agent?.report().note ?? agent?.localStatus().plan.text;
+  const text = agent?.report().note ?? agent?.overview().status().plan.text;
   return `  ${name}: ${text} [${findings.map(({ state }) => state)}]\n`;
 }

@@ -110,7 +110,7 @@ export class SimulatedHost {
         choose: (url, choice) => this.#call(url, (other) => other.choose(choice)),
         peek: (url) => this.#call(url, (other) => other.report()),
         status: (url, asksLeader) =>
-          this.#call(url, (other) => (asksLeader ? other.status() : other.localStatus())),
+          this.#call(url, (other) => (asksLeader ? other.status() : other.overview().status())),
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),
       },

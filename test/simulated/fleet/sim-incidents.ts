@@ -78,7 +78,8 @@ export class WatchedFleet implements World {
   /** The hosts that have one of these roles or zones, from a random one on. */
   all(...words: string[]): SimulatedHost[] {
     const rows = this.leader.agent
-      .localStatus()
+      .overview()
+      .status()
       .hosts.filter(({ role, zone }) => words.includes(role) || words.includes(zone));
     const hosts = this.hosts.filter(({ name }) => rows.some((row) => row.name === name));
     return [...hosts.splice(this.cluster.prng.below(hosts.length)), ...hosts];
@@ -168,7 +169,7 @@ export class WatchedFleet implements World {
   }
 
   #isConverged(): boolean {
-    const { plan, hosts = [] } = this.leader?.agent?.localStatus() ?? {};
+    const { plan, hosts = [] } = this.leader?.agent?.overview().status() ?? {};
     const isPlaced = ({ name, isUp }: SimulatedHost) =>
       !isUp || hosts.some((row) => row.name === name && row.role !== "waiting");
     return plan?.state === "converged" && this.hosts.every(isPlaced);

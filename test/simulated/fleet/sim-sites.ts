@@ -138,7 +138,7 @@ export class TwoSites implements World {
     let status: FleetStatus | undefined;
     for (let ms = 0; ms < WAIT_MS_MAX; ms += SAMPLE_MS) {
       await this.run(SAMPLE_MS);
-      status = this.leader?.agent?.localStatus();
+      status = this.leader?.agent?.overview().status();
       if (status !== undefined && isDone(status)) return;
     }
     assert.fail(`stuck after:\n${this.decisions.join("\n")}\n${JSON.stringify(status)}`);

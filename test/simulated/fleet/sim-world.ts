@@ -152,13 +152,13 @@ export class SimulatedFleet implements World {
     const endMs = this.cluster.nowMs + SETTLE_MS_MAX;
     for (;;) {
       await this.#pass(1_000, false);
-      const status = this.#leader()?.agent?.localStatus();
+      const status = this.#leader()?.agent?.overview().status();
       const drained = status?.hosts.find(({ isDrained }) => isDrained);
       if (drained !== undefined) this.#command({ kind: "drain", host: drained.id, undo: true });
       else if (status !== undefined && this.#isSettled(status, alive)) return;
       if (this.cluster.nowMs < endMs) continue;
       const views = alive.map(
-        ({ name, agent }) => `${name}: ${JSON.stringify(agent?.localStatus().plan)}`,
+        ({ name, agent }) => `${name}: ${JSON.stringify(agent?.overview().status().plan)}`,
       );
       assert.fail(`did not converge\n${views.join("\n")}\n${JSON.stringify(status?.hosts)}`);
     }
@@ -249,7 +249,7 @@ export class SimulatedFleet implements World {
   #mayLose(host: SimulatedHost): boolean {
     if (this.#unaware.size + 1 >= this.settings.bootstrapExpect) return false;
     const voters = this.#voters();
-    const hosts = this.#leader()?.agent?.localStatus().hosts ?? [];
+    const hosts = this.#leader()?.agent?.overview().status().hosts ?? [];
     const replicas = hosts.filter(({ role }) => role === "replica").map((row) => row.memberId);
     const all = this.#config.rows.map(({ id }) => id).filter((id) => !replicas.includes(id));
     const larger = all.map((id) => [...new Set([...voters, id])]);
@@ -381,7 +381,7 @@ export class SimulatedFleet implements World {
   }
 
   #drain(host: SimulatedHost): void {
-    const known = this.#leader()?.agent?.localStatus().hosts ?? [];
+    const known = this.#leader()?.agent?.overview().status().hosts ?? [];
     const id = known.find(({ name }) => name === host.name)?.id ?? host.hostId;
     const isUnknownClone = ({ name, hostId }: SimulatedHost): boolean =>
       hostId === id && !known.some((row) => row.name === name && row.id === id);

@@ -57,7 +57,10 @@ class ZonedFleet implements World {
       await this.cluster.run(SAMPLE_MS);
       assertNoOperatorNeeded(this);
       const leader = this.cluster.leader();
-      const status = this.hosts.find(({ node }) => node === leader)?.agent?.localStatus();
+      const status = this.hosts
+        .find(({ node }) => node === leader)
+        ?.agent?.overview()
+        .status();
       if (status !== undefined && isDone(status)) return status;
     }
     return assert.fail(`the fleet is stuck after:\n${this.decisions.join("\n")}`);

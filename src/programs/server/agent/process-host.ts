@@ -146,7 +146,7 @@ export class ProcessHost implements MemberHost {
     const { agent, config } = this.#options;
     if (this.#expectedPods === undefined) return [];
     void this.#expectedPods.refresh();
-    const { leader, hosts } = agent().localStatus();
+    const { leader, hosts } = agent().overview().status();
     return leader === config.name ? this.#expectedPods.findings(hosts, placeOf(config, true)) : [];
   }
 
@@ -194,7 +194,7 @@ export class ProcessHost implements MemberHost {
     const etcdserver = serverVersionOf(config.minorVersion);
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
-    const relay = new Relay(peerPorts.http, () => agent().memberUrls(), keptChainOf);
+    const relay = new Relay(peerPorts.http, () => agent().overview().memberUrls(), keptChainOf);
     const withHealth = relay.withPicture(relay.unlessRefused(routes));
     clientListener.answer(withAccessControl({ corsOrigins, hostWhitelist }, withHealth));
     metricsListener.answer(relay.unlessRefused(routes));

@@ -1,0 +1,81 @@
+/** What an agent says about its fleet, from one set of the hosts' reports. It changes nothing. */
+import type { AgentState } from "#assessment";
+import type { KnownStandby } from "#exchange";
+import type { Finding } from "#runbook";
+import { fleetFindings, forkFindings } from "./findings.ts";
+import { agentStateOf, knownStandbys } from "./health-state.ts";
+import { withoutForks } from "./host/forks.ts";
+import type { Observer, ObserverInput } from "./observer.ts";
+import { plan } from "./plan/plan.ts";
+import { isSameCluster } from "./record.ts";
+import { type HostReport, isLeader, leaderAmong } from "./report.ts";
+import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
+import { zoneFindings } from "./zone-findings.ts";
+
+export class Overview {
+  readonly hosts: ObserverInput["hosts"];
+  /** Leaves out the hosts whose history has forked from this one's. */
+  readonly input: ObserverInput;
+  readonly #observer: Observer;
+  readonly #initialSize: number;
+
+  constructor({ local, hosts }: ObserverInput, observer: Observer, initialSize: number) {
+    const [self, ...others] = hosts;
+    this.hosts = hosts;
+    this.input = { local, hosts: [self, ...withoutForks(self, others)] };
+    this.#observer = observer;
+    this.#initialSize = initialSize;
+  }
+
+  /** The fleet's status as this host sees it. */
+  status(): FleetStatus {
+    const { local } = this.input;
+    const view = this.#observer.view(this.input);
+    if (view === undefined) return statusWithoutMembers(this.hosts[0], this.hosts);
+    const next = view.leader === undefined ? NO_LEADER : plan(view, this.#initialSize);
+    const lagOf = (host: HostReport) => (local?.leaderTerm ? this.#observer.lag(host) : undefined);
+    return statusOf(view, next, this.hosts, lagOf);
+  }
+
+  /** For `holdfast health`. Only the leader reports most of them, so that each is shown once. */
+  findings(conflicts: readonly string[]): Finding[] {
+    const { hosts } = this;
+    const forks = forkFindings(hosts);
+    if (this.input.local?.leaderTerm === undefined) return forks;
+    const status = this.status();
+    return [...forks, ...fleetFindings(status, hosts, conflicts), ...zoneFindings(status, hosts)];
+  }
+
+  standbys(): KnownStandby[] {
+    const view = this.#observer.view(this.input);
+    return view === undefined ? [] : knownStandbys(view);
+  }
+
+  healthState(): AgentState {
+    return agentStateOf(this.hosts, this.#observer.view(this.input));
+  }
+
+  /** The peer URLs of the other hosts that run a member of this cluster, the leader first. */
+  memberUrls(): string[] {
+    const [self, ...others] = this.hosts;
+    const own = self.replacedBy ?? self.cluster;
+    const rank = (host: HostReport) =>
+      Number(isLeader(host)) + Number(Boolean(host.member?.leader));
+    return others
+      .filter(({ member, cluster }) => member !== undefined && isSameCluster(cluster, own))
+      .sort((a, b) => rank(b) - rank(a))
+      .flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+  }
+
+  /** The peer URL of the leader's agent. Undefined if this host leads or none responds. */
+  leaderUrl(): string | undefined {
+    const { hosts } = this.input;
+    const [self] = hosts;
+    const own = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+    const known = own.find(
+      ({ member }) => member !== undefined && member.id === self.member?.leader,
+    );
+    const leader = known ?? leaderAmong(own);
+    return leader === self ? undefined : leader?.peerUrls[0];
+  }
+}
