@@ -1,5 +1,5 @@
 /** Groups the backups in a location by cluster incarnation, and describes them to an operator. */
-import { assert, closing } from "#base";
+import { assert, closing, plural } from "#base";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, endOf, newestRevisionOf } from "./chain.ts";
 import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
@@ -128,7 +128,7 @@ async function describeKeys(location: BackupLocation, chains: readonly Chain[]):
   try {
     const { totalKey } = await closing(location.local.disk.open(path, "read"), snapshotStatus);
     const later = Math.max(...chains.map(newestRevisionOf)) - snapshot.revision;
-    const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
+    const keys = plural(totalKey, "key");
     return later === 0
       ? keys
       : `${keys} at revision ${snapshot.revision} and ${later} later revisions`;

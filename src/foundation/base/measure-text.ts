@@ -1,4 +1,4 @@
-/** Measured sizes and times as text for tables. One that is not known is "-". */
+/** Counts, sizes and times as text. One that is not known is "-". */
 import { humanBytes } from "./human-bytes.ts";
 
 const LONG_UNITS = [
@@ -19,4 +19,8 @@ export function secondsText(seconds: number | undefined): string {
 
 export function bytesText(bytes: number | undefined): string {
   return bytes === undefined ? "-" : humanBytes(bytes);
+}
+
+export function plural(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -1,5 +1,5 @@
 /** Hosts disagree on something that they must agree on. */
-import { shellLine } from "#base";
+import { plural, shellLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { REFUSAL_EFFECTS, related, type RelationsOf } from "./relations.ts";
 import { type Facts, list, type Row, warning } from "./row.ts";
@@ -92,7 +92,7 @@ export const AGREEMENT_STATES = {
     const which =
       revoked.length === 0 ? "" : ` (${list(revoked)}${count > revoked.length ? ", ..." : ""})`;
     return warning(
-      `its ${file} lacks ${count === 1 ? "1 revocation" : `${count} revocations`} of ${list(hosts)}${which}`,
+      `its ${file} lacks ${plural(count, "revocation")} of ${list(hosts)}${which}`,
       "the members refuse those certificates too, but a restored cluster that has this file would not",
       facts.hasOwn === true
         ? "this file has others that they lack, which a copy would lift; revoke the missing " +

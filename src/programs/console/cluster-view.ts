@@ -1,5 +1,5 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
-import { formerMetricName, secondsText } from "#base";
+import { formerMetricName, plural, secondsText } from "#base";
 import {
   type Assessment,
   type ClusterPoll,
@@ -100,8 +100,7 @@ function summaryOf({
   }
   if (failureTolerance < 0) return `The cluster has lost its quorum: ${responding}.`;
   if (leader === undefined) return `The cluster has no leader: ${responding}.`;
-  const failures =
-    failureTolerance === 1 ? "1 member failure" : `${failureTolerance} member failures`;
+  const failures = plural(failureTolerance, "member failure");
   const tolerance =
     failureTolerance === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
   const link = failureTolerance === 0 && verdict === "healthy" ? "but" : "and";

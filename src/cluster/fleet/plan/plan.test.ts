@@ -72,6 +72,11 @@ test("plan: returns the next step, or the rule that blocks it", () => {
     assert.equal(next(hosts, changes), expected, hosts);
 });
 
+test("plan: too few hosts → says how many to start", () => {
+  assert.equal(plan(view("a b"), 0).text, "2 of 3 voters; start 1 more host");
+  assert.equal(plan(view("a"), 0).text, "1 of 3 voters; start 2 more hosts");
+});
+
 test("plan: a zone returns → a voter moves there once it is steady, and no hiccup undoes the move", () => {
   const cases: [string, string][] = [
     ["a:x b:x c:y d:z:standby,new", "3 of 3 voters are healthy; one moves to the zone of d in 45s"],

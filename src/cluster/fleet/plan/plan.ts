@@ -2,7 +2,7 @@
  * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
  * so a new leader needs no hand-over. The first rule that applies decides.
  */
-import { ctlLine } from "#base";
+import { ctlLine, plural } from "#base";
 import { othersNeeded, quorumSize } from "#quorum";
 import { duplicateText } from "../duplicate-ids.ts";
 import { isTakenForCopy } from "../host/unconfirmed.ts";
@@ -393,8 +393,7 @@ function explainWait(view: FleetView, voters: Voters): Plan {
     return blocked("no-standby", outside.length > staying.length ? text + back : text);
   }
   if (all.length < size && (view.isSizeLimit !== true || view.unfit.length > 0)) {
-    const missing = size - all.length;
-    const hosts = `${missing} more ${missing === 1 ? "host" : "hosts"}`;
+    const hosts = plural(size - all.length, "more host");
     return blocked("no-standby", `${all.length} of ${size} voters; start ${hosts}${where}`);
   }
   const [moved] = movedMembers(view);

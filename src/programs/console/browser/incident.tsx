@@ -1,6 +1,6 @@
 /** An incident at a glance: the hosts by zone with their broken links, and each cause. */
 import type { HostView, IncidentView, ZoneView } from "../api.ts";
-import { capitalized } from "./format.tsx";
+import { capitalized, plural } from "./format.tsx";
 import { Badge, Prose, type Tone } from "./parts.tsx";
 
 const ROLE_TONES: Readonly<Record<string, Tone>> = {
@@ -68,7 +68,7 @@ export function Incident({ incident: { level, cause, symptoms } }: { incident: I
       </p>
       {symptoms.length > 0 && (
         <details>
-          <summary>{symptoms.length === 1 ? "1 symptom" : `${symptoms.length} symptoms`}</summary>
+          <summary>{plural(symptoms.length, "symptom")}</summary>
           <ul>
             {symptoms.map((symptom) => (
               <li>{symptom}</li>

@@ -1,5 +1,5 @@
 /** The fleet's status as text. */
-import { mapStrings, printable } from "#base";
+import { mapStrings, plural, printable } from "#base";
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
 import { type Finding, incidentLines, incidentsOf } from "#health-report";
@@ -15,10 +15,6 @@ export function hostRow(host: HostStatus): string[] {
   const drained = memberId === undefined ? "drained" : `${role} (draining)`;
   const cells = [name, zone, isDrained ? drained : role, health, version, lag, memberId, peerUrls];
   return cells.map((cell) => printable(String(cell ?? "")) || "-");
-}
-
-function plural(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 export function planLine({ plan }: FleetStatus): string {

@@ -1,5 +1,5 @@
 /** Prints keys as a tree. Directories at the depth limit show only their key count. */
-import { humanBytes } from "#base";
+import { humanBytes, plural } from "#base";
 import { endOf, type KeyReader, Level, type LevelEntry } from "#key-view";
 
 export interface TreeOptions {
@@ -74,7 +74,7 @@ class TreeWriter {
     const count = await this.#reader.count(path, to);
     const bytes = await this.#options.bytesOf?.(path, to);
     const size = bytes === undefined ? "" : `, ${humanBytes(bytes)}`;
-    return `  ${count} ${count === 1 ? "key" : "keys"}${size}`;
+    return `  ${plural(count, "key")}${size}`;
   }
 
   async #size(key: Buffer): Promise<string> {

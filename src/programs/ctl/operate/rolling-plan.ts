@@ -5,6 +5,7 @@
  * times come from the member's own clock, so clocks need not agree. If the state file is lost,
  * members are restarted again; none is ever skipped.
  */
+import { plural } from "#base";
 import { CliError } from "#cli";
 import { othersNeeded, restartRank } from "#quorum";
 import { type Infer, number, object, record, string } from "#schema";
@@ -83,7 +84,7 @@ export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= othersNeeded(voters, "stop")) return;
   throw new CliError(
-    `with ${voters} ${voters === 1 ? "voter" : "voters"} the cluster loses quorum while one restarts, ` +
+    `with ${plural(voters, "voter")} the cluster loses quorum while one restarts, ` +
       "and the service stops; restart by hand, or add members first",
   );
 }

@@ -1,4 +1,5 @@
 /** Restarts the members one after the other while the others serve. */
+import { plural } from "#base";
 import { CliError } from "#cli";
 import { hostCommand, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
@@ -86,7 +87,7 @@ export class RollingRestart {
       restarted.push(turn.name);
     }
     this.#options.notes.remove();
-    const all = restarted.length === 1 ? "1 member" : `${restarted.length} members`;
+    const all = plural(restarted.length, "member");
     for (const line of skipped) tell(io, line);
     const each = skipped.length === 0 ? "every member" : "each";
     tell(io, `${all} restarted; ${each} has caught up with the leader`);

@@ -1,5 +1,5 @@
 /** `dump`: lists the keys of a snapshot or a stopped member, or the entries in the member's WAL. */
-import { bytesFromLatin1 } from "#base";
+import { bytesFromLatin1, plural } from "#base";
 import { badArgs, switchFlag } from "#cli";
 import { formatId } from "#datadir";
 import { shown } from "#key-view";
@@ -45,7 +45,7 @@ function dumpKeys(source: Source, span: Span, output: Output): Promise<void> {
     }
     const revision = state.store.currentRevision;
     const note = uncommittedNote(source.path, state);
-    output.line(`${note}${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}.`, {
+    output.line(`${note}${plural(keys, "key")} at revision ${revision}.`, {
       type: "summary",
       keys,
       revision,
