@@ -1,4 +1,5 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
+import { timeText } from "#base";
 import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
 import { quorumSize } from "#quorum";
 import {
@@ -275,7 +276,7 @@ function voterZonesText({ id, record }: MemberReport, zones: readonly string[]):
 
 function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
   if (member?.lagMs === undefined) return [];
-  const time = new Date(wallMs - member.lagMs).toISOString().replace(/\.\d+Z$/, "Z");
+  const time = timeText(wallMs - member.lagMs);
   const ago = Math.ceil(member.lagMs / 1_000);
   return [
     `${name} last heard the leader at ${time} (${ago}s ago), and has every write before that.`,

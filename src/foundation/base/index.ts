@@ -26,7 +26,7 @@ export { ctlLine, shellLine, shellWord } from "./shell-word.ts";
 export { quote, runeLength } from "./go-quote.ts";
 export { Heap } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";
-export { bytesText, plural, secondsText } from "./measure-text.ts";
+export { bytesText, plural, secondsText, timeText } from "./measure-text.ts";
 export { IdTable } from "./id-table.ts";
 export { IntervalTree, OPEN_END } from "./interval-tree.ts";
 export { parseJson, parseJsonObject, stringsOf } from "./json.ts";
@@ -41,7 +41,7 @@ export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";
 export { parseSize } from "./parse-size.ts";
-export { mistypedPath, parentOf, peerAddressOf } from "./path.ts";
+export { isTlsUrl, mistypedPath, parentOf, peerAddressOf } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "./slices.ts";
 export {

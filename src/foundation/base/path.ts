@@ -29,3 +29,7 @@ function problemOf(text: string): string | undefined {
 export function peerAddressOf(url: string): string {
   return url.replace(/^\w+:\/\/|\/$/g, "");
 }
+
+export function isTlsUrl(url: string): boolean {
+  return /^(https|unixs):/.test(url);
+}

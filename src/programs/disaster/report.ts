@@ -1,6 +1,6 @@
 /** Formats the reports of `holdfast disaster` for the operator. No I/O. */
 import type { MemberRecord } from "#apply";
-import { shellLine } from "#base";
+import { shellLine, timeText } from "#base";
 import { formatId } from "#datadir";
 import { BACKUP_HINT, CUT_LINK_WARNING } from "#fleet";
 import { quorumSize } from "#quorum";
@@ -60,10 +60,6 @@ function integrityOf(survivor: Survivor): string {
   const { log } = survivor;
   const end = log.torn === undefined ? "" : `; the WAL has a torn tail from a crash (${log.torn})`;
   return `intact: all store and WAL checksums verified${end}`;
-}
-
-export function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 export function verdictText({

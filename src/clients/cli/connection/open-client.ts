@@ -1,6 +1,6 @@
 /** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
-import { userPem, userText } from "#base";
+import { isTlsUrl, userPem, userText } from "#base";
 import { type Client, type ClientOptions, connect, type TlsOptions } from "#client";
 import { badArgs, CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
@@ -107,7 +107,7 @@ export function tlsOf(
   const skipsVerify = flags.on("insecure-skip-tls-verify");
   const secretPath = flags.text("cluster-secret-file");
   const isAsked = `${cert}${ca}${domain}${secretPath}` !== "" || !flags.on("insecure-transport");
-  if (!isAsked && !(skipsVerify && endpoints.some((one) => /^(https|unixs):/.test(one)))) {
+  if (!isAsked && !(skipsVerify && endpoints.some(isTlsUrl))) {
     return undefined;
   }
   const user = logsIn ? "" : "root";

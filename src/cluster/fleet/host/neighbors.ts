@@ -3,7 +3,7 @@
  * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
  * which is how a new host becomes known.
  */
-import { toError } from "#base";
+import { isTlsUrl, toError } from "#base";
 import type { Clock, Logger } from "#io";
 import { type Listing, NotAnAgent } from "../ports.ts";
 import { compareText, type HostReport } from "../report.ts";
@@ -138,8 +138,8 @@ export class Neighbors {
   /** Whether `url` may be polled: not our own URLs, nor a non-TLS URL if all of ours use TLS. */
   #mayAsk(url: string): boolean {
     const { peerUrls, isAlwaysTls = false } = this.#options;
-    const isSecured = isTls(url) || (isAlwaysTls && url.startsWith("http:"));
-    return !peerUrls.includes(url) && (isSecured || !peerUrls.every(isTls));
+    const isSecured = isTlsUrl(url) || (isAlwaysTls && url.startsWith("http:"));
+    return !peerUrls.includes(url) && (isSecured || !peerUrls.every(isTlsUrl));
   }
 
   async #ask(url: string, withLineage: boolean): Promise<void> {
@@ -176,8 +176,4 @@ export class Neighbors {
     if (askedMs >= (this.#reports.get(key)?.askedMs ?? askedMs))
       this.#reports.set(key, { report, askedMs });
   }
-}
-
-function isTls(url: string): boolean {
-  return /^(https|unixs):/.test(url);
 }

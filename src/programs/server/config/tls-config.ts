@@ -1,4 +1,5 @@
 /** The TLS flags of the client side and the peer side, and the combinations that are invalid. */
+import { isTlsUrl } from "#base";
 import type { TlsOptions } from "#host";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig, TlsSide } from "./config.ts";
@@ -52,10 +53,6 @@ function movesFrom(flags: Flags, prefix: Prefix): TlsSide["movesFrom"] {
       : flags["listen-peer-urls"];
   if (!usesSecret(flags, prefix) && urls.some(isTlsUrl)) return "certificates";
   return urls.some((url) => url.startsWith("http:")) ? "plain" : undefined;
-}
-
-export function isTlsUrl(url: string): boolean {
-  return /^(https|unixs):/.test(url);
 }
 
 /** Whether the URL is plain text, and other hosts can reach it. */

@@ -1,7 +1,8 @@
 /** Detects whether clients can connect to the peer port, which bypasses authentication. */
+import { isTlsUrl } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { TlsMaterial } from "#host";
-import { isExposedUrl, isTlsUrl } from "../config/tls-config.ts";
+import { isExposedUrl } from "../config/tls-config.ts";
 
 const SHARED_CA = "it trusts the CA that issues client certificates";
 
