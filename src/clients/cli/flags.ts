@@ -115,3 +115,7 @@ export interface ParsedLine {
   readonly dashAt: number | undefined;
   readonly isHelpWanted: boolean;
 }
+
+export function invalidFlag(name: string, text: string, expected: string): FlagError {
+  return new FlagError(`invalid argument "${text}" for "--${name}" flag: expected ${expected}`);
+}

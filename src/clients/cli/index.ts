@@ -19,7 +19,7 @@ export {
   textFlag,
 } from "./flag-spec.ts";
 export type { FlagSpec } from "./flag-spec.ts";
-export { FlagError, Flags } from "./flags.ts";
+export { FlagError, Flags, invalidFlag } from "./flags.ts";
 export {
   formatDuration,
   parseBool,

@@ -5,6 +5,7 @@ import {
   FlagError,
   type Flags,
   type FlagSpec,
+  invalidFlag,
   parseDuration,
   pathFlag,
   runCommand,
@@ -141,21 +142,21 @@ function readSites(flags: Flags): Pick<DevOptions, "sites"> {
   }
   const latencyMs = flags.durationMs("latency");
   if (latencyMs >= 0 && latencyMs <= LATENCY_MS_MAX) return { sites: { count, latencyMs } };
-  throw invalid("latency", `${latencyMs}ms`, `a duration from 0 to ${LATENCY_MS_MAX / 1000}s`);
+  throw invalidFlag("latency", `${latencyMs}ms`, `a duration from 0 to ${LATENCY_MS_MAX / 1000}s`);
 }
 
 function readInteger(flags: Flags, name: string, max: number): number | undefined {
   if (!flags.isGiven(name)) return undefined;
   const text = flags.text(name);
   if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max) return Number(text);
-  throw invalid(name, text, `an integer from 1 to ${max}`);
+  throw invalidFlag(name, text, `an integer from 1 to ${max}`);
 }
 
 /** Reads a duration of at least 1s, or a bare number of seconds. 0 if the flag is not given. */
 function readIntervalMs(flags: Flags, name: string): number {
   if (!flags.isGiven(name)) return 0;
   const text = flags.text(name);
-  const refusal = invalid(name, text, "a duration from 1s to 24d, or a number of seconds");
+  const refusal = invalidFlag(name, text, "a duration from 1s to 24d, or a number of seconds");
   let ms: number;
   try {
     ms = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
@@ -164,8 +165,4 @@ function readIntervalMs(flags: Flags, name: string): number {
   }
   if (ms < 1_000 || ms > KILL_INTERVAL_MS_MAX) throw refusal;
   return ms;
-}
-
-function invalid(name: string, text: string, expected: string): FlagError {
-  return new FlagError(`invalid argument "${text}" for "--${name}" flag: expected ${expected}`);
 }

@@ -1,5 +1,5 @@
 /** Flag types that cli/ does not provide. Each reader throws FlagError for an invalid value. */
-import { FlagError, type Flags, type FlagSpec, parseDuration, pathFlag, textFlag } from "#cli";
+import { type Flags, type FlagSpec, invalidFlag, parseDuration, pathFlag, textFlag } from "#cli";
 
 export const DATA_DIR_FLAG: FlagSpec = {
   ...pathFlag("data-dir", "", "data directory of a stopped member"),
@@ -16,7 +16,7 @@ export function readDecimal(flags: Flags, name: string): number {
   const text = flags.isGiven(name) ? flags.text(name) : "0";
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isSafeInteger(value)) return value;
-  throw invalid(name, text, "a non-negative integer");
+  throw invalidFlag(name, text, "a non-negative integer");
 }
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)((?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d))$/;
@@ -30,19 +30,15 @@ export function readTime(flags: Flags, name: string, nowMs: number): number {
     try {
       return Math.floor(nowMs - parseDuration(ago));
     } catch {
-      throw invalid(name, text, TIME_FORMS);
+      throw invalidFlag(name, text, TIME_FORMS);
     }
   }
   const [, date, time, rest] = TIME.exec(text.toUpperCase()) ?? [];
-  if (date === undefined) throw invalid(name, text, TIME_FORMS);
+  if (date === undefined) throw invalidFlag(name, text, TIME_FORMS);
   const timeMs = Date.parse(`${date}T${time}${rest}`);
   // Date.parse takes February 30 for a day in March.
   const exists =
     !Number.isNaN(timeMs) && new Date(`${date}T${time}Z`).toISOString().startsWith(date);
   if (exists) return timeMs;
-  throw invalid(name, text, "a date and time that exist");
-}
-
-function invalid(name: string, text: string, expected: string): FlagError {
-  return new FlagError(`invalid argument "${text}" for "--${name}" flag: expected ${expected}`);
+  throw invalidFlag(name, text, "a date and time that exist");
 }

@@ -1,8 +1,8 @@
 /** Conditions of `txn`: `mod("key") > "0"`. */
 import { compare, type Compare, type Relation } from "#client";
-import { CliError, Exit, parseInt64 } from "#cli";
+import { parseInt64 } from "#cli";
 import { quote } from "#base";
-import { shown, unquote } from "./words.ts";
+import { invalid, shown, unquote } from "./words.ts";
 
 /** `line` is a trimmed byte string. Throws CliError with etcdctl's messages. */
 export function parseCompare(line: string): Compare {
@@ -110,8 +110,4 @@ function scan(text: string): Scanned {
 
 function quoted(bytes: string): string {
   return quote(Buffer.from(bytes, "latin1"));
-}
-
-function invalid(message: string): CliError {
-  return new CliError(message, Exit.INVALID_INPUT);
 }

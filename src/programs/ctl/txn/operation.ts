@@ -3,8 +3,8 @@ import { op, type KeySpan, type Op } from "#client";
 import { DEL_FLAGS, delRequest } from "../commands/del.ts";
 import { GET_FLAGS, getRequest } from "../commands/get.ts";
 import { PUT_FLAGS, putRequest, valueOfTxnPut } from "../commands/put.ts";
-import { CliError, Exit, FlagError, Flags, type FlagSpec, parseFlags } from "#cli";
-import { argify, shown } from "./words.ts";
+import { FlagError, Flags, type FlagSpec, parseFlags } from "#cli";
+import { argify, invalid, shown } from "./words.ts";
 
 /**
  * `line` is a byte string. Throws CliError with etcdctl's messages, after passing any flag parsing
@@ -61,8 +61,4 @@ function bytes(word: string): Buffer {
 
 function spanBytes({ rangeEnd }: KeySpan): KeySpan {
   return typeof rangeEnd === "string" ? { rangeEnd: bytes(rangeEnd) } : {};
-}
-
-function invalid(message: string): CliError {
-  return new CliError(message, Exit.INVALID_INPUT);
 }

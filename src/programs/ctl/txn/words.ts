@@ -24,7 +24,7 @@ export function argify(line: string): string[] {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
     const text = unquote(word);
-    if (text === undefined) throw new CliError("invalid syntax", Exit.INVALID_INPUT);
+    if (text === undefined) throw invalid("invalid syntax");
     return text;
   });
 }
@@ -72,4 +72,8 @@ function escaped([, letter, hex, octal, short, long]: RegExpExecArray): string |
   const rune = Number.parseInt(short ?? long ?? "", 16);
   if (rune > 0x10ffff || (rune >= 0xd800 && rune < 0xe000)) return undefined;
   return latin1FromBytes(Buffer.from(String.fromCodePoint(rune), "utf8"));
+}
+
+export function invalid(message: string): CliError {
+  return new CliError(message, Exit.INVALID_INPUT);
 }
