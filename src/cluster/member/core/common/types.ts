@@ -1,5 +1,5 @@
 /** The parts of the core's API that its components implement or share. */
-import type { FeatureName, ReadTxnOutcome } from "#apply";
+import type { FeatureName, MemberRecord, ReadTxnOutcome } from "#apply";
 import type { SlicedTask, Wait } from "#base";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery } from "#mvcc";
@@ -14,14 +14,7 @@ export interface Waiter<T> {
   refused(error: EtcdError): void;
 }
 
-export interface ClusterMember {
-  readonly id: bigint;
-  /** Empty until the member has published its attributes. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly clientUrls: readonly string[];
-  readonly isLearner: boolean;
-}
+export type ClusterMember = MemberRecord;
 
 /** The result of a membership change. */
 export interface MembershipChange {
