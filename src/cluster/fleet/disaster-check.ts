@@ -13,6 +13,7 @@ import {
 import { succeeds } from "./host/decide.ts";
 import { areRelated, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./host/forks.ts";
 import { isTakenForCopy } from "./host/unconfirmed.ts";
+import { votersOf } from "./plan/view.ts";
 import { type ClusterRef, hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
 import { type HostReport, isLeader, type MemberReport, namesOf } from "./report.ts";
 
@@ -145,10 +146,6 @@ function lostVoters(own: MemberReport, peers: readonly HostReport[]): MemberRepo
   const isThere = (id: string): boolean =>
     peers.some(({ member }) => member?.id === id && member.hasLostData !== true);
   return votersOf(own).filter(({ id }) => !isThere(id));
-}
-
-function votersOf({ members }: MemberReport): MemberReport["members"] {
-  return members.filter(({ isLearner }) => !isLearner);
 }
 
 /** The host keeps its member stopped until an operator chooses. */

@@ -164,7 +164,7 @@ export function hostsWithId(
   return [...placed, ...others].map(({ name, peerUrls }) => ({ id, name, peerUrls }));
 }
 
-export function votersOf({ members }: FleetView): MemberView[] {
+export function votersOf<Row extends MemberRow>({ members }: { members: readonly Row[] }): Row[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
