@@ -28,6 +28,7 @@ import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
 import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
 import { Session, type SessionOptions } from "./session.ts";
+import { Sweepers } from "./sweeper.ts";
 import type { Bytes, CallOptions, Duplex } from "./types.ts";
 import { type FollowOptions, Subscription, type Watch, type WatchOptions } from "./watch.ts";
 import { type WatchGroup, ClientWatchHub } from "./watch-hub.ts";
@@ -139,7 +140,7 @@ export class Client {
       watch: (key: Bytes, watch: FollowOptions = {}) => this.#watch(key, watch),
     };
     this.kv = new Kv(context);
-    this.#patterns = { ...context, kv: this.kv };
+    this.#patterns = { ...context, kv: this.kv, sweepers: new Sweepers(context, this.kv) };
     this.cluster = new Cluster(core);
     this.maintenance = new Maintenance(core);
   }

@@ -6,15 +6,15 @@
  * So, as in rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
  * and every delete compares the key's mod revision. sweeper.ts deletes a key that is created late.
  */
-import { assert } from "#base";
 import { errors } from "#errors";
-import { Backoff } from "./backoff.ts";
+import type { Backoff } from "./backoff.ts";
+import { type Claim, type ClaimEvent, FREE, nextClaim } from "./claim.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
+import { watchAfter } from "./patterns/context.ts";
 import type { RecipeClient } from "./recipe-client.ts";
-import type { Session } from "./session.ts";
-import { type Sweepers, sweepersOf } from "./sweeper.ts";
+import { claimsOf, type Session } from "./session.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
 import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
@@ -30,20 +30,16 @@ export function refusal(
   return new ClientError(errors[id].code, errors[id].message);
 }
 
-/** State shared by a session's calls for one lock or election, while any waits for or holds it. */
-interface Claim {
-  waiters: number;
-  isGranted: boolean;
-  /** Revision of the calls' last write to the key. 0 = none; undefined = outcome unknown. */
-  modRevision: number | undefined;
-  createRevision: number;
-  /** Whether these calls, rather than another user of the lease, may have created the key. */
-  isCreator: boolean;
-}
+export const OLDEST = {
+  prefix: true,
+  sortTarget: "create",
+  sortOrder: "ascend",
+  limit: 1,
+} as const;
 
-/** What the calls of one session share, by key. */
-const CLAIMS = new WeakMap<Session, Map<string, Claim>>();
-const OLDEST = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
+export function queuePrefix(name: Bytes): Buffer {
+  return Buffer.concat([valueOf(name), Buffer.from("/")]);
+}
 
 /** One call's place in the queue. */
 export class Contender {
@@ -55,8 +51,6 @@ export class Contender {
   readonly #released = new AbortController();
   readonly #prefix: Buffer;
   readonly #client: RecipeClient;
-  readonly #claims: Map<string, Claim>;
-  readonly #sweepers: Sweepers;
   readonly #id: string;
   readonly #checkAhead: ((pair: KeyValue) => void) | undefined;
 
@@ -70,12 +64,9 @@ export class Contender {
     this.#checkAhead = checkAhead;
     this.#client = client;
     this.session = session;
-    this.#prefix = Buffer.concat([valueOf(name), Buffer.from("/")]);
+    this.#prefix = queuePrefix(name);
     this.key = Buffer.concat([this.#prefix, Buffer.from(session.lease.toString(16))]);
     this.#id = this.key.toString("latin1");
-    this.#claims = CLAIMS.get(session) ?? new Map();
-    CLAIMS.set(session, this.#claims);
-    this.#sweepers = sweepersOf(client);
   }
 
   /**
@@ -86,31 +77,20 @@ export class Contender {
     value: Bytes | undefined,
     options: WaitOptions & { readonly tryOnly?: boolean | undefined },
   ): Promise<void> {
-    const { signal } = withSession(this.session, options);
-    const fresh = {
-      waiters: 0,
-      isGranted: false,
-      modRevision: 0,
-      createRevision: 0,
-      isCreator: false,
-    };
-    const claim = this.#claims.get(this.#id) ?? fresh;
-    this.#claims.set(this.#id, claim);
-    claim.waiters += 1;
-    this.#sweepers.claimedBy(this.key, this.session);
+    const signal = withSession(this.session, options);
+    this.#record({ kind: "entered" });
+    this.#client.sweepers.claimedBy(this.#id, this.session);
     try {
-      while (!(await this.#join(claim, value, signal))) {
+      while (!(await this.#join(value, signal))) {
         if (options.tryOnly === true) throw refusal("Locked");
         if (await this.#waitForTurn(signal)) break;
       }
     } catch (error) {
-      claim.waiters -= 1;
-      if (this.#forget(claim)) await this.#withdraw(claim);
+      const claim = this.#record({ kind: "gaveUp" });
+      if (claim.state === "free") await this.#withdraw(claim);
       throw failureOf(this.session, error);
     }
-    assert(this.#claims.get(this.#id) === claim, "a lock was granted without a claim to its key");
-    claim.waiters -= 1;
-    claim.isGranted = true;
+    this.#record({ kind: "granted" });
   }
 
   /**
@@ -130,15 +110,12 @@ export class Contender {
   async follow(signal = this.session.over): Promise<never> {
     const { core, kv } = this.#client;
     const { key, revision } = this;
-    const backoff = new Backoff(core.timers, core.options.jitter);
+    const backoff = core.backoff();
     for (; ; await backoff.take(signal)) {
       try {
         const read = await kv.get(key, { signal, withIncarnation: true });
         if (read.kvs[0]?.createRevision !== revision) break;
-        const { header, incarnation } = read;
-        const from = { startRevision: header.revision + 1, incarnation, signal };
-        const watch = this.#client.watch(key, { ...from, filters: ["noPut"], overlap: "always" });
-        watch.continues(header);
+        const watch = watchAfter(this.#client, key, read, { filters: ["noPut"], signal });
         await watch.next().finally(() => watch.cancel());
         break;
       } catch (error) {
@@ -152,7 +129,6 @@ export class Contender {
   /** Deletes the key, unless it has been deleted and created again since it was granted. */
   async release(): Promise<ResponseHeader> {
     this.#released.abort();
-    const claim = this.#claims.get(this.#id);
     for (;;) {
       const response = await this.#commit({
         compare: [compare.modRevision(this.key, "=", this.#modRevision)],
@@ -160,43 +136,37 @@ export class Contender {
         failure: [op.get(this.key)],
       });
       const found = pairAt(response, 0);
-      // A later call may have taken over the claim. If none has, a key that exists is a late one.
-      if (claim?.createRevision === this.revision && found?.createRevision !== this.revision) {
-        claim.isGranted = false;
-        this.#forget(claim);
+      if (found?.createRevision !== this.revision) {
+        this.#record({ kind: "released", createRevision: this.revision });
+        return response.header;
       }
-      if (found?.createRevision !== this.revision) return response.header;
       this.#modRevision = found.modRevision;
     }
   }
 
-  /** Drops the state that calls for this key share. Returns false if one still waits or holds. */
-  #forget(claim: Claim): boolean {
-    assert(claim.waiters >= 0, "more calls left a queue than joined it");
-    if (claim.waiters > 0 || claim.isGranted) return false;
-    if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
-    this.#sweepers.wake(this.key);
-    return true;
+  /** The only place where a claim changes. */
+  #record(event: ClaimEvent): Claim {
+    const claims = claimsOf(this.session);
+    const claim = nextClaim(claims.get(this.#id) ?? FREE, event);
+    if (claim.state !== "free") claims.set(this.#id, claim);
+    else if (claims.delete(this.#id)) this.#client.sweepers.wake(this.#id);
+    return claim;
   }
 
   /**
    * Creates the contender's key, or rewrites it if it exists, and returns whether it heads the
    * queue. A write is not aborted in flight, since its outcome would be unknown.
    */
-  async #join(claim: Claim, value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
+  async #join(value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
     let found: KeyValue | undefined;
     for (;;) {
       if (signal.aborted) throw cancelled();
-      const response = await this.#write(claim, found, value);
+      const response = await this.#write(found, value);
       if (response.succeeded) {
         this.#modRevision = response.header.revision;
         this.revision = found?.createRevision ?? this.#modRevision;
-        const isForeign =
-          claim.modRevision !== undefined && claim.modRevision !== found?.modRevision;
-        if (isForeign) claim.isCreator = false;
-        claim.modRevision = this.#modRevision;
-        claim.createRevision = this.revision;
-        if (found === undefined) Object.assign(claim, { isCreator: true, isGranted: false });
+        const written = { modRevision: this.#modRevision, createRevision: this.revision };
+        this.#record({ kind: "wrote", replaces: found?.modRevision ?? 0, ...written });
         if (signal.aborted) throw cancelled();
         const oldest = pairAt(response, 1);
         if (oldest?.createRevision === this.revision) return true;
@@ -207,24 +177,19 @@ export class Contender {
     }
   }
 
-  /** Writes the key unless it changed since `found`. Records an unknown outcome in `claim`. */
-  async #write(
-    claim: Claim,
-    found: KeyValue | undefined,
-    value: Bytes | undefined,
-  ): Promise<TxnResponse> {
+  /** Writes the key unless it changed since `found`. */
+  async #write(found: KeyValue | undefined, value: Bytes | undefined): Promise<TxnResponse> {
+    const replaces = found?.modRevision ?? 0;
     const ignoreValue = found !== undefined && value === undefined;
     const put = op.put(this.key, value ?? "", { lease: this.session.lease, ignoreValue });
     const txn = {
-      compare: [compare.modRevision(this.key, "=", found?.modRevision ?? 0)],
+      compare: [compare.modRevision(this.key, "=", replaces)],
       success: [put, op.get(this.#prefix, OLDEST)],
       failure: [op.get(this.key)],
     };
     const onUnknownOutcome = (): void => {
-      claim.modRevision = undefined;
-      claim.isCreator ||= found === undefined;
-      if (claim.isCreator)
-        this.#sweepers.start(this.key, this.session, () => this.#claims.has(this.#id));
+      const { isCreator } = this.#record({ kind: "mayHaveWritten", replaces });
+      if (isCreator) this.#client.sweepers.start(this.#id, this.session);
     };
     return await this.#commit(txn, { onUnknownOutcome });
   }
@@ -261,11 +226,14 @@ export class Contender {
           if (events.some(({ type }) => type === "delete")) return;
         }
       });
-      await Promise.race(deletions)
-        .catch(unlessCompacted)
-        .finally(() => {
-          for (const watch of watches) watch.cancel();
-        });
+      try {
+        await Promise.race(deletions);
+      } catch (error) {
+        // An idle watch can be compacted while it is disconnected. The keys are then read again.
+        if (!isRefusal(error, "Compacted")) throw error;
+      } finally {
+        for (const watch of watches) watch.cancel();
+      }
     }
   }
 
@@ -277,27 +245,29 @@ export class Contender {
   async #withdraw(claim: Claim, retries?: Backoff): Promise<void> {
     const { core } = this.#client;
     const options = retries === undefined ? {} : { signal: this.session.over };
+    let { modRevision, createRevision } = claim;
     try {
-      if (claim.modRevision === undefined) {
+      if (modRevision === "unknown") {
         const { kvs } = await this.#client.kv.get(this.key, options);
         // A later call on this session may have written the key that was read, so do not delete it.
-        if (this.#claims.has(this.#id)) return;
-        claim.modRevision = kvs[0]?.modRevision ?? 0;
-        claim.createRevision = kvs[0]?.createRevision ?? 0;
+        if (claimsOf(this.session).has(this.#id)) return;
+        modRevision = kvs[0]?.modRevision ?? 0;
+        createRevision = kvs[0]?.createRevision ?? 0;
       }
-      if (claim.modRevision === 0) return;
+      if (modRevision === 0) return;
       const remove = op.delete(this.key);
-      const isFirst = compare.createRevision(this.#prefix, ">", claim.createRevision - 1, {
+      const isFirst = compare.createRevision(this.#prefix, ">", createRevision - 1, {
         prefix: true,
       });
       const unlessFirst = op.txn({ compare: [isFirst], success: [], failure: [remove] });
-      const isUnchanged = compare.modRevision(this.key, "=", claim.modRevision);
+      const isUnchanged = compare.modRevision(this.key, "=", modRevision);
       const success = [claim.isCreator ? remove : unlessFirst];
       await this.#commit({ compare: [isUnchanged], success, failure: [] }, options);
     } catch (error) {
       if (!isTransient(core.meaningOf(error).remedy)) return;
-      const backoff = retries ?? new Backoff(core.timers, core.options.jitter);
-      void backoff.take(this.session.over).then(() => this.#withdraw(claim, backoff));
+      const backoff = retries ?? core.backoff();
+      const known = { ...claim, modRevision, createRevision };
+      void backoff.take(this.session.over).then(() => this.#withdraw(known, backoff));
     }
   }
 
@@ -312,14 +282,6 @@ function pairAt({ responses }: TxnResponse, index: number): KeyValue | undefined
   return response?.kind === "range" ? response.range.kvs[0] : undefined;
 }
 
-/**
- * Rethrows any error but "compacted". An idle watch can be compacted while it is disconnected.
- * Locks and elections need no history: they read the keys again, and watch from there.
- */
-export function unlessCompacted(error: unknown): void {
-  if (!isRefusal(error, "Compacted")) throw error;
-}
-
 /** Maps the error of a failed wait to SessionExpired if the session or its lease has ended. */
 export function failureOf(session: Session, error: unknown): unknown {
   const isOver = session.over.aborted || isRefusal(error, "LeaseNotFound");
@@ -327,9 +289,6 @@ export function failureOf(session: Session, error: unknown): unknown {
 }
 
 /** Returns a signal that aborts when the caller's signal does or the session ends. */
-export function withSession(
-  { over }: Session,
-  { signal }: WaitOptions,
-): { readonly signal: AbortSignal } {
-  return { signal: signal === undefined ? over : AbortSignal.any([signal, over]) };
+export function withSession({ over }: Session, { signal }: WaitOptions): AbortSignal {
+  return signal === undefined ? over : AbortSignal.any([signal, over]);
 }

@@ -82,7 +82,7 @@ export class Core implements CallContext {
     options: CallOptions,
   ): Promise<DuplexCall<Q, R>> {
     const failFast = options.failFast ?? options.timeoutMs === undefined;
-    const backoff = new Backoff(this.timers, this.options.jitter);
+    const backoff = this.backoff();
     const timeoutMs = options.timeoutMs ?? this.options.timeoutMs;
     checkTimeout(timeoutMs);
     const waitMs = this.options.waitsForQuota ? QUOTA_WAIT_MS_MAX : timeoutMs;
@@ -129,6 +129,10 @@ export class Core implements CallContext {
   /** Whether the client must authenticate before it sends a call. */
   get needsLogin(): boolean {
     return this.options.credentials !== undefined && this.#token === undefined;
+  }
+
+  backoff(): Backoff {
+    return new Backoff(this.timers, this.options.jitter);
   }
 
   meaningOf(error: unknown): Meaning {

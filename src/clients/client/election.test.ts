@@ -42,6 +42,7 @@ function store(now: () => number) {
   }
   const state = { created: Promise.resolve(header()), nextRevision: 0, incarnation: undefined };
   return {
+    core: { backoff: () => ({ reset() {} }) },
     kv: stubClient({ kv: { get } }).kv,
     watch: (key: Bytes, options = {}) =>
       Object.assign(batches(key, options), state, { cancel() {} }),

@@ -1,14 +1,12 @@
-import { Backoff } from "./backoff.ts";
-import { Contender, refusal, unlessCompacted, type WaitOptions } from "./contender.ts";
-import { isRefusal } from "./error.ts";
+import { Contender, OLDEST, queuePrefix, refusal, type WaitOptions } from "./contender.ts";
 import { isTransient } from "./error-table.ts";
-import { ClusterResetError } from "./history.ts";
-import { valueOf } from "./kv-messages.ts";
+import { isHistoryGone } from "./history.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
 import type { Session } from "./session.ts";
 import { compare, op } from "./txn.ts";
 import type { Bytes, CallOptions, KeyValue, ResponseHeader } from "./types.ts";
+import type { WatchOptions } from "./watch.ts";
 
 /** A won election. It lasts until `resign` or until the session ends. */
 export class Leadership {
@@ -93,18 +91,9 @@ export class Election {
   }
 
   async #first(options: CallOptions & { readonly revision?: number }) {
-    const { header, kvs } = await this.#client.kv.get(this.#prefix(), {
-      prefix: true,
-      sortOrder: "ascend",
-      sortTarget: "create",
-      limit: 1,
-      ...options,
-    });
+    const prefix = queuePrefix(this.#name);
+    const { header, kvs } = await this.#client.kv.get(prefix, { ...OLDEST, ...options });
     return { header, kv: kvs[0] };
-  }
-
-  #prefix(): Buffer {
-    return Buffer.concat([valueOf(this.#name), Buffer.from("/")]);
   }
 
   /**
@@ -116,66 +105,45 @@ export class Election {
     /** The revision of the last leader change, at which the next leader is read. 0 = latest. */
     let revision = 0;
     const { core } = this.#client;
-    let backoff: Backoff | undefined;
+    const backoff = core.backoff();
     for (let hasRead = false; ; hasRead = true) {
-      let first: { header: ResponseHeader; kv: KeyValue | undefined } | undefined;
       try {
-        first = await this.#first({ signal, revision });
-        backoff = undefined;
-      } catch (error) {
-        if (hasRead && isTransient(core.meaningOf(error).remedy)) {
-          backoff ??= new Backoff(core.timers, core.options.jitter);
+        const first = await this.#first({ signal, revision }).catch((error: unknown) => {
+          if (!hasRead || !isTransient(core.meaningOf(error).remedy)) throw error;
+        });
+        if (first === undefined) {
           await backoff.take(signal);
           continue;
         }
-        unlessHistoryLost(error);
-      }
-      const startRevision = (revision || (first?.header.revision ?? 0)) + 1;
-      revision = 0;
-      if (first?.kv !== undefined) {
-        yield first.kv;
-        revision = yield* this.#follow(first.kv.key, startRevision, signal);
-      } else if (first !== undefined) {
-        revision = await this.#waitForCandidate(startRevision, signal);
+        backoff.reset();
+        const from = { startRevision: (revision || first.header.revision) + 1, signal };
+        if (first.kv === undefined) revision = await this.#waitForCandidate(from);
+        else revision = yield* this.#follow(first.kv, from);
+      } catch (error) {
+        if (!isHistoryGone(error)) throw error;
+        revision = 0;
       }
     }
   }
 
-  /** Yields one leader's values. Returns the revision of its deletion, or 0 if that is lost. */
-  async *#follow(
-    key: Buffer,
-    startRevision: number,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<KeyValue, number, void> {
-    try {
-      const watch = this.#client.watch(key, { startRevision, signal, overlap: "resumed" });
-      for await (const { events } of watch) {
-        for (const { type, kv } of events) {
-          if (type === "delete") return kv.modRevision;
-          yield kv;
-        }
+  /** Yields one leader's values. Returns the revision of its deletion, or 0 if the watch ends. */
+  async *#follow(leader: KeyValue, from: WatchOptions): AsyncGenerator<KeyValue, number, void> {
+    yield leader;
+    const watch = this.#client.watch(leader.key, { ...from, overlap: "resumed" });
+    for await (const { events } of watch) {
+      for (const { type, kv } of events) {
+        if (type === "delete") return kv.modRevision;
+        yield kv;
       }
-    } catch (error) {
-      unlessHistoryLost(error);
     }
     return 0;
   }
 
-  /** Waits for a candidate. Returns the revision at which it joined, or 0 if that is lost. */
-  async #waitForCandidate(startRevision: number, signal: AbortSignal | undefined): Promise<number> {
-    const watch = this.#client.watch(this.#prefix(), {
-      prefix: true,
-      startRevision,
-      signal,
-      filters: ["noDelete"],
-    });
-    const next = await watch.next().catch(unlessHistoryLost);
-    watch.cancel();
-    return next?.value?.events[0]?.kv.modRevision ?? 0;
+  /** Waits for a candidate. Returns the revision at which it joined, or 0 if the watch ends. */
+  async #waitForCandidate(from: WatchOptions): Promise<number> {
+    const prefix = queuePrefix(this.#name);
+    const watch = this.#client.watch(prefix, { ...from, prefix: true, filters: ["noDelete"] });
+    const next = await watch.next().finally(() => watch.cancel());
+    return next.value?.events[0]?.kv.modRevision ?? 0;
   }
-}
-
-function unlessHistoryLost(error: unknown): void {
-  if (error instanceof ClusterResetError || isRefusal(error, "FutureRev")) return;
-  unlessCompacted(error);
 }

@@ -3,7 +3,7 @@
  * restored from a backup.
  */
 import { Code } from "#errors";
-import { ClientError, shareAcrossCopies } from "./error.ts";
+import { ClientError, isRefusal, shareAcrossCopies } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 
 /** Which value's change revealed a wipe or restore. Only Holdfast reports an incarnation ID. */
@@ -23,6 +23,11 @@ export class ClusterResetError extends ClientError {
 }
 
 shareAcrossCopies(ClusterResetError, "ClusterResetError");
+
+export function isHistoryGone(error: unknown): boolean {
+  if (error instanceof ClusterResetError) return true;
+  return isRefusal(error, "Compacted") || isRefusal(error, "FutureRev");
+}
 
 /** The identity of a cluster's history, and the highest revision seen of it. */
 export class SeenHistory {

@@ -17,7 +17,7 @@ import { ClientError, closing } from "./error.ts";
 import { LEASE_TICK_MS, LEASE_TICKS_MIN } from "./limits.ts";
 import type { UnaryMethod } from "./method.ts";
 import { STREAMS } from "./methods.ts";
-import { Backoff } from "./backoff.ts";
+import type { Backoff } from "./backoff.ts";
 import type { LeaseKeepAliveResponse } from "./types.ts";
 
 export interface KeepAliveOptions {
@@ -134,7 +134,7 @@ export class KeepAliveHub {
   constructor(core: Core, clock = core.clock) {
     this.#clock = clock;
     this.#core = core;
-    this.#backoff = new Backoff(core.timers, core.options.jitter);
+    this.#backoff = core.backoff();
   }
 
   /** `fromMs` is the monotonic time from which the TTL counts. */

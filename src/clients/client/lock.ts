@@ -31,9 +31,9 @@ export class Lock {
     options: LockOptions,
   ): Promise<Lock> {
     const contender = new Contender(client, session, name);
-    const wait = withSession(session, options);
+    const signal = withSession(session, options);
     if (options.tryOnly === true && session.isTaken(contender.key)) throw refusal("Locked");
-    const endTurn = await session.takeTurn(contender.key, wait.signal).catch((error: unknown) => {
+    const endTurn = await session.takeTurn(contender.key, signal).catch((error: unknown) => {
       throw failureOf(session, error);
     });
     try {

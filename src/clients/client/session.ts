@@ -1,4 +1,5 @@
 import { untilAborted } from "./abort.ts";
+import type { Claim } from "./claim.ts";
 import { cancelled } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
@@ -79,4 +80,12 @@ export class Session {
       resolve();
     };
   }
+}
+
+/** Not a field: it stays out of the public type, and a session may come from the other package. */
+const CLAIMS = Symbol("claims");
+
+/** The session's claims that are not free, by key. */
+export function claimsOf(session: Session & { [CLAIMS]?: Map<string, Claim> }): Map<string, Claim> {
+  return (session[CLAIMS] ??= new Map());
 }

@@ -2,117 +2,88 @@
  * A request to join a lock's queue can be applied at any time after it has timed out, even after
  * a later call has acquired and released the lock. The key that it creates has the session's lease,
  * and would hold the lock for nobody. No request can prevent that, so once one is in doubt, the
- * key is watched until the session ends, and deleted whenever no call claims it.
+ * key is watched until the session ends, and deleted whenever its claim (claim.ts) is free.
  */
+import { bytesFromLatin1, type Key } from "#base";
 import { untilAborted } from "./abort.ts";
-import { Backoff } from "./backoff.ts";
 import { isRefusal } from "./error.ts";
+import type { Kv } from "./kv.ts";
 import { SWEEPERS_MAX } from "./limits.ts";
-import type { RecipeClient } from "./recipe-client.ts";
-import type { Session } from "./session.ts";
+import type { PatternContext } from "./patterns/context.ts";
+import { claimsOf, type Session } from "./session.ts";
 import { compare, op } from "./txn.ts";
 
-interface Entry {
-  readonly sweeper: Sweeper;
+interface Sweeper {
   readonly session: Session;
   readonly stop: AbortController;
-}
-
-const BY_CLIENT = new WeakMap<RecipeClient, Sweepers>();
-
-export function sweepersOf(client: RecipeClient): Sweepers {
-  const sweepers = BY_CLIENT.get(client) ?? new Sweepers(client);
-  BY_CLIENT.set(client, sweepers);
-  return sweepers;
+  nudge: PromiseWithResolvers<void>;
 }
 
 /** A client's sweepers. They yield to other users of a lease, whose keys look like late ones. */
 export class Sweepers {
-  readonly #client: RecipeClient;
+  readonly #client: PatternContext;
+  readonly #kv: Kv;
   /** By key, the oldest first. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<Key, Sweeper>();
 
-  constructor(client: RecipeClient) {
+  constructor(client: PatternContext, kv: Kv) {
     this.#client = client;
+    this.#kv = kv;
   }
 
-  start(key: Buffer, session: Session, isClaimed: () => boolean): void {
-    const id = key.toString("latin1");
+  start(id: Key, session: Session): void {
     if (session.isLeaseShared || this.#entries.has(id)) return;
     const [oldest] = this.#entries.keys();
     if (oldest !== undefined && this.#entries.size >= SWEEPERS_MAX) this.#stop(oldest);
-    const stop = new AbortController();
-    const over = AbortSignal.any([session.over, stop.signal]);
-    const sweeper = new Sweeper(this.#client, key, over, isClaimed);
-    const entry = { sweeper, session, stop };
-    this.#entries.set(id, entry);
-    void sweeper.ended.then(() => this.#entries.get(id) === entry && this.#stop(id));
+    const sweeper = { session, stop: new AbortController(), nudge: Promise.withResolvers<void>() };
+    this.#entries.set(id, sweeper);
+    void this.#run(id, sweeper).then(() => this.#entries.get(id) === sweeper && this.#stop(id));
   }
 
   /** Another session's sweeper would not see this claim. */
-  claimedBy(key: Buffer, session: Session): void {
-    const id = key.toString("latin1");
+  claimedBy(id: Key, session: Session): void {
     if (this.#entries.get(id)?.session !== session) this.#stop(id);
   }
 
-  wake(key: Buffer): void {
-    this.#entries.get(key.toString("latin1"))?.sweeper.wake();
+  /** Makes the key's sweeper look again, because the claim has become free. */
+  wake(id: Key): void {
+    this.#entries.get(id)?.nudge.resolve();
   }
 
-  #stop(id: string): void {
+  #stop(id: Key): void {
     this.#entries.get(id)?.stop.abort();
     this.#entries.delete(id);
   }
-}
 
-class Sweeper {
-  readonly ended: Promise<void>;
-  readonly #client: RecipeClient;
-  readonly #key: Buffer;
-  readonly #isClaimed: () => boolean;
-  #nudge = Promise.withResolvers<void>();
-
-  constructor(client: RecipeClient, key: Buffer, over: AbortSignal, isClaimed: () => boolean) {
-    this.#client = client;
-    this.#key = key;
-    this.#isClaimed = isClaimed;
-    this.ended = this.#run(over);
-  }
-
-  /** Makes it look at the key again, because the last call has given up its claim. */
-  wake(): void {
-    this.#nudge.resolve();
-  }
-
-  async #run(signal: AbortSignal): Promise<void> {
+  async #run(id: Key, sweeper: Sweeper): Promise<void> {
     const { core } = this.#client;
-    const backoff = new Backoff(core.timers, core.options.jitter);
+    const signal = AbortSignal.any([sweeper.session.over, sweeper.stop.signal]);
+    const backoff = core.backoff();
     while (!signal.aborted) {
-      this.#nudge = Promise.withResolvers();
+      sweeper.nudge = Promise.withResolvers();
       try {
-        await this.#sweep(signal);
+        await this.#sweep(id, sweeper, signal);
         backoff.reset();
       } catch (error) {
         // Without the permission, the key stays until the lease ends.
         const isFinal = core.meaningOf(error).remedy === "stop" && !isRefusal(error, "Compacted");
-        if (isFinal) await untilAborted(this.#nudge.promise, signal).catch(() => undefined);
+        if (isFinal) await untilAborted(sweeper.nudge.promise, signal).catch(() => undefined);
         await backoff.take(signal);
       }
     }
   }
 
   /** Deletes the key if it is a stray one. Otherwise waits until it may have become one. */
-  async #sweep(signal: AbortSignal): Promise<void> {
-    const { kv } = this.#client;
-    const key = this.#key;
-    if (this.#isClaimed()) return await untilAborted(this.#nudge.promise, signal);
-    const { header, kvs } = await kv.get(key, { signal });
-    if (this.#isClaimed() || signal.aborted) return;
+  async #sweep(id: Key, { session, nudge }: Sweeper, signal: AbortSignal): Promise<void> {
+    const key = bytesFromLatin1(id);
+    if (claimsOf(session).has(id)) return await untilAborted(nudge.promise, signal);
+    const { header, kvs } = await this.#kv.get(key, { signal });
+    if (claimsOf(session).has(id) || signal.aborted) return;
     if (kvs[0] !== undefined) {
       // A call that claims the key from now on writes it again, which defeats this deletion.
       const isUnchanged = compare.modRevision(key, "=", kvs[0].modRevision);
       const txn = { compare: [isUnchanged], success: [op.delete(key)], failure: [] };
-      await kv.commit(txn, { signal, isRepeatable: true });
+      await this.#kv.commit(txn, { signal, isRepeatable: true });
       return;
     }
     const watch = this.#client.watch(key, { startRevision: header.revision + 1, signal });

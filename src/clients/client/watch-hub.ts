@@ -11,7 +11,7 @@ import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import { isTransient, needsToken } from "./error-table.ts";
-import { Backoff } from "./backoff.ts";
+import type { Backoff } from "./backoff.ts";
 import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX, RETRY_MS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import type { WatchRequest } from "#wire";
@@ -55,7 +55,7 @@ export class ClientWatchHub implements WatchHost {
   constructor(core: Core, group: WatchGroup) {
     this.#core = core;
     this.#group = group;
-    this.#backoff = new Backoff(core.timers, core.options.jitter);
+    this.#backoff = core.backoff();
   }
 
   add(subscription: Subscription): void {

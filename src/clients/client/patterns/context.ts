@@ -5,7 +5,7 @@ import { offAbort, onAbort } from "../abort.ts";
 import type { Core } from "../core.ts";
 import { cancelled, closing } from "../error.ts";
 import type { Lease } from "../lease.ts";
-import type { Bytes } from "../types.ts";
+import type { Bytes, ResponseHeader } from "../types.ts";
 import type { FollowOptions, Subscription } from "../watch.ts";
 
 export interface PatternContext {
@@ -35,4 +35,17 @@ export function scopeOf(core: Core, signal: AbortSignal | undefined): AbortContr
     });
   }
   return scope;
+}
+
+/** Watches for every change after a read. The watch fails if the cluster was restored since. */
+export function watchAfter(
+  context: PatternContext,
+  key: Bytes,
+  { header, incarnation }: { header: ResponseHeader; incarnation?: string | undefined },
+  options: FollowOptions,
+): Subscription {
+  const from = { startRevision: header.revision + 1, incarnation };
+  const watch = context.watch(key, { ...options, ...from, overlap: "always" });
+  watch.continues(header);
+  return watch;
 }

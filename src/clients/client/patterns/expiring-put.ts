@@ -5,7 +5,6 @@
  */
 import type { Key } from "#base";
 import { waitAtMost } from "#io";
-import { Backoff } from "../backoff.ts";
 import { isRefusal } from "../error.ts";
 import { isTransient } from "../error-table.ts";
 import { checkTimeout, keyOf, shown } from "../kv-messages.ts";
@@ -90,7 +89,7 @@ async function revokeUnused({ core }: PatternContext, id: bigint, { endpoint }: 
   const scope = scopeOf(core, undefined);
   const { signal } = scope;
   const endMs = core.clock.monotonicMs() + REVOKE_RETRY_MS_MAX;
-  const backoff = new Backoff(core.timers, core.options.jitter);
+  const backoff = core.backoff();
   const revoke = async (): Promise<void> => {
     // etcd holds a request that it has forwarded to a dead leader for 7 s, so one call is too few.
     for (; !signal.aborted && core.clock.monotonicMs() < endMs; await backoff.take(signal)) {

@@ -3,7 +3,6 @@ import { assert } from "#base";
 import { Code } from "#errors";
 import { waitAtMost } from "#io";
 import { checkedOnRead, offAbort, onAbort, untilAborted } from "../abort.ts";
-import { Backoff } from "../backoff.ts";
 import { Contender } from "../contender.ts";
 import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
 import { isTransient } from "../error-table.ts";
@@ -186,7 +185,7 @@ export async function withLock<T>(
   const { core } = context;
   const scope = scopeOf(core, options.signal);
   const { signal } = scope;
-  const backoff = new Backoff(core.timers, core.options.jitter);
+  const backoff = core.backoff();
   try {
     for (; ; await backoff.take(signal)) {
       signal.throwIfAborted();
@@ -211,7 +210,7 @@ export async function lead(
   const { core } = context;
   const scope = scopeOf(core, given);
   const { signal } = scope;
-  const backoff = new Backoff(core.timers, core.options.jitter);
+  const backoff = core.backoff();
   try {
     for (; !signal.aborted; await backoff.take(signal)) {
       let tenure: Tenure | undefined;

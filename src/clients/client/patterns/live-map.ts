@@ -1,13 +1,11 @@
 /** A copy of a prefix that a watch keeps up to date, and that is listed again if the watch ends. */
 import { assert, endOfPrefix } from "#base";
-import { Backoff } from "../backoff.ts";
-import { isRefusal } from "../error.ts";
-import { ClusterResetError, SeenHistory } from "../history.ts";
+import { isHistoryGone, SeenHistory } from "../history.ts";
 import { keyOf } from "../kv-messages.ts";
 import { LIST_PAGE_KEYS } from "../limits.ts";
 import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
 import type { RecipeClient } from "../recipe-client.ts";
-import { scopeOf } from "./context.ts";
+import { scopeOf, watchAfter } from "./context.ts";
 
 export interface LiveMapOptions {
   /** Closes the map. During the first listing, it fails the call with "context canceled". */
@@ -143,7 +141,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     const end = this.#prefix.length === 0 ? "\0" : endOfPrefix(keyOf(this.#prefix));
     const span: KeySpan = { rangeEnd: Buffer.from(end, "latin1") };
     const options = { ...span, limit: LIST_PAGE_KEYS, withIncarnation: true, signal };
-    const backoff = new Backoff(core.timers, core.options.jitter);
+    const backoff = core.backoff();
     for (; ; await backoff.take(signal)) {
       try {
         let page = await kv.get(this.#prefix, options);
@@ -168,18 +166,12 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   async #follow(first: Omit<Listing, "values">): Promise<void> {
     const { core } = this.#context;
     const { signal } = this.#scope;
-    const backoff = new Backoff(core.timers, core.options.jitter);
+    const backoff = core.backoff();
     let listed: typeof first | undefined = first;
     for (; !signal.aborted; await backoff.take(signal)) {
       try {
-        const { header, incarnation } = listed ?? this.#replace(await this.#list());
-        const from = { startRevision: header.revision + 1, incarnation, signal };
-        const watch = this.#context.watch(this.#prefix, {
-          ...from,
-          prefix: true,
-          overlap: "always",
-        });
-        watch.continues(header);
+        const read = listed ?? this.#replace(await this.#list());
+        const watch = watchAfter(this.#context, this.#prefix, read, { prefix: true, signal });
         await watch.created;
         this.#report(undefined);
         for await (const { events } of watch) {
@@ -232,11 +224,6 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
       reader.wake?.();
     }
   }
-}
-
-function isHistoryGone(error: unknown): boolean {
-  if (error instanceof ClusterResetError) return true;
-  return isRefusal(error, "Compacted") || isRefusal(error, "FutureRev");
 }
 
 /** In a key that is not UTF-8, bytes from 0x80 become U+DC80 and up, so that keys stay distinct. */
