@@ -9,8 +9,13 @@ const created = (revision: number): ClaimEvent => wrote(0, revision, revision);
 const inDoubt = (replaces: number): ClaimEvent => ({ kind: "mayHaveWritten", replaces });
 const released = (createRevision: number): ClaimEvent => ({ kind: "released", createRevision });
 
-function wrote(replaces: number, modRevision: number, createRevision = 5): ClaimEvent {
-  return { kind: "wrote", replaces, modRevision, createRevision };
+function wrote(
+  replaces: number,
+  modRevision: number,
+  createRevision = 5,
+  sentIn = FREE,
+): ClaimEvent {
+  return { kind: "wrote", sentIn, replaces, modRevision, createRevision };
 }
 
 const after = (events: ClaimEvent[]): Claim => events.reduce(nextClaim, FREE);
@@ -24,6 +29,9 @@ const STATES: [string, ClaimEvent[], Claim["state"]][] = [
   ["the holder releases", [...HELD, released(5)], "free"],
   ["the holder releases while a call waits", [...HELD, ENTERED, released(5)], "waiting"],
   ["a call finds the holder's key gone", [...HELD, ENTERED, created(7)], "waiting"],
+  ["a grant overtakes the creation", [ENTERED, ENTERED, wrote(5, 6), GRANTED, created(5)], "held"],
+  ["a grant overtakes an older key's creation", [ENTERED, ...HELD, created(3), GAVE_UP], "held"],
+  ["a restore took the holder's key", [...HELD, ENTERED, wrote(0, 3, 3, after(HELD))], "waiting"],
   ["a grant overtakes a release", [...HELD, ENTERED, created(7), GRANTED, released(5)], "held"],
 ];
 

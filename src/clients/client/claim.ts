@@ -26,7 +26,7 @@ export interface Claim {
 /** `replaces` is the mod revision that a write expected: 0 if it was to create the key. */
 export type ClaimEvent =
   | { kind: "entered" | "granted" | "gaveUp" }
-  | { kind: "wrote"; replaces: number; modRevision: number; createRevision: number }
+  | { kind: "wrote"; sentIn: Claim; replaces: number; modRevision: number; createRevision: number }
   | { kind: "mayHaveWritten"; replaces: number }
   | { kind: "released"; createRevision: number };
 
@@ -63,6 +63,9 @@ function changeOf(claim: Claim, event: ClaimEvent): Partial<Claim> {
       return { modRevision: "unknown", isCreator: isCreator || event.replaces === 0 };
     case "wrote": {
       const { replaces, modRevision, createRevision } = event;
+      // A late response says nothing of a key granted since. Revisions alone mislead at a restore.
+      const isOvertaken = event.sentIn.createRevision !== claim.createRevision;
+      if (state === "held" && isOvertaken && modRevision <= claim.createRevision) return {};
       if (replaces === 0) return { state: "waiting", modRevision, createRevision, isCreator: true };
       const isForeign = claim.modRevision !== "unknown" && claim.modRevision !== replaces;
       return { modRevision, createRevision, isCreator: isCreator && !isForeign };

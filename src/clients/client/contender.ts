@@ -161,12 +161,13 @@ export class Contender {
     let found: KeyValue | undefined;
     for (;;) {
       if (signal.aborted) throw cancelled();
+      const sentIn = claimsOf(this.session).get(this.#id) ?? FREE;
       const response = await this.#write(found, value);
       if (response.succeeded) {
         this.#modRevision = response.header.revision;
         this.revision = found?.createRevision ?? this.#modRevision;
         const written = { modRevision: this.#modRevision, createRevision: this.revision };
-        this.#record({ kind: "wrote", replaces: found?.modRevision ?? 0, ...written });
+        this.#record({ kind: "wrote", sentIn, replaces: found?.modRevision ?? 0, ...written });
         if (signal.aborted) throw cancelled();
         const oldest = pairAt(response, 1);
         if (oldest?.createRevision === this.revision) return true;

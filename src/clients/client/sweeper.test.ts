@@ -126,3 +126,20 @@ test("Sweeper: many locks are in doubt → only the newest are watched, until th
   session.orphan();
   await world.untilTrue(() => watches.size === 0);
 });
+
+test("Sweeper: an aborted campaign is answered after another adopted its key → that leadership stays", async (t) => {
+  const { world, client, server, session, lockAfterTimeout, keysLater } = await setUp(t);
+  await lockAfterTimeout("e");
+  const election = client.election("e");
+  const control = new AbortController();
+  server.next = "respond late";
+  const aborted = election.campaign(session, "v", { signal: control.signal });
+  await world.pass(100);
+  const leadership = await world.end(election.campaign(session, "w"));
+  control.abort();
+  server.respondLate();
+  await assert.rejects(world.end(aborted), /context canceled/);
+  assert.deepEqual(await keysLater(), ["e/7"]);
+  await world.end(leadership.resign());
+  assert.deepEqual(await keysLater(), []);
+});
