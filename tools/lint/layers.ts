@@ -52,6 +52,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   runbook: { only: ["base", "quorum"] },
   assessment: { uses: ["runbook"], only: ["base", "schema", "quorum"] },
   exchange: { uses: ["assessment", "runbook"], only: ["base", "io", "schema"] },
+  verdict: { uses: ["assessment", "runbook"], only: ["base", "schema"] },
 
   s3: { only: ["base", "io", "host", "thread"], ...PROCESS },
   wal: { never: STATE_MACHINES },
@@ -96,7 +97,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   client: { only: ["base", "io", "host", "protocol"] },
   cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
-  "health-report": { uses: ["client"], only: ["assessment", "base", "runbook", "schema"] },
+  "health-report": { uses: ["client"], only: ["base", "schema", "health"] },
   "key-view": { uses: ["client"], only: ["base"] },
   "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
   undo: { uses: ["client", "key-view"], only: ["base", "errors"], usesNode: true },
@@ -105,7 +106,18 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // `ctl undo --from` reads backups with the code of utl, which it loads only then.
   ctl: {
     uses: ["utl"],
-    only: ["base", "schema", "errors", "wire", "quorum", "io", "host", "fleet", "clients"],
+    only: [
+      "base",
+      "schema",
+      "errors",
+      "wire",
+      "quorum",
+      "io",
+      "host",
+      "health",
+      "fleet",
+      "clients",
+    ],
     ...PROCESS,
   },
   // `utl rehearse` reads etcd's flags with the code of the server, which it loads only then.
@@ -113,7 +125,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "io", "host", "fleet", "clients"], ...PROCESS },
   // The console's browser/ has its own tsconfig.json, and imports only api.ts and humanBytes.
-  console: { only: ["base", "schema", "clients"], ...PROCESS },
+  console: { only: ["base", "schema", "health", "clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
   pki: { only: ["base", "schema", "io", "host", "clients"], ...PROCESS },
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
@@ -189,6 +201,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/process/e2e/findings-member.test.ts removes the key",
   "src/programs/server/process/writable-paths.ts":
     "src/programs/server/conversion/import-checks.test.ts runs it",
+  "src/health/exchange/revocation-lists.ts":
+    "src/programs/server/health/revocations.test.ts compares them",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":
@@ -247,6 +261,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   // The host module's tests are in its own folders, but import it through its entry point.
   host: "src/foundation/host/*/",
   assessment: "src/programs/ctl/health/",
+  verdict: "src/programs/ctl/health/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",

@@ -1,4 +1,5 @@
 /** Lists a cluster's members through its endpoints, even while it has no leader. */
+import { STANDBY_REASON } from "#assessment";
 import { parseJsonObject } from "#base";
 import {
   type Client,
@@ -9,8 +10,8 @@ import {
   type StatusResponse,
 } from "#client";
 import { findingText } from "#runbook";
-import { fetchPicture } from "./fetch-picture.ts";
-import { fetchDetails, parseSelfReport, type SelfReport } from "./self-report.ts";
+import { type Listed, parseSelfReport } from "#verdict";
+import { fetchDetails, fetchPicture } from "./fetch-pages.ts";
 
 class CredentialsNeeded extends Error {
   constructor() {
@@ -21,8 +22,6 @@ class CredentialsNeeded extends Error {
     this.name = "CredentialsNeeded";
   }
 }
-
-export type Listed = Pick<SelfReport, "clusterId" | "members">;
 
 /** The requests that `pollCluster` makes. Tests supply their own implementation. */
 export interface ClusterReader {
@@ -93,15 +92,17 @@ function isOfCredentials(error: unknown): boolean {
   return isOfWrongCredentials(error) || isRefusal(error, "UserEmpty");
 }
 
+function firstList({ cluster, endpoints }: Client, timeoutMs: number, linearizable: boolean) {
+  const options = { timeoutMs, failFast: true, linearizable };
+  return Promise.any(endpoints.map((endpoint) => cluster.memberList({ endpoint, ...options })));
+}
+
 /**
  * Asks all endpoints concurrently for the member list, so that an unresponsive one causes no delay.
  * Rejects with an AggregateError whose message has the reasons.
  */
 export async function listByFirst(client: Client, timeoutMs: number): Promise<MemberListResponse> {
-  const asked = client.endpoints.map((endpoint) =>
-    client.cluster.memberList({ endpoint, timeoutMs, failFast: true, linearizable: false }),
-  );
-  return await Promise.any(asked).catch(({ errors }: AggregateError) => {
+  return await firstList(client, timeoutMs, false).catch(({ errors }: AggregateError) => {
     const reasons = new Set((errors as Error[]).map(({ message }) => message));
     // An endpoint that refuses the credentials has responded.
     const refusal = (errors as Error[]).find(isOfCredentials);
@@ -120,10 +121,7 @@ export async function listByMajority(
 ): Promise<MemberListResponse> {
   const known = listByFirst(client, timeoutMs);
   known.catch(() => undefined);
-  const asked = client.endpoints.map((endpoint) =>
-    client.cluster.memberList({ endpoint, timeoutMs, failFast: true, linearizable: true }),
-  );
-  return await Promise.any(asked).catch(() => known);
+  return await firstList(client, timeoutMs, true).catch(() => known);
 }
 
 /** Describes members that are running but cannot list the cluster because they lack a quorum. */
@@ -135,7 +133,7 @@ export async function waitingMembers(
     const page = await reader.get(`${url}/health`).catch(() => "");
     const reason = parseJsonObject(page)?.["reason"];
     if (typeof reason !== "string" || reason === "") return [];
-    if (reason.startsWith("this host is a standby")) {
+    if (reason === STANDBY_REASON) {
       const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
       const fetched = await fetchPicture(reader, url);
       const why =

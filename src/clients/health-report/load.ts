@@ -2,8 +2,8 @@
 import { parseJsonObject } from "#base";
 import type { ClusterMember } from "#client";
 import { array, type Infer, number, object, parseAs, string } from "#schema";
+import { LOAD_PATH } from "./fetch-pages.ts";
 import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
-import { LOAD_PATH } from "./self-report.ts";
 
 /** How far back the members remember. */
 export const LOAD_HISTORY_SECONDS = 3_600;

@@ -3,21 +3,28 @@
  * Every member is also asked directly, because a partition may hide it from the others.
  */
 import type { Picture } from "#assessment";
-import type { MemberAlarm } from "#client";
-import { clusterAt } from "./endpoint-clusters.ts";
-import { fetchPicture, type PicturePage } from "./fetch-picture.ts";
-import { type ClusterReader, type Listed, listMembers, preferringTls } from "./list-members.ts";
-import { type Answers, hasLeader, mergeAnswers, type OtherEndpoint } from "./merge.ts";
-import { absenceOf, type MemberPoll, pollMember } from "./poll-member.ts";
-import { DETAILS_PATH, fetchDetails, foreignAddresses, parseSelfReport } from "./self-report.ts";
-
-export interface ClusterPoll {
-  /** What each member answered at its client URLs, in the order of `picture.members`. */
-  readonly members: readonly MemberPoll[];
-  /** The alarms of all members, from the first member that responded. */
-  readonly alarms: readonly MemberAlarm[];
-  readonly picture: Picture;
-}
+import { codeOf } from "#base";
+import type { ClusterMember } from "#client";
+import {
+  absenceOf,
+  type Answers,
+  checkMember,
+  type ClusterPoll,
+  type EndpointCluster,
+  type Fetched,
+  foreignAddresses,
+  hasLeader,
+  type Listed,
+  type MemberPoll,
+  memberPollOf,
+  mergeAnswers,
+  MetricsPage,
+  type OtherEndpoint,
+  parseSelfReport,
+  type PicturePage,
+} from "#verdict";
+import { DETAILS_PATH, fetchDetails, fetchPicture } from "./fetch-pages.ts";
+import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
 
 /** Rejects only if the members cannot be listed. */
 export async function pollCluster(
@@ -56,6 +63,43 @@ async function fetchAnswers(reader: ClusterReader, endpoints: readonly string[])
   ]);
   const expected = isInside ? urls : endpoints;
   return { polls, others, pictures, clusters, alarms, expected, closedStandbys };
+}
+
+/** Asks one member at its client URLs, which may be out of the caller's reach. Never rejects. */
+async function pollMember(
+  reader: ClusterReader,
+  member: ClusterMember,
+  listed: Listed,
+): Promise<MemberPoll> {
+  let isTimedOut = false;
+  const get = (url: string): Promise<string> =>
+    reader.get(url).catch((error: unknown) => {
+      isTimedOut ||= codeOf(error) === "ETIMEDOUT";
+      throw error;
+    });
+  const first = <T>(ask: (url: string) => Promise<T>): Promise<T | undefined> =>
+    Promise.any(member.clientUrls.map(ask)).catch(() => undefined);
+  const [checked, status, metrics, fetched] = await Promise.all([
+    checkMember(member, { minor: reader.minor, get }),
+    first((url) => reader.status(url)),
+    first(async (url) => new MetricsPage(await reader.get(`${url}/metrics`))),
+    firstPicture(reader, member),
+  ]);
+  const isAnswered = fetched.picture === undefined && fetched.error === undefined;
+  const detailsText = isAnswered ? await first((url) => fetchDetails(reader.get, url)) : undefined;
+  return memberPollOf({ checked, isTimedOut, status, metrics, fetched, detailsText }, listed);
+}
+
+/** The first URL that responds decides. */
+async function firstPicture(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
+  const all = member.clientUrls.map((url) => fetchPicture(reader, url));
+  const answers = all.map(async (one) => {
+    const fetched = await one;
+    if (fetched.picture === undefined && fetched.error !== undefined) throw fetched.error;
+    return fetched;
+  });
+  const unpublished: Fetched = { absence: { kind: "silent", text: "it has no client URL" } };
+  return await Promise.any(answers).catch(() => all[0] ?? unpublished);
 }
 
 /**
@@ -110,11 +154,10 @@ async function pollElsewhere(
 
 async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoint> {
   const { picture } = await fetchPicture(reader, url);
-  if (picture === undefined || hasLeader(picture)) return { url, picture, duplicates: [] };
+  if (picture === undefined || hasLeader(picture)) return { url, picture, faults: [] };
   // It may have been stopped since it gave its picture.
   const text = await fetchDetails(reader.get, url).catch(() => "");
-  const { faults = [] } = parseSelfReport(text) ?? {};
-  return { url, picture, duplicates: faults.filter(({ state }) => state === "duplicate-member") };
+  return { url, picture, faults: parseSelfReport(text)?.faults ?? [] };
 }
 
 /** Connects to each standby as a client would after its promotion. Any response will do. */
@@ -143,4 +186,13 @@ async function probeStandbys(
     ),
   );
   return (await Promise.all(probes)).flat();
+}
+
+async function clusterAt(reader: ClusterReader, endpoint: string): Promise<EndpointCluster> {
+  const [status, version] = await Promise.all([
+    reader.status(endpoint).catch(() => undefined),
+    reader.get(`${endpoint}/version`).catch(() => ""),
+  ]);
+  const incarnation = /"incarnation":"([0-9a-f]+)"/.exec(version)?.[1];
+  return { endpoint, clusterId: status?.header.clusterId, incarnation };
 }

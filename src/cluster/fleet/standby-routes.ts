@@ -1,4 +1,5 @@
 /** The client and metrics URLs of a host without a member. It is alive, and not ready. */
+import { STANDBY_REASON } from "#assessment";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
 import { exposition } from "#prometheus";
 import type { Agent } from "./agent.ts";
@@ -25,7 +26,7 @@ export function standbyRoutes(
   const metrics = fleetMetrics(agent);
   const answer = ({ path, query }: HttpRequest): HttpResponse => {
     if (API_PATH.test(path)) return HANG_UP;
-    const reason = agent.report().note ?? "this host is a standby and has no member";
+    const reason = agent.report().note ?? STANDBY_REASON;
     switch (path) {
       case "/version":
         return version(agent, versions);

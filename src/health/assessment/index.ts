@@ -2,17 +2,4 @@
 export { type Assessment, assess } from "./assess.ts";
 export { type Incident, incidentLines, incidentsOf } from "./incidents.ts";
 export { type MemberRow, nameOf } from "./member-row.ts";
-export {
-  type Absence,
-  type AgentState,
-  FINDING,
-  HEALTH_REPORT,
-  type HealthReport,
-  type Link,
-  type MemberState,
-  PICTURE,
-  PICTURE_PATH,
-  type Picture,
-  type PictureMember,
-  type PictureStandby,
-} from "./picture.ts";
+export * from "./picture.ts";

@@ -19,6 +19,9 @@ import {
 /** On the client port. It is below /health, where a member without a leader responds too. */
 export const PICTURE_PATH = "/health/cluster";
 
+/** The reason in a standby's /health. Tools know a standby by it, so it must not change. */
+export const STANDBY_REASON = "this host is a standby and has no member";
+
 export const FINDING = unknown.assert<Finding>((value) => parseFindings([value]).length === 1);
 
 /** What a member knows of its connection to another. */

@@ -1,10 +1,6 @@
 /** Hosts pass their health reports over the peer port, and any member collects them. */
-export {
-  Collector,
-  isSameIncarnation,
-  type KnownStandby,
-  type PeerEncryption,
-} from "./collector.ts";
+export * from "./collector.ts";
 export { Exchange, type Sender } from "./exchange.ts";
 export { Relay, type RelayedClient, relayedRoutes } from "./relay.ts";
 export { type HostHealth, type Reporter, reportRoutes, REVOCATIONS_PATH } from "./report-routes.ts";
+export * from "./revocation-lists.ts";

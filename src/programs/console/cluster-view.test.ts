@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assess, type MemberPoll, MetricsPage } from "#health-report";
+import { assess, type MemberPoll, MetricsPage } from "#verdict";
 import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 
 /** A fake cluster observation with one member for each /metrics text in `pages`. */

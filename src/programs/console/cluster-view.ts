@@ -1,12 +1,7 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
+import { incidentsOf } from "#assessment";
 import { formerMetricName, plural, secondsText } from "#base";
-import {
-  type Assessment,
-  type ClusterPoll,
-  incidentsOf,
-  type MemberPoll,
-  type MetricsPage,
-} from "#health-report";
+import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#verdict";
 import type { ClusterView, FleetView, RestorableView, Sample } from "./api.ts";
 import { zonesOf } from "./zone-view.ts";
 

@@ -4,15 +4,14 @@ import { httpGet } from "#cli/http-get";
 import {
   type ClusterLoad,
   type ClusterReader,
-  assess,
   isDetailsUrl,
   listByFirst,
   type LoadQuery,
   pollCluster,
   pollLoad,
   RootNeeded,
-  tlsHintOf,
 } from "#health-report";
+import { assess, tlsHintOf } from "#verdict";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 import { isDenied, Refusal, refusalOf } from "./request.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type MemberRow, parseRepairEvents } from "#health-report";
+import type { MemberRow } from "#assessment";
+import { parseRepairEvents } from "#verdict";
 import { Timeline } from "./timeline.ts";
 
 function observation(

@@ -1,6 +1,7 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
+import type { MemberRow } from "#assessment";
 import { eventKindName } from "#base";
-import type { MemberRow, RepairEventRow } from "#health-report";
+import type { RepairEventRow } from "#verdict";
 import type { FleetView, TimelineEvent } from "./api.ts";
 
 const EVENTS_MAX = 500;

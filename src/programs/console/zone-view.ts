@@ -1,6 +1,6 @@
 /** Groups all hosts by zone, each with its broken links and its side of a fork. Pure. */
 import { stringsOf } from "#base";
-import type { Assessment } from "#health-report";
+import type { Assessment } from "#verdict";
 import type { FleetView, ZoneView } from "./api.ts";
 
 export function zonesOf(assessment: Assessment, fleet: FleetView | undefined): ZoneView[] {

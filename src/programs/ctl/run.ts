@@ -43,7 +43,7 @@ async function noteConnection(error: unknown, io: CliIo): Promise<void> {
   const { detail, endpoint } = (cause ?? error) as { detail?: string; endpoint?: string };
   if (detail === undefined) return;
   const ts = new Date().toISOString();
-  const remedy = (await import("#health-report")).tlsRemedyOf(cause ?? error);
+  const remedy = (await import("#verdict")).tlsRemedyOf(cause ?? error);
   const line = { level: "warn", ts, msg: "no response", endpoint, detail, remedy };
   io.stderr(`${JSON.stringify(line)}\n`);
 }

@@ -5,8 +5,9 @@
 import { type Absence, PICTURE_PATH } from "#assessment";
 import { Collector, type HostHealth } from "#exchange";
 import { fakeLogger } from "#fakes";
-import { type Assessment, assess, type ClusterReader, pollCluster } from "#health-report";
+import { type ClusterReader, pollCluster } from "#health-report";
 import { MemberStateReader } from "#metrics-and-probes";
+import { type Assessment, assess } from "#verdict";
 import { alarmName } from "#wire";
 import type { SimulatedHost, World } from "./sim-host.ts";
 

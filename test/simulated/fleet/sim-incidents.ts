@@ -4,9 +4,10 @@
  * give no error. Consecutive seeds take each scenario in turn.
  */
 import assert from "node:assert/strict";
+import { incidentLines, incidentsOf } from "#assessment";
 import type { FleetCommand } from "#fleet";
-import { type Assessment, incidentLines, incidentsOf } from "#health-report";
 import { type Finding, findingText } from "#runbook";
+import type { Assessment } from "#verdict";
 import { SimulatedCluster } from "../cluster/harness.ts";
 import { healthOf } from "./sim-health.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";

@@ -1,9 +1,9 @@
 /** `check datascale` (CT-26): how much memory does a number of keys take? */
+import { MetricsPage } from "#verdict";
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
 import { CliError, CliExit, Exit, textFlag, Progress } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { MetricsPage } from "#health-report";
 import { httpGet } from "#cli/http-get";
 import { runLoad } from "../load.ts";
 import { tlsOf } from "#cli/open-client";

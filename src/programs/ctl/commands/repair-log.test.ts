@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { parseRepairEvents } from "#health-report";
+import { parseRepairEvents } from "#verdict";
 import { eventsText, repairEvents, storedRepairEvents } from "./repair-log.ts";
 
 const row = {

@@ -1,17 +1,11 @@
 /** `repair log`: prints the integrity and repair events from each member's journal. */
-import type { ClusterMember } from "#client";
-import { badArgs, CliError, CliExit, Exit, singleFlag, textFlag } from "#cli";
-import type { Command } from "../command.ts";
-import {
-  type ClusterReader,
-  fetchDetails,
-  listByFirst,
-  parseRepairEvents,
-  parseSelfReport,
-  type RepairEventRow,
-} from "#health-report";
-import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { eventKindName, quote } from "#base";
+import { badArgs, CliError, CliExit, Exit, singleFlag, textFlag } from "#cli";
+import type { ClusterMember } from "#client";
+import { type ClusterReader, fetchDetails, listByFirst } from "#health-report";
+import { parseRepairEvents, parseSelfReport, type RepairEventRow } from "#verdict";
+import type { Command } from "../command.ts";
+import { clusterReaderOf } from "../health/cluster-reader.ts";
 
 const PAGE_MS_MAX = 5_000;
 

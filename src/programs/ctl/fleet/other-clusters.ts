@@ -1,7 +1,8 @@
 /** Notices that the endpoints of `fleet status` belong to more than one cluster. */
 import { printable } from "#base";
-import { type ClusterReader, differentClusters } from "#health-report";
+import type { ClusterReader } from "#health-report";
 import { hexId, object, parseAs, string } from "#schema";
+import { differentClusters } from "#verdict";
 
 const PAGE = object({ cluster: object({ id: hexId, incarnation: string.optional() }) });
 

@@ -1,9 +1,10 @@
 /** The fleet's status as text. */
+import { incidentLines, incidentsOf } from "#assessment";
 import { mapStrings, plural, printable } from "#base";
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
-import { type Finding, incidentLines, incidentsOf } from "#health-report";
 import { fatalZones, quorumSize } from "#quorum";
+import type { Finding } from "#runbook";
 import { zoneTable } from "../zone-table.ts";
 
 export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];

@@ -4,8 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assess, type ClusterReader, incidentsOf, pollCluster } from "#health-report";
+import { incidentsOf } from "#assessment";
+import { type ClusterReader, pollCluster } from "#health-report";
 import { diagnose, findingText } from "#runbook";
+import { assess } from "#verdict";
 import { clusterReaderOf, type Fake } from "../../../../test/support/fixtures/health-cluster.ts";
 import { failureLines, reportText } from "./show.ts";
 

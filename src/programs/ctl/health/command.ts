@@ -4,16 +4,10 @@
  */
 import { allowsColors, CLEAR_SCREEN, mapStrings, printable, printableLines } from "#base";
 import { CliError, CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
+import { assess, type Assessment, type ClusterPoll } from "#verdict";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import {
-  type ClusterReader,
-  assess,
-  type Assessment,
-  type ClusterPoll,
-  pollCluster,
-  waitingMembers,
-} from "#health-report";
+import { type ClusterReader, pollCluster, waitingMembers } from "#health-report";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import { clusterReaderOf } from "./cluster-reader.ts";

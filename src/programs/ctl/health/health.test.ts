@@ -3,14 +3,8 @@ import { test } from "node:test";
 import { ClientError, type MemberAlarm } from "#client";
 import { errors } from "#errors";
 import { diagnose, type Finding, findingText } from "#runbook";
-import {
-  type ClusterReader,
-  assess,
-  listByFirst,
-  pollCluster,
-  tlsHintOf,
-  waitingMembers,
-} from "#health-report";
+import { type ClusterReader, listByFirst, pollCluster, waitingMembers } from "#health-report";
+import { assess, tlsHintOf } from "#verdict";
 import {
   clusterReaderOf,
   type Fake,

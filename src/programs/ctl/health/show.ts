@@ -1,4 +1,5 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
+import { incidentLines, incidentsOf, type MemberRow } from "#assessment";
 import {
   bytesText,
   formerHealthFields,
@@ -8,13 +9,7 @@ import {
   type TextStyle,
 } from "#base";
 import { columnBlock, columns } from "#cli";
-import {
-  type Assessment,
-  incidentLines,
-  incidentsOf,
-  type MemberRow,
-  tlsHintOf,
-} from "#health-report";
+import { type Assessment, tlsHintOf } from "#verdict";
 import { zoneTable } from "../zone-table.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];

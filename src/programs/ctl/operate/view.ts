@@ -2,14 +2,15 @@
  * The cluster state that `member replace` and `rolling-restart` act on. It uses only public APIs:
  * MemberList, Status, Alarm, and the start time from /metrics or the health report.
  */
-import type { ClusterMember, MemberAlarm, StatusResponse } from "#client";
+import type { ClusterMember } from "#client";
+import { type ClusterReader, pollCluster } from "#health-report";
 import {
-  type ClusterReader,
   HELD_METRIC,
-  pollCluster,
-  PRIORITY_METRIC,
+  type MemberAlarm,
   type MemberPoll,
-} from "#health-report";
+  type MemberStatus,
+  PRIORITY_METRIC,
+} from "#verdict";
 
 export interface MemberView {
   readonly member: ClusterMember;
@@ -18,7 +19,7 @@ export interface MemberView {
   readonly name: string;
   readonly isReplica: boolean;
   /** Undefined if the member did not respond. */
-  readonly status: StatusResponse | undefined;
+  readonly status: MemberStatus | undefined;
   /** The process start time by the member's clock; undefined if it does not say. */
   readonly startSeconds: number | undefined;
   /** Its Holdfast version, if its health report has it. */

@@ -1,10 +1,11 @@
 /** `top`: a live view of the cluster's activity. */
 import { CLEAR_SCREEN, errorText } from "#base";
 import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
+import type { ClusterPoll } from "#verdict";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
-import { type ClusterReader, type ClusterPoll, pollCluster } from "#health-report";
+import { type ClusterReader, pollCluster } from "#health-report";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import { isQuitKey, LOAD_FLAGS, showLoad } from "./load.ts";

@@ -1,14 +1,8 @@
 /** Renders the `top` page from two samples of the cluster. No I/O. */
+import { incidentLines, incidentsOf, type MemberRow } from "#assessment";
 import { bytesText, mapStrings, printable, secondsText } from "#base";
 import { columns } from "#cli";
-import {
-  assess,
-  incidentLines,
-  incidentsOf,
-  type ClusterPoll,
-  type MemberRow,
-  type MetricsPage,
-} from "#health-report";
+import { assess, type ClusterPoll, type MetricsPage } from "#verdict";
 
 export interface TopPage {
   readonly now: ClusterPoll;

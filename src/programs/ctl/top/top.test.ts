@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember, StatusResponse } from "#client";
-import { type ClusterPoll, pollCluster } from "#health-report";
+import { pollCluster } from "#health-report";
+import type { ClusterPoll } from "#verdict";
 import { top } from "./command.ts";
 import { topPage } from "./page.ts";
 

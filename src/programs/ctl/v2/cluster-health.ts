@@ -1,11 +1,11 @@
 /** `cluster-health` of the v2 API. */
+import { checkMember, clusterVerdict } from "#verdict";
 import { untilInterrupted } from "../check-load.ts";
 import { CliExit, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
-import { checkMember, clusterVerdict } from "#health-report";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import { listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
@@ -53,9 +53,9 @@ async function check(context: Context, session: V2Session, isForever: boolean): 
       list.members.map((member) => checkMember(member, { minor, get })),
     );
     const verdicts = found.map(({ verdict }) => verdict);
-    const { line, isHealthy } = clusterVerdict(verdicts, minor);
-    context.out(found.map(({ lines }) => lines.join("")).join("") + line);
-    return isHealthy;
+    const verdict = clusterVerdict(verdicts, minor);
+    context.out(`${found.flatMap(({ lines }) => lines).join("")}cluster is ${verdict}\n`);
+    return verdict === "healthy";
   };
   if (isForever) await reportForever(context, report);
   else if (!(await report())) throw new CliExit(EXIT_NOT_HEALTHY);

@@ -1,11 +1,10 @@
 /** A new member has saved no revocations of other hosts, so it asks before it admits a client. */
-import { errorText, scaledTimeoutMs } from "#base";
-import { formatId, pathsOf, readPeers, REJOIN_NOTE } from "#datadir";
-import { Exchange, isSameIncarnation } from "#exchange";
-import { hostDisk, systemClock } from "#host";
+import { errorText } from "#base";
+import { pathsOf, readPeers, REJOIN_NOTE } from "#datadir";
+import { hostDisk } from "#host";
 import type { Running } from "../features/needs.ts";
 import type { InEffect } from "./fingerprints.ts";
-import type { PreparedHealth } from "./member-health.ts";
+import { openExchange, type PreparedHealth } from "./member-health.ts";
 
 /** A member that does not respond delays the first clients by this much. */
 const ANSWER_MS_MAX = 2_000;
@@ -21,18 +20,11 @@ export async function lacksRevocations({ config, secret, clientTls }: InEffect):
 
 /** Resolves when each other member has responded or failed to. Never rejects. */
 export async function fetchFirstRevocations(
-  { config, member, peerPorts }: Running,
+  running: Running,
   { revocations, logger }: PreparedHealth,
 ): Promise<void> {
-  const exchange = new Exchange({
-    clusterId: formatId(member.clusterId),
-    http: peerPorts.http,
-    clock: systemClock,
-    timeoutMs: scaledTimeoutMs(ANSWER_MS_MAX, config.flags["election-timeout"]),
-    onReport: async (health, sender) => {
-      if (isSameIncarnation(health, member)) await revocations.learn(health.revocations, sender);
-    },
-  });
+  const { config, member } = running;
+  const exchange = openExchange(running, revocations, ANSWER_MS_MAX);
   try {
     // The store has no member list yet.
     const known = await readPeers(hostDisk, pathsOf(config.dataDirectory));

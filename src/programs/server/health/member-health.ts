@@ -106,6 +106,22 @@ export function startHealth(options: MemberHealthOptions): Feature<Collector> {
   };
 }
 
+export function openExchange(
+  { config, member, peerPorts }: Running,
+  shared: SharedRevocations,
+  timeoutMs: number,
+): Exchange {
+  return new Exchange({
+    clusterId: formatId(member.clusterId),
+    http: peerPorts.http,
+    clock: systemClock,
+    timeoutMs: scaledTimeoutMs(timeoutMs, config.flags["election-timeout"]),
+    onReport: async (health, sender) => {
+      if (isSameIncarnation(health, member)) await shared.learn(health.revocations, sender);
+    },
+  });
+}
+
 class MemberHealth {
   readonly reporter: Reporter;
   readonly collector: Collector;
@@ -131,15 +147,9 @@ class MemberHealth {
       electionTimeoutMs,
       peers: () => peers?.metrics() ?? [],
     });
-    const clusterId = formatId(member.clusterId);
+    const clusterId = (): string => formatId(member.clusterId);
     const role = (): Promise<RoleState> => this.#roleState(state);
-    this.reporter = new HostReporter({
-      host,
-      place,
-      revocations,
-      clusterId: () => clusterId,
-      role,
-    });
+    this.reporter = new HostReporter({ host, place, revocations, clusterId, role });
     this.collector = new Collector({
       id: formatId(member.id),
       own: () => this.reporter.report(),
@@ -157,16 +167,7 @@ class MemberHealth {
         member
           .alarms()
           .map((row) => ({ memberId: formatId(row.memberId), alarm: alarmName(row.alarm) })),
-      exchange: new Exchange({
-        clusterId,
-        http: options.peerPorts.http,
-        clock: systemClock,
-        timeoutMs: scaledTimeoutMs(REQUEST_TIMEOUT_MS, electionTimeoutMs),
-        onReport: async (health, sender) => {
-          if (!isSameIncarnation(health, member)) return;
-          await revocations.learn(health.revocations, sender);
-        },
-      }),
+      exchange: openExchange(options, revocations, REQUEST_TIMEOUT_MS),
       onRound: (picture) => this.#onRound(picture),
       clock: systemClock,
       timers,

@@ -1,6 +1,6 @@
 /** Stands in for the report of a member that makes none: etcd, or a Holdfast before 0.5. */
 import type { HealthReport, Link, MemberState } from "#assessment";
-import type { StatusResponse } from "#client";
+import type { MemberStatus } from "./answers.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import type { SelfReport } from "./self-report.ts";
 
@@ -12,7 +12,7 @@ const ACTIVE_PEERS = "etcd_network_active_peers";
 
 export interface Pages {
   readonly id: bigint;
-  readonly status: StatusResponse | undefined;
+  readonly status: MemberStatus | undefined;
   readonly metrics: MetricsPage | undefined;
   readonly details: SelfReport | undefined;
   /** Why its /health fails, if it does. */
@@ -37,7 +37,7 @@ export function fallbackReport(pages: Pages): HealthReport | undefined {
   return { isPartial: true, member, faults, findings };
 }
 
-function statusOf(status: StatusResponse, metrics: MetricsPage | undefined): MemberState["status"] {
+function statusOf(status: MemberStatus, metrics: MetricsPage | undefined): MemberState["status"] {
   const { revision } = status.header;
   return {
     version: status.version,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterMember } from "#client";
+import type { ListedMember } from "./answers.ts";
 import { checkMember, clusterVerdict, type HealthStatus } from "./member-check.ts";
 
-const MEMBER: ClusterMember = {
+const MEMBER: ListedMember = {
   id: 0x7432a80b1896e97n,
   name: "etcd_2",
   peerUrls: ["https://10.10.1.12:2380"],
@@ -92,10 +92,7 @@ test("clusterVerdict: one healthy member is enough up to etcdctl 3.2, and all ar
       [3, now],
       [7, now],
     ] as const) {
-      assert.deepEqual(clusterVerdict(verdicts, minor), {
-        line: `cluster is ${word}\n`,
-        isHealthy: word === "healthy",
-      });
+      assert.equal(clusterVerdict(verdicts, minor), word);
     }
   }
 });

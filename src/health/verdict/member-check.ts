@@ -4,12 +4,12 @@
  * timeout, so that a frozen member delays no other.
  */
 import { parseJson } from "#base";
-import type { ClusterMember } from "#client";
+import type { ListedMember } from "./answers.ts";
 
 export type HealthStatus = "healthy" | "unhealthy" | "unreachable" | "unpublished" | "unknown";
 
 export interface MemberHealth {
-  readonly member: ClusterMember;
+  readonly member: ListedMember;
   readonly verdict: HealthStatus;
   /** etcdctl's output lines, each ending in a newline. */
   readonly lines: readonly string[];
@@ -26,7 +26,7 @@ export interface HealthStyle {
 const DEGRADED_SINCE = 3;
 
 export async function checkMember(
-  member: ClusterMember,
+  member: ListedMember,
   { minor, get }: HealthStyle,
 ): Promise<MemberHealth> {
   const name = `member ${member.id.toString(16)}`;
@@ -51,7 +51,7 @@ export async function checkMember(
 }
 
 /** A result that does not come from /health. */
-export function healthBy(member: ClusterMember, verdict: HealthStatus, why: string): MemberHealth {
+export function healthBy(member: ListedMember, verdict: HealthStatus, why: string): MemberHealth {
   return { member, verdict, lines: [`member ${member.id.toString(16)} is ${verdict}: ${why}\n`] };
 }
 
@@ -76,15 +76,10 @@ function goGetText(url: string, error: Error, minor: number): string {
   return `Get ${url}: ${error.message.replace(": connect: ", ": getsockopt: ")}`;
 }
 
-/** The summary line, and whether the cluster is healthy (exit code 0, otherwise 5). */
-export function clusterVerdict(
-  verdicts: readonly HealthStatus[],
-  minor: number,
-): { readonly line: string; readonly isHealthy: boolean } {
+/** The word after "cluster is". Only "healthy" gives exit code 0, and the others 5. */
+export function clusterVerdict(verdicts: readonly HealthStatus[], minor: number): string {
   const healthy = verdicts.filter((verdict) => verdict === "healthy").length;
-  const isHealthy = minor < DEGRADED_SINCE ? healthy > 0 : healthy === verdicts.length;
-  if (isHealthy) return { line: "cluster is healthy\n", isHealthy };
-  if (minor < DEGRADED_SINCE) return { line: "cluster is unhealthy\n", isHealthy };
-  const state = healthy === 0 ? "unavailable" : "degraded";
-  return { line: `cluster is ${state}\n`, isHealthy };
+  if (minor < DEGRADED_SINCE) return healthy > 0 ? "healthy" : "unhealthy";
+  if (healthy === verdicts.length) return "healthy";
+  return healthy === 0 ? "unavailable" : "degraded";
 }

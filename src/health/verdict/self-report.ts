@@ -1,15 +1,12 @@
 /** The state that a member reports on /health/details, which it serves even without a leader. */
-import { PICTURE_PATH } from "#assessment";
-import { FORMER_DETAILS_PATH, parseJsonObject, stringsOf } from "#base";
-import type { ClusterMember } from "#client";
+import { parseJsonObject, stringsOf } from "#base";
 import { type Finding, parseFindings } from "#runbook";
+import type { Listed, ListedMember } from "./answers.ts";
 
-type Address = Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">;
+type Address = Pick<ListedMember, "name" | "peerUrls" | "clientUrls">;
 
-export interface SelfReport {
-  readonly clusterId: bigint;
+export interface SelfReport extends Listed {
   readonly revision: number;
-  readonly members: readonly ClusterMember[];
   /** The zone of each of `members`, by ID. Empty for one that has none, or none that is known. */
   readonly zones: ReadonlyMap<bigint, string>;
   readonly faults: readonly Finding[];
@@ -23,48 +20,20 @@ export interface SelfReport {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/**
- * The path is below /health because a member without a leader leaves most unknown paths unanswered,
- * whereas older members return 404 for this one at once.
- */
-export const DETAILS_PATH = "/health/details";
-export const LOAD_PATH = "/health/load";
-
-/** Whether the request should carry the user's credentials. */
-export function isDetailsUrl(url: string): boolean {
-  const [page = ""] = url.split("?");
-  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, PICTURE_PATH].some((path) =>
-    page.endsWith(path),
-  );
-}
-
-/** Fetches the details page of the member at `clientUrl`, whatever its release. */
-export async function fetchDetails(
-  get: (url: string) => Promise<string>,
-  clientUrl: string,
-): Promise<string> {
-  const page = await get(clientUrl + DETAILS_PATH);
-  return page.startsWith("{") ? page : await get(clientUrl + FORMER_DETAILS_PATH);
-}
-
 /** Parses /health/details. Undefined for etcd's and Holdfast 0.1's responses: no findings. */
 export function parseSelfReport(page: string): SelfReport | undefined {
   const { clusterId, revision, members, findings, warnings, needs } = parseJsonObject(page) ?? {};
   if (!isId(clusterId) || typeof revision !== "number") return undefined;
+  const rows = rowsOf(members).flatMap(({ id, isLearner, zone, ...row }) =>
+    isId(id)
+      ? { id: BigInt(`0x${id}`), ...addressOf(row), isLearner: isLearner === true, zone }
+      : [],
+  );
   return {
     clusterId: BigInt(`0x${clusterId}`),
     revision,
-    members: rowsOf(members).flatMap((row) => {
-      const { id, isLearner } = row;
-      return isId(id)
-        ? [{ id: BigInt(`0x${id}`), ...addressOf(row), isLearner: isLearner === true }]
-        : [];
-    }),
-    zones: new Map(
-      rowsOf(members).flatMap(({ id, zone }) =>
-        isId(id) ? [[BigInt(`0x${id}`), typeof zone === "string" ? zone : ""] as const] : [],
-      ),
-    ),
+    members: rows.map(({ zone: _, ...member }) => member),
+    zones: new Map(rows.map(({ id, zone }) => [id, typeof zone === "string" ? zone : ""])),
     // The page has older names for these two.
     faults: parseFindings(findings),
     findings: parseFindings(warnings),

@@ -1,5 +1,4 @@
 /** Recognizes TLS failures, which often mean wrong client flags rather than an unhealthy server. */
-import type { ClientError } from "#client";
 
 /** OpenSSL's codes for a server certificate that does not chain to a trusted CA. */
 const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|UNTRUSTED/;
@@ -38,7 +37,9 @@ export function tlsProblemOf(error: Error & { code?: string }): string | undefin
 /** Advice for calls that failed to connect. Undefined if TLS is ruled out. */
 export function tlsRemedyOf(error: unknown): string | undefined {
   if (error instanceof AggregateError) return error.errors.map(tlsRemedyOf).find(Boolean);
-  return (error as Partial<ClientError>).connectionCodes?.map(remedyOf).find(Boolean);
+  return (error as { connectionCodes?: readonly string[] }).connectionCodes
+    ?.map(remedyOf)
+    .find(Boolean);
 }
 
 function remedyOf(code: string): string | undefined {

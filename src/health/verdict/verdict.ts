@@ -1,8 +1,22 @@
 /** Adds the verdict to the assessment of a poll: whether every member serves. */
-import { assess as assessPicture, type MemberRow, type Assessment as Pictured } from "#assessment";
+import {
+  assess as assessPicture,
+  type Assessment as Pictured,
+  type MemberRow,
+  type Picture,
+} from "#assessment";
 import { relationsOf } from "#runbook";
+import type { MemberAlarm } from "./answers.ts";
 import { clusterVerdict, healthBy, type MemberHealth } from "./member-check.ts";
-import type { ClusterPoll } from "./poll.ts";
+import type { MemberPoll } from "./member-poll.ts";
+
+export interface ClusterPoll {
+  /** What each member answered at its client URLs, in the order of `picture.members`. */
+  readonly members: readonly MemberPoll[];
+  /** The alarms of all members, from the first member that responded. */
+  readonly alarms: readonly MemberAlarm[];
+  readonly picture: Picture;
+}
 
 export interface Assessment extends Pictured {
   /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if that is not known. */
@@ -17,13 +31,13 @@ export function assess(poll: ClusterPoll, minor: number): Assessment {
   const healths = found.rows.map((row, at) => healthOf(poll, row, at));
   const lines = healths.flatMap((one) => one.lines);
   const verdicts = healths.map(({ verdict }) => verdict);
-  const { line, isHealthy } = clusterVerdict(verdicts, minor);
+  const verdict = clusterVerdict(verdicts, minor);
+  const isHealthy = verdict === "healthy";
   // Members of different clusters each pass /health while they have a leader.
   const isSplit = found.findings.some((finding) => relationsOf(finding).isSplit);
   if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false, ...found, lines };
   const isUnknown = !isHealthy && verdicts.every((one) => one === "healthy" || one === "unknown");
-  const verdict = isUnknown ? "unknown" : line.trimEnd().replace("cluster is ", "");
-  return { verdict, isHealthy, ...found, lines };
+  return { verdict: isUnknown ? "unknown" : verdict, isHealthy, ...found, lines };
 }
 
 /** A member that the caller cannot reach is as healthy as it has told its peers. */
@@ -32,7 +46,7 @@ function healthOf(
   { role, term }: MemberRow,
   at: number,
 ): MemberHealth {
-  const { member, health } = members[at] as ClusterPoll["members"][number];
+  const { member, health } = members[at] as MemberPoll;
   // Its /health and its report are read at different moments.
   if (health.verdict === "healthy" && role === "no leader" && term !== undefined) {
     return healthBy(member, "unhealthy", "its report names no leader");

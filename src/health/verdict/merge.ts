@@ -1,17 +1,16 @@
 /** Joins what all endpoints and members have answered into one picture. Pure. */
 import type { Absence, Picture, PictureMember, PictureStandby } from "#assessment";
-import type { MemberAlarm } from "#client";
 import { diagnose, type Finding } from "#runbook";
+import type { MemberAlarm, PicturePage } from "./answers.ts";
 import { differentClusters, type EndpointCluster } from "./endpoint-clusters.ts";
-import type { PicturePage } from "./fetch-picture.ts";
-import type { MemberPoll } from "./poll-member.ts";
+import type { MemberPoll } from "./member-poll.ts";
 
 /** An endpoint that no member advertises, such as a standby or the near end of a tunnel. */
 export interface OtherEndpoint {
   readonly url: string;
   readonly picture: PicturePage | undefined;
   /** A second process of a member is in nobody's picture, so only it can say what it is. */
-  readonly duplicates: readonly Finding[];
+  readonly faults: readonly Finding[];
 }
 
 export interface Answers {
@@ -44,7 +43,7 @@ export function mergeAnswers(answers: Answers): Picture {
     findings: [
       ...splitFindings(answers, members),
       ...(pictures[0]?.findings ?? []),
-      ...others.flatMap((other) => [...removalFindings(other, removed), ...other.duplicates]),
+      ...others.flatMap((other) => endpointFindings(other, removed)),
       ...polls.flatMap((poll, at) => reachFindings(poll, members[at] as PictureMember, expected)),
       ...answers.closedStandbys.map(({ name, url, absence }) =>
         absence.kind === "tls"
@@ -91,15 +90,16 @@ function splitFindings(answers: Answers, members: readonly PictureMember[]): Fin
   return split.length > 0 ? [diagnose("different-clusters", { name: "", clusters: split })] : [];
 }
 
-function removalFindings(
-  { url, picture }: OtherEndpoint,
+function endpointFindings(
+  { url, picture, faults }: OtherEndpoint,
   removed: readonly PicturePage[],
 ): Finding[] {
-  if (picture === undefined || picture.isRelayed || !removed.includes(picture)) return [];
+  const duplicates = faults.filter(({ state }) => state === "duplicate-member");
+  if (picture === undefined || picture.isRelayed || !removed.includes(picture)) return duplicates;
   const hosts = picture.members
     .filter(({ id }) => id === picture.collector)
     .map(({ name }) => name);
-  return [diagnose("endpoint-removed", { name: "", url, hosts })];
+  return [diagnose("endpoint-removed", { name: "", url, hosts }), ...duplicates];
 }
 
 export function hasLeader({ collector, members }: PicturePage): boolean {

@@ -1,22 +1,20 @@
-/** Asks one member at its client URLs, which may be out of the caller's reach. Never rejects. */
+/** Decides who has answered at a member's client URLs, and how healthy it is. Pure. */
 import type { Absence, HealthReport } from "#assessment";
 import { codeOf } from "#base";
-import type { ClusterMember, StatusResponse } from "#client";
 import type { Finding, IncarnationSide } from "#runbook";
+import type { Fetched, Listed, ListedMember, MemberStatus, PicturePage } from "./answers.ts";
 import { fallbackReport } from "./fallback.ts";
-import { type Fetched, fetchPicture, type PicturePage } from "./fetch-picture.ts";
-import type { ClusterReader, Listed } from "./list-members.ts";
-import { checkMember, healthBy, type MemberHealth } from "./member-check.ts";
-import { MetricsPage } from "./metrics-page.ts";
+import { healthBy, type MemberHealth } from "./member-check.ts";
+import type { MetricsPage } from "./metrics-page.ts";
 import { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
-import { fetchDetails, parseSelfReport, type SelfReport } from "./self-report.ts";
+import { parseSelfReport, type SelfReport } from "./self-report.ts";
 import { tlsProblemOf } from "./tls-problem.ts";
 
 export interface MemberPoll {
-  readonly member: ClusterMember;
+  readonly member: ListedMember;
   readonly health: MemberHealth;
   /** Undefined if the member did not respond. */
-  readonly status?: StatusResponse | undefined;
+  readonly status?: MemberStatus | undefined;
   readonly metrics?: MetricsPage | undefined;
   readonly picture?: PicturePage | undefined;
   /** The page of a release that makes no report. */
@@ -33,36 +31,26 @@ export interface MemberPoll {
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
 }
 
+interface MemberAnswers extends Pick<MemberPoll, "status" | "metrics"> {
+  readonly checked: MemberHealth;
+  /** A request for /health has timed out. */
+  readonly isTimedOut: boolean;
+  readonly fetched: Fetched;
+  readonly detailsText: string | undefined;
+}
+
 const NO_RESPONSE = "no response from /health";
 
-export async function pollMember(
-  reader: ClusterReader,
-  member: ClusterMember,
-  { clusterId, members }: Listed,
-): Promise<MemberPoll> {
-  let isTimedOut = false;
-  const get = (url: string): Promise<string> =>
-    reader.get(url).catch((error: unknown) => {
-      isTimedOut ||= codeOf(error) === "ETIMEDOUT";
-      throw error;
-    });
-  const first = <T>(ask: (url: string) => Promise<T>): Promise<T | undefined> =>
-    Promise.any(member.clientUrls.map(ask)).catch(() => undefined);
-  const [checked, status, metrics, fetched] = await Promise.all([
-    checkMember(member, { minor: reader.minor, get }),
-    first((url) => reader.status(url)),
-    first(async (url) => new MetricsPage(await reader.get(`${url}/metrics`))),
-    firstPicture(reader, member),
-  ]);
+export function memberPollOf(answers: MemberAnswers, { clusterId, members }: Listed): MemberPoll {
+  const { checked, isTimedOut, status, metrics, fetched, detailsText = "" } = answers;
+  const { member } = checked;
   const { picture } = fetched;
-  if (picture?.isRelayed === true) {
-    const text = "its host responds, but does not run it";
-    const absence = { kind: "silent", text } as const;
-    return { member, health: healthBy(member, "unreachable", text), picture, absence };
-  }
-  const isAnswered = fetched.picture === undefined && fetched.error === undefined;
-  const text = isAnswered ? await first((url) => fetchDetails(reader.get, url)) : undefined;
-  const details = parseSelfReport(text ?? "");
+  const notThere = (text: string): MemberPoll => {
+    const health = healthBy(member, "unreachable", text);
+    return { member, health, picture, absence: { kind: "silent", text } };
+  };
+  if (picture?.isRelayed === true) return notThere("its host responds, but does not run it");
+  const details = parseSelfReport(detailsText);
   const own = picture?.members.find(({ id }) => id === picture.collector)?.report;
   const foreign = foreignMember(clusterId, status, {
     id: picture === undefined ? details?.clusterId : BigInt(`0x${picture.clusterId}`),
@@ -71,21 +59,12 @@ export async function pollMember(
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
     const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
-    return {
-      member,
-      health,
-      absence: { kind: "foreign", text: foreign },
-      conflicts,
-      foreignPicture: picture,
-    };
+    const absence = { kind: "foreign", text: foreign } as const;
+    return { member, health, absence, conflicts, foreignPicture: picture };
   }
   const responder = status?.header.memberId ?? (picture && BigInt(`0x${picture.collector}`));
   const other = members.find(({ id }) => id === responder && id !== member.id);
-  if (other !== undefined) {
-    const text = `member ${other.id.toString(16)} answers at its client URL`;
-    const absence = { kind: "silent", text } as const;
-    return { member, health: healthBy(member, "unreachable", text), picture, absence };
-  }
+  if (other) return notThere(`member ${other.id.toString(16)} answers at its client URL`);
   const health =
     checked.verdict === "unreachable" ? withoutPage(checked, status, isTimedOut) : checked;
   const why = checked.verdict === "unreachable" ? NO_RESPONSE : "its /health fails";
@@ -96,7 +75,7 @@ export async function pollMember(
       ? failing(own, failure)
       : fallbackReport({ ...member, status, metrics, details, failure }),
     absence: fetched.picture === undefined ? absenceOf(fetched, status) : undefined,
-    repairEvents: parseRepairEvents(fetched.picture ? fetched.text : (text ?? ""), member.name),
+    repairEvents: parseRepairEvents(fetched.picture ? fetched.text : detailsText, member.name),
   };
 }
 
@@ -112,22 +91,10 @@ function failing(report: HealthReport, failure: string | undefined): HealthRepor
   return { ...report, member: member && { ...member, failure: member.failure ?? failure } };
 }
 
-/** The first URL that responds decides. */
-async function firstPicture(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
-  const all = member.clientUrls.map((url) => fetchPicture(reader, url));
-  const answers = all.map(async (one) => {
-    const fetched = await one;
-    if (fetched.picture === undefined && fetched.error !== undefined) throw fetched.error;
-    return fetched;
-  });
-  const unpublished: Fetched = { absence: { kind: "silent", text: "it has no client URL" } };
-  return await Promise.any(answers).catch(() => all[0] ?? unpublished);
-}
-
 /** Describes the responder if it belongs to another cluster, and does not say so itself. */
 function foreignMember(
   clusterId: bigint,
-  status: StatusResponse | undefined,
+  status: MemberStatus | undefined,
   page: { readonly id: bigint | undefined; readonly hasFaults: boolean },
 ): string | undefined {
   const { clusterId: id = page.id ?? clusterId, memberId } = status?.header ?? {};
@@ -141,7 +108,7 @@ function foreignMember(
 /** The member's health if /health gave no result: it hangs, or the port serves only gRPC. */
 function withoutPage(
   checked: MemberHealth,
-  status: StatusResponse | undefined,
+  status: MemberStatus | undefined,
   isTimedOut: boolean,
 ): MemberHealth {
   if (status === undefined) return checked;
@@ -152,7 +119,7 @@ function withoutPage(
 
 export function absenceOf(
   { absence, error }: Fetched & { picture?: undefined },
-  status: StatusResponse | undefined,
+  status: MemberStatus | undefined,
 ): Absence {
   if (error === undefined) return absence;
   if (status !== undefined) {

@@ -1,28 +1,13 @@
 /**
- * Finds out which cluster each endpoint belongs to. Clusters that were started with the same flags
+ * Tells apart the clusters behind the endpoints. Clusters that were started with the same flags
  * have the same cluster ID and member IDs, and differ only in their incarnation.
  */
-import type { StatusResponse } from "#client";
 
 /** The cluster behind an endpoint. IDs that it does not report are undefined. */
 export interface EndpointCluster {
   readonly endpoint: string;
   readonly clusterId: bigint | undefined;
   readonly incarnation: string | undefined;
-}
-
-interface Source {
-  get(url: string): Promise<string>;
-  status(endpoint: string): Promise<StatusResponse>;
-}
-
-export async function clusterAt(source: Source, endpoint: string): Promise<EndpointCluster> {
-  const [status, version] = await Promise.all([
-    source.status(endpoint).catch(() => undefined),
-    source.get(`${endpoint}/version`).catch(() => ""),
-  ]);
-  const incarnation = /"incarnation":"([0-9a-f]+)"/.exec(version)?.[1];
-  return { endpoint, clusterId: status?.header.clusterId, incarnation };
 }
 
 /** Describes each cluster that is known to differ from another. Empty if there is only one. */

@@ -1,0 +1,61 @@
+/** Fetches a member's pages: the picture that it has collected from its peers, and its details. */
+import { assess, PICTURE_PATH } from "#assessment";
+import { FORMER_DETAILS_PATH } from "#base";
+import type { Finding } from "#runbook";
+import { type Fetched, parsePicture } from "#verdict";
+
+/**
+ * The path is below /health because a member without a leader leaves most unknown paths unanswered,
+ * whereas older members return 404 for this one at once.
+ */
+export const DETAILS_PATH = "/health/details";
+export const LOAD_PATH = "/health/load";
+
+interface Reader {
+  readonly timeoutMs: number;
+  readonly get: (url: string) => Promise<string>;
+}
+
+/** Never rejects. The member waits for its peers for half of the time that the reader allows. */
+export async function fetchPicture(reader: Reader, url: string): Promise<Fetched> {
+  try {
+    const waitMs = Math.ceil(reader.timeoutMs / 2);
+    return parsePicture(url, await reader.get(`${url}${PICTURE_PATH}?wait=${waitMs}`));
+  } catch (thrown) {
+    const error = thrown as Error;
+    return { absence: { kind: "silent", text: `${url}: ${error.message}` }, error };
+  }
+}
+
+/** The findings in the picture of a member that has a leader, or else of any. Undefined if none. */
+export async function findingsAt(
+  reader: Reader,
+  endpoints: readonly string[],
+): Promise<readonly Finding[] | undefined> {
+  let leaderless: readonly Finding[] | undefined;
+  const asked = endpoints.map(async (url) => {
+    const { picture } = await fetchPicture(reader, url);
+    const found = picture && assess(picture);
+    if (found?.leader !== undefined) return found.findings;
+    leaderless ??= found?.findings;
+    throw new Error(`${url} gives no picture with a leader`);
+  });
+  return await Promise.any(asked).catch(() => leaderless);
+}
+
+/** Whether the request should carry the user's credentials. */
+export function isDetailsUrl(url: string): boolean {
+  const [page = ""] = url.split("?");
+  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, PICTURE_PATH].some((path) =>
+    page.endsWith(path),
+  );
+}
+
+/** Fetches the details page of the member at `clientUrl`, whatever its release. */
+export async function fetchDetails(
+  get: (url: string) => Promise<string>,
+  clientUrl: string,
+): Promise<string> {
+  const page = await get(clientUrl + DETAILS_PATH);
+  return page.startsWith("{") ? page : await get(clientUrl + FORMER_DETAILS_PATH);
+}

@@ -1,0 +1,82 @@
+/** Compares what the hosts' files revoke. Pure. */
+import { diagnose, type Finding } from "#runbook";
+import { array, count, type Infer, object, string } from "#schema";
+
+/** Most names and serial numbers that a finding lists. */
+const NAMED_MAX = 5;
+const FILES = ["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] as const;
+
+/** What the files of the host with the name `host` revoke. */
+export type Lists = Infer<typeof LISTS>;
+export const LISTS = object({
+  host: string,
+  /** The secrets in the secret file, to whose certificates `serials` and `names` apply. */
+  secretIds: array(string),
+  serials: array(string),
+  names: array(object({ name: string, count })),
+  /** The serial numbers in --client-crl-file and --peer-crl-file. */
+  client: array(string),
+  peer: array(string),
+});
+
+/** What one host's files revoke. A port without TLS has no list. */
+export interface Holdings {
+  readonly secretId: string | undefined;
+  readonly serials: ReadonlySet<string>;
+  readonly names: ReadonlyMap<string, number>;
+  readonly client: ReadonlySet<string> | undefined;
+  readonly peer: ReadonlySet<string> | undefined;
+}
+
+/** The revocations of `lists` that each of a host's files lacks. */
+export function lacking(lists: Lists, has: Holdings): Record<(typeof FILES)[number], string[]> {
+  const { secretIds, serials, names, client, peer } = lists;
+  const ofSecret = [
+    ...serials.filter((serial) => !has.serials.has(serial)),
+    ...names.flatMap(({ name, count }) => ((has.names.get(name) ?? 0) < count ? name : [])),
+  ];
+  return {
+    "--cluster-secret-file": secretIds.includes(has.secretId ?? "") ? ofSecret : [],
+    "--client-crl-file": client.filter((one) => has.client?.has(one) === false),
+    "--peer-crl-file": peer.filter((one) => has.peer?.has(one) === false),
+  };
+}
+
+/** `like` stands in for what the lists do not say: which files the host has. */
+export function holdingsOf(lists: Lists | undefined, like: Holdings): Holdings {
+  return {
+    secretId: lists === undefined ? like.secretId : lists.secretIds[0],
+    serials: new Set(lists?.serials),
+    names: new Map(lists?.names.map((one) => [one.name, one.count])),
+    client: like.client && new Set(lists?.client),
+    peer: like.peer && new Set(lists?.peer),
+  };
+}
+
+interface Compared {
+  readonly name: string;
+  /** Undefined if the host revokes nothing. */
+  readonly lists: Lists | undefined;
+  readonly has: Holdings;
+}
+
+/** What a host lacks of `all`. Only root learns which certificates they are. */
+export function missingFrom(
+  { name, lists, has }: Compared,
+  all: readonly Lists[],
+  isRoot: boolean,
+): Finding[] {
+  const compared = all.map((other) => ({ other, by: lacking(other, has) }));
+  return FILES.flatMap((file) => {
+    const from = compared.filter(({ by }) => by[file].length > 0);
+    const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
+    if (missing.length === 0) return [];
+    const hosts = [...new Set(from.map(({ other }) => other.host))];
+    const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
+    const hasOwn = from.some(
+      ({ other }) => lists !== undefined && lacking(lists, holdingsOf(other, has))[file].length > 0,
+    );
+    const facts = { name, file, count: missing.length, hosts, revoked };
+    return diagnose("revocations-missing", { ...facts, ...(hasOwn && { hasOwn }) });
+  });
+}

@@ -1,0 +1,54 @@
+/** What a caller gets at a client URL. The client library's responses fit these types. */
+import { type Absence, PICTURE } from "#assessment";
+import { parseJsonObject } from "#base";
+import { boolean, hexId, type Infer, parseAs } from "#schema";
+
+export interface ListedMember {
+  readonly id: bigint;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+}
+
+export interface Listed {
+  readonly clusterId: bigint;
+  readonly members: readonly ListedMember[];
+}
+
+export type MemberAlarm = Readonly<{ memberId: bigint; alarm: string }>;
+
+export interface MemberStatus {
+  readonly header: Readonly<{ clusterId: bigint; memberId: bigint; revision: number }>;
+  readonly version: string;
+  readonly dbSizeBytes: number;
+  readonly dbSizeInUseBytes: number;
+  readonly dbSizeQuotaBytes: number;
+  readonly leader: bigint;
+  readonly raftIndex: number;
+  readonly raftTerm: number;
+  readonly raftAppliedIndex: number;
+  readonly errors: readonly string[];
+  readonly isLearner: boolean;
+}
+
+/** `collector` is the member that answered, perhaps through a host that has none. */
+const PAGE = PICTURE.extend({ clusterId: hexId, collector: hexId, isRelayed: boolean.optional() });
+export type PicturePage = Infer<typeof PAGE>;
+
+export type Fetched =
+  | { readonly picture: PicturePage; readonly text: string }
+  | { readonly picture?: undefined; readonly absence: Absence; readonly error?: Error };
+
+export function parsePicture(url: string, text: string): Fetched {
+  const picture = parseAs(PAGE, text);
+  if (picture !== undefined) return { picture, text };
+  if (text.startsWith("404")) {
+    return { absence: { kind: "old", text: "etcd or a Holdfast before 0.5" } };
+  }
+  const why =
+    parseJsonObject(text)?.["needs"] === "user"
+      ? "needs credentials"
+      : `responds with ${JSON.stringify(text.trim().slice(0, 200))}`;
+  return { absence: { kind: "unreadable", text: `${url} ${why}` } };
+}
