@@ -4,8 +4,8 @@
  */
 import { crc32 } from "node:zlib";
 import { closing, codeOf, ignoring, parentOf } from "#base";
-import { LOST_AND_FOUND, writeChunks } from "#datadir";
-import type { Disk, ObjectListing, ObjectStore } from "#io";
+import { writeChunks } from "#datadir";
+import { DATA_NAMES, type Disk, type ObjectListing, type ObjectStore } from "#io";
 import { forEachInSlices } from "./in-slices.ts";
 import { PART_SUFFIX, readCompressedName, readLineageName, readName } from "./names.ts";
 
@@ -46,7 +46,7 @@ export class DirectoryStore implements ObjectStore {
     const objects: { name: string }[] = [];
     const others: string[] = [];
     await forEachInSlices(this, await this.#namesIn(directory), (name) => {
-      if (name <= after || name === LOST_AND_FOUND || name.endsWith(PART_SUFFIX)) return;
+      if (name <= after || name === DATA_NAMES.lostAndFound || name.endsWith(PART_SUFFIX)) return;
       objects.push({ name });
       if (!(readName(name) ?? readLineageName(name) ?? readCompressedName(name))) others.push(name);
     });

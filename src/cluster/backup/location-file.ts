@@ -1,16 +1,12 @@
 /** A member notes where it backs up, for `holdfast disaster`, which does not have its flags. */
 import { resolve } from "node:path";
-import { readWhole, writeWhole } from "#datadir";
+import { pathsOf, readWhole, writeWhole } from "#datadir";
 import type { Disk } from "#io";
 import { isS3Url } from "#s3/location";
 import { boolean, type Infer, object, parseAs, string } from "#schema";
 
 export type NotedLocation = Infer<typeof NOTED_LOCATION>;
 const NOTED_LOCATION = object({ location: string, allowsInstanceMetadata: boolean });
-
-function pathOf(dataDirectory: string): string {
-  return `${dataDirectory}/member/backup-location`;
-}
 
 export function noteLocation(
   disk: Disk,
@@ -19,7 +15,7 @@ export function noteLocation(
 ): Promise<void> {
   const location = isS3Url(given.location) ? given.location : resolve(given.location);
   const text = `${JSON.stringify({ ...given, location })}\n`;
-  return writeWhole(disk, pathOf(dataDirectory), Buffer.from(text));
+  return writeWhole(disk, pathsOf(dataDirectory).backupLocation, Buffer.from(text));
 }
 
 /** Undefined if the member has noted none. Rejects if the file is corrupt. */
@@ -27,9 +23,9 @@ export async function readNotedLocation(
   disk: Disk,
   dataDirectory: string,
 ): Promise<NotedLocation | undefined> {
-  const content = await readWhole(disk, pathOf(dataDirectory));
+  const content = await readWhole(disk, pathsOf(dataDirectory).backupLocation);
   if (content === undefined) return undefined;
   const noted = parseAs(NOTED_LOCATION, content.toString());
-  if (noted === undefined) throw new Error(`${pathOf(dataDirectory)} is corrupt`);
+  if (noted === undefined) throw new Error(`${pathsOf(dataDirectory).backupLocation} is corrupt`);
   return noted;
 }

@@ -7,8 +7,8 @@
  */
 import type { Backend } from "#backend";
 import { assert, codeOf } from "#base";
-import type { RestoredMember, RestoreOptions } from "#datadir";
-import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
+import { pathsOf, type RestoredMember, type RestoreOptions } from "#datadir";
+import { checkRestorePlace, restoreSnapshot } from "#datadir";
 import type { Logger } from "#io";
 import type { Lineage, Permit } from "#lineage";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
@@ -111,7 +111,7 @@ async function restorePlan(
   plan: Awaited<ReturnType<typeof locatePlan>>,
 ): Promise<RestoredMember> {
   const { disk, dataDirectory, target } = options;
-  const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
+  const scratch = pathsOf(dataDirectory).restoreScratch;
   const steps = { ...options, plan, scratch };
   const revision = target.revision ?? (plan.segments.at(-1) ?? plan.snapshot).revision;
   const revisionBump = options.revisionBump ?? plan.newestRevision - revision + SAFE_BUMP;

@@ -3,7 +3,7 @@
  * that they wrote on this member. The leader and the divergent member each write a file. The first
  * row in which the two differ points to the cause.
  */
-import { writeWhole } from "#datadir";
+import { entryName, writeWhole } from "#datadir";
 import type { Disk } from "#io";
 import { decodeRaftRequest, type Entry, EntryType } from "#wire";
 import type { Effect } from "./effect-log.ts";
@@ -32,7 +32,8 @@ export async function writeDivergence(
   directory: string,
   divergence: Divergence,
 ): Promise<string> {
-  const path = `${directory}/diverge-${divergence.after + 1}-${divergence.member}.json`;
+  const label = `${divergence.after + 1}-${divergence.member}`;
+  const path = `${directory}/${entryName("divergence", label)}`;
   await writeWhole(disk, path, Buffer.from(textOf(divergence)));
   const names = (await disk.list(directory)).filter((name) => NAME.test(name));
   const age = (name: string): number => Number(NAME.exec(name)?.[1]);

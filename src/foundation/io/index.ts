@@ -29,3 +29,4 @@ export type { CallMeter } from "./call-meter.ts";
 export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
 export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
 export { SyncTimer } from "./sync-timer.ts";
+export { DATA_NAMES } from "./data-names.ts";

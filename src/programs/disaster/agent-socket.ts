@@ -5,6 +5,7 @@
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { entryName } from "#datadir";
 import type { DisasterCheck, DisasterPlan } from "#fleet";
 import { errorText } from "#base";
 import { withSocketPath } from "#host";
@@ -12,7 +13,7 @@ import { withSocketPath } from "#host";
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
 
-const SOCKET = "agent.sock";
+const SOCKET = entryName("agentSocket");
 const BUSY: DisasterCheck = { text: "", refusal: "a recovery is already running" };
 const OUTDATED: DisasterCheck = {
   text: "",

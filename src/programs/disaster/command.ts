@@ -302,7 +302,7 @@ function printRecovered(survivor: Survivor, io: DisasterIo): number {
     );
   }
   const { members: former = [], replicas = [] } = survivor.store.mark?.before ?? {};
-  const steps = existsSync(`${survivor.directory}/agent.json`)
+  const steps = existsSync(pathsOf(survivor.directory).agentState)
     ? restartAgentText(own)
     : rejoinText({ ...survivor, own, former, replicas });
   io.stdout(`${recoveredText(survivor)}\n${steps}`);

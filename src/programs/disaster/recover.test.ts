@@ -9,7 +9,6 @@ import {
   openDataDirectory,
   pathsOf,
   readAncestors,
-  REJOIN_NOTE,
   resumeRejoin,
   writeRejoin,
 } from "#datadir";
@@ -164,7 +163,7 @@ test("recover: the file that records an unfinished rejoin is moved aside, so the
   await recoverAt(place);
   const { mark } = (await checkRecovered(place)).store;
   assert.equal(await resumeRejoin(hostDisk, place.directory, undefined), undefined);
-  assert.ok(existsSync(`${mark?.keptDirectory}/${REJOIN_NOTE}`));
+  assert.ok(existsSync(`${mark?.keptDirectory}/rejoin.json`));
 });
 
 const IS_ROOT = process.getuid?.() === 0;

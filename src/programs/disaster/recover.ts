@@ -95,9 +95,8 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     await discardDraft(disk, plan);
     throw error;
   }
-  const member = `${directory}/member`;
   for (const made of [plan.draft, plan.wal?.draft]) {
-    if (made !== undefined) giveOwner(member, made);
+    if (made !== undefined) giveOwner(place.paths.member, made);
   }
   onStep("installing the recovered data");
   await moveMemberAside(place, move, options.permit);
@@ -105,7 +104,8 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
 function innerPath({ directory, walDirectory }: Place): string | undefined {
-  const path = walDirectory === undefined ? ".." : relative(`${directory}/member`, walDirectory);
+  const path =
+    walDirectory === undefined ? ".." : relative(pathsOf(directory).member, walDirectory);
   return path.startsWith("..") ? undefined : path;
 }
 
@@ -130,7 +130,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const { disk, plan, onStep } = options;
   const { draft } = plan;
   const inner = innerPath(survivor);
-  const innerLog = inner === undefined ? undefined : `${draft}/member/${inner}`;
+  const innerLog = inner === undefined ? undefined : `${pathsOf(draft).member}/${inner}`;
   const paths = await openDataDirectory(disk, draft, plan.wal?.draft ?? innerLog);
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bootEpochPaths, pathsOf, writeWatermarks, writeBootEpoch } from "#datadir";
+import { pathsOf, writeWatermarks, writeBootEpoch } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { AlarmAction, AlarmType, type RaftOperation } from "#wire";
 import { CLUSTER_ID, makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
@@ -151,7 +151,7 @@ test("inspectSurvivor: reports the committed index that peers were recorded to h
     quarantine: undefined,
     isRejoining: false,
   });
-  const { bootEpoch, watermarks } = bootEpochPaths(pathsOf(directory));
+  const { bootEpoch, watermarks } = pathsOf(directory);
   const none = { epoch: 1, nonce: 2, base: 0, term: 4, votedTerm: 4, ackTerm: 4 };
   await writeWatermarks(hostDisk, watermarks, [
     { id: 2n, ...none, match: 50, stable: 40 },

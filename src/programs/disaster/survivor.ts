@@ -15,13 +15,11 @@ import {
   findDataDirectory,
   formatId,
   holdingsOf,
-  bootEpochPaths,
   readWatermarks,
   readBootEpoch,
   readCurrentAt,
   isRecoveryInterrupted,
   pathsOf,
-  REJOIN_NOTE,
   requestOf,
 } from "#datadir";
 import {
@@ -202,7 +200,7 @@ class Inspection {
   }
 
   async run(): Promise<Survivor> {
-    const { root, store, incoming, replaced } = this.#paths;
+    const { member, store, incoming, replaced } = this.#paths;
     const candidates: string[] = [];
     for (const path of [store, incoming, replaced]) {
       const isUsed = (await hostDisk.exists(path)) && (await hostDisk.list(path)).length > 0;
@@ -221,7 +219,7 @@ class Inspection {
     }
     await this.#try(() => this.#readRepairFacts());
     // Opening the store may have created LMDB's lock file, which must belong to the data's owner.
-    if (this.#storeDirectory !== undefined) giveOwner(`${root}/member`, this.#storeDirectory);
+    if (this.#storeDirectory !== undefined) giveOwner(member, this.#storeDirectory);
     return {
       ...this.#place,
       ...this.#replicaFacts(),
@@ -340,13 +338,13 @@ class Inspection {
 
   /** Ignores a corrupt file of peers' acknowledged indexes: it only refines the loss estimate. */
   async #readRepairFacts(): Promise<void> {
-    const { bootEpoch, watermarks } = bootEpochPaths(this.#paths);
+    const { bootEpoch, watermarks } = this.#paths;
     const known = (await readWatermarks(hostDisk, watermarks)) ?? [];
     this.#currentAtMs = await readCurrentAt(hostDisk, this.#paths);
     this.#repair = {
       committed: Math.max(0, ...known.map(({ stable }) => stable)),
       quarantine: (await readBootEpoch(hostDisk, bootEpoch))?.lost,
-      isRejoining: await hostDisk.exists(`${this.#paths.root}/${REJOIN_NOTE}`),
+      isRejoining: await hostDisk.exists(this.#paths.rejoin),
     };
   }
 

@@ -26,7 +26,7 @@ export const exportToEtcd: UtlCommand = {
   run: async ({ io }, _args, flags) => {
     const dataDirectory = flags.text("data-dir");
     const walDirectory = flags.text("wal-dir") || undefined;
-    const member = `${dataDirectory}/member`;
+    const { member } = pathsOf(dataDirectory);
     if (!(await hostDisk.exists(member))) {
       throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
     }

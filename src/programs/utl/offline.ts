@@ -1,7 +1,7 @@
 /** Opens the store of a stopped member, holding its directory lock. */
 import { closing } from "#base";
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "#backend";
-import { type DataDirectory, findDataDirectory, recordFormat } from "#datadir";
+import { type DataDirectory, findDataDirectory, pathsOf, recordFormat } from "#datadir";
 import {
   DirectoryInUse,
   type DirectoryLock,
@@ -37,7 +37,7 @@ export async function withStore<T>(
   work: (backend: Backend, paths: DataDirectory) => Promise<T>,
 ): Promise<T> {
   const { dataDirectory, isReadOnly, compresses } = options;
-  const member = `${dataDirectory}/member`;
+  const { member } = pathsOf(dataDirectory);
   if (!(await hostDisk.exists(member))) {
     throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
   }

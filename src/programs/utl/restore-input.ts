@@ -7,7 +7,7 @@ import { createGunzip, createZstdDecompress } from "node:zlib";
 import { closing, shellWord } from "#base";
 import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
-import { isEtcdGuard, RESTORE_SCRATCH } from "#datadir";
+import { isEtcdGuard, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
 import { isS3Url } from "#s3/location";
 import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
@@ -45,7 +45,7 @@ export async function refuseNonFile(path: string): Promise<void> {
   if (await isEtcdGuard(hostDisk, path)) {
     const root = resolve(path, "../../..");
     throw refusal(
-      (await hostDisk.exists(`${root}/member/store`))
+      (await hostDisk.exists(pathsOf(root).store))
         ? `Holdfast keeps no data there. Start a member on ${root}, or make it a new cluster with ` +
             `\`holdfast disaster recover ${shellWord(root)}\`; for a snapshot of a ` +
             "running member, use `etcdctl snapshot save FILE`"
@@ -53,13 +53,13 @@ export async function refuseNonFile(path: string): Promise<void> {
             "`etcdctl snapshot save`, or scheduled backups with `snapshot restore --from LOCATION`",
     );
   }
-  if (await hostDisk.exists(`${path}/member/store`)) {
+  if (await hostDisk.exists(pathsOf(path).store)) {
     throw refusal(
       "it is a Holdfast data directory; start a member on it, or make it a new cluster with " +
         "`holdfast disaster recover`",
     );
   }
-  if (await hostDisk.exists(`${path}/member/snap/db`)) {
+  if (await hostDisk.exists(pathsOf(path).etcdStore)) {
     throw refusal(
       `it is an etcd data directory; start a member on it, or restore ${path}/member/snap/db ` +
         "with --skip-hash-check",
@@ -84,7 +84,7 @@ export async function withPlainSnapshot<T>(
 ): Promise<T> {
   const decompressor = await decompressorOf(path);
   if (decompressor === undefined) return restore(path);
-  const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
+  const scratch = pathsOf(dataDirectory).restoreScratch;
   const plainPath = `${scratch}/snapshot.db`;
   try {
     await hostDisk.makeDirectory(scratch, 0o700);

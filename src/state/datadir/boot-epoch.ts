@@ -7,7 +7,6 @@ import type { Disk } from "#io";
 import { LINEAGE, type Lineage } from "#lineage";
 import { matches } from "#schema";
 import type { BootEpoch } from "#wire";
-import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 
@@ -138,8 +137,4 @@ function isU32(value: unknown): value is number {
 
 export function writeBootEpoch(disk: Disk, path: string, stored: StoredBootEpoch): Promise<void> {
   return writeSealed(disk, path, JSON.stringify(stored));
-}
-
-export function bootEpochPaths({ root }: DataDirectory): { bootEpoch: string; watermarks: string } {
-  return { bootEpoch: `${root}/member/epoch`, watermarks: `${root}/member/floors` };
 }

@@ -4,12 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { hostDisk } from "#host";
-import {
-  DataDirectoryError,
-  findDataDirectory,
-  openDataDirectory,
-  RECOVERY_READY,
-} from "./data-directory.ts";
+import { DataDirectoryError, findDataDirectory, openDataDirectory } from "./data-directory.ts";
+import { pathsOf } from "./layout.ts";
 
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-data-"));
@@ -118,6 +114,6 @@ test("findDataDirectory: reports missing member data and creates nothing", async
 test("openDataDirectory: refuses a directory with an unfinished recovery", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
-  mkdirSync(join(root, RECOVERY_READY));
+  mkdirSync(pathsOf(root).oldRecovery);
   await assert.rejects(openDataDirectory(hostDisk, root), /holdfast disaster recover .* --yes/);
 });

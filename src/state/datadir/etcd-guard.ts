@@ -11,6 +11,7 @@
  */
 import { ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
+import { pathsOf, entryName } from "./layout.ts";
 import { writeWhole } from "./whole-file.ts";
 
 /** No kind of file at that path makes `cp -a` or `tar` fail, so operators must be told. */
@@ -34,7 +35,7 @@ const STAND_IN = Buffer.from(
 
 /** What is at `member/snap/db`. */
 export async function findEtcdStore(disk: Disk, root: string): Promise<"file" | "guard" | "none"> {
-  const path = `${root}/member/snap/db`;
+  const path = pathsOf(root).etcdStore;
   if (!(await disk.exists(path))) return "none";
   return (await isDirectory(disk, path)) ? "guard" : "file";
 }
@@ -47,19 +48,19 @@ export async function isEtcdGuard(disk: Disk, path: string): Promise<boolean> {
 
 /** Call only on a directory in Holdfast's format. Resolves when the guard is durable. */
 export async function guardAgainstEtcd(disk: Disk, root: string): Promise<void> {
-  const path = `${root}/member/snap/db`;
+  const { etcdStore: path, member, snapshots } = pathsOf(root);
   const found = await findEtcdStore(disk, root);
   if (found === "file") {
     // etcd was started here under an earlier release, which had no guard.
-    let aside = `${path}.left-by-etcd`;
+    let aside = `${snapshots}/${entryName("strayEtcdStore")}`;
     while (await disk.exists(aside)) aside += "+";
     await disk.rename(path, aside);
   }
   // The note is written last, so a guard that has it is durable.
   if (found !== "guard" || !(await disk.exists(`${path}/README`))) {
     try {
-      await disk.makeDirectory(parentOf(path), 0o700);
-      await disk.syncDirectory(`${root}/member`);
+      await disk.makeDirectory(snapshots, 0o700);
+      await disk.syncDirectory(member);
       await writeGuard(disk, path);
     } catch (error) {
       // A member must start on a full disk, so that space can be freed. The next start tries again.
@@ -78,12 +79,12 @@ export async function writeGuard(disk: Disk, path: string): Promise<void> {
 
 /** Keeps etcd out until `endRenames` or `guardAgainstEtcd`, whatever is in `member`. */
 export async function beginRenames(disk: Disk, root: string): Promise<void> {
-  if (await disk.exists(`${root}/proxy`)) await disk.syncDirectory(root);
-  else await writeWhole(disk, `${root}/proxy`, STAND_IN);
+  if (await disk.exists(pathsOf(root).guardStandIn)) await disk.syncDirectory(root);
+  else await writeWhole(disk, pathsOf(root).guardStandIn, STAND_IN);
 }
 
 export async function endRenames(disk: Disk, root: string): Promise<void> {
-  const path = `${root}/proxy`;
+  const path = pathsOf(root).guardStandIn;
   // A directory of this name is etcd's own.
   if (!(await disk.exists(path)) || (await isDirectory(disk, path))) return;
   await disk.remove(path);

@@ -5,7 +5,7 @@
  */
 import { parentOf } from "#base";
 import type { Disk } from "#io";
-import type { DataDirectory } from "./data-directory.ts";
+import type { DataDirectory } from "./layout.ts";
 import { readPeers } from "./peers-file.ts";
 import { writeWhole } from "./whole-file.ts";
 

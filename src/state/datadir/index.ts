@@ -1,23 +1,18 @@
 export { bumpRevision } from "./bump-revision.ts";
 export {
-  type DataDirectory,
   DataDirectoryError,
   findDataDirectory,
   isEtcdDirectory,
   isRestoreUnfinished,
-  LOST_AND_FOUND,
   openDataDirectory,
-  pathsOf,
   recordFormat,
-  REJOIN_NOTE,
-  RESTORE_SCRATCH,
 } from "./data-directory.ts";
 export { beginRenames } from "./etcd-guard.ts";
 export { finishInterrupted, isRecoveryInterrupted } from "./interrupted.ts";
 export type { DataPlace } from "./journal.ts";
+export { type DataDirectory, entryAt, entryName, pathsOf } from "./layout.ts";
 export {
   moveMemberAside,
-  QUARANTINE_MARK,
   type RecoveryMove,
   type RecoveryPaths,
   recoveryPaths,
@@ -29,7 +24,6 @@ export { setLogAside, setStoreAside } from "./set-aside.ts";
 export { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "./ids.ts";
 export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 export {
-  bootEpochPaths,
   nextBootEpoch,
   readBootEpoch,
   type StoredBootEpoch,

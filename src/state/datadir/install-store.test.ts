@@ -10,7 +10,7 @@ import { permitWithoutData } from "#lineage";
 import type { SnapshotFormat } from "#peer-api";
 import { createWal, readSnapshots, readWal, resumeWal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
-import { openDataDirectory, pathsOf } from "./data-directory.ts";
+import { openDataDirectory } from "./data-directory.ts";
 import {
   fill,
   bboltSnapshotBytes,
@@ -20,6 +20,7 @@ import {
 } from "../../../test/support/fixtures/datadir.ts";
 import { importStore } from "./import-store.ts";
 import { finishInstall, installStore } from "./install-store.ts";
+import { pathsOf } from "./layout.ts";
 import { takeStore } from "./take-store.ts";
 
 const ROOT = "/data";

@@ -9,7 +9,7 @@
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
-import { closing, codeOf, parentOf } from "#base";
+import { closing, codeOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
 import type { Permit } from "#lineage";
@@ -37,7 +37,7 @@ async function swap(place: DataPlace, keepsReplaced = false): Promise<void> {
   await removeDurably(disk, paths.replaced);
   if (await disk.exists(paths.store)) {
     await disk.rename(paths.store, paths.replaced);
-    await disk.syncDirectory(parentOf(paths.store));
+    await disk.syncDirectory(paths.member);
   }
   await putInPlace(place, keepsReplaced);
 }
@@ -66,7 +66,7 @@ export async function finishInstall(options: FinishOptions): Promise<InstallOutc
     }
     if (isMissing) {
       await disk.rename(paths.replaced, paths.store);
-      await disk.syncDirectory(parentOf(paths.store));
+      await disk.syncDirectory(paths.member);
       return "unchanged";
     }
     await removeDurably(disk, paths.replaced);
@@ -82,7 +82,7 @@ export async function finishInstall(options: FinishOptions): Promise<InstallOutc
 
 async function putInPlace({ disk, paths }: DataPlace, keepsReplaced = false): Promise<void> {
   await disk.rename(paths.incoming, paths.store);
-  await disk.syncDirectory(parentOf(paths.store));
+  await disk.syncDirectory(paths.member);
   if (keepsReplaced && (await disk.exists(paths.replaced))) {
     await keepStore(disk, paths, paths.replaced);
   }

@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { ignoring, parentOf, Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import type { Disk } from "#io";
-import { findDataDirectory, pathsOf } from "./data-directory.ts";
+import { findDataDirectory } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
 import type { DataPlace } from "./journal.ts";
+import { pathsOf } from "./layout.ts";
 import { moveMemberAside } from "./move-aside.ts";
 import { sealed, unsealed } from "./sealed-file.ts";
 

@@ -1,5 +1,4 @@
 /** What a process does about interrupted renames, before it reads a data directory. */
-import { RECOVERY_READY } from "./data-directory.ts";
 import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
 import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
 
@@ -14,6 +13,6 @@ export async function finishInterrupted(place: DataPlace): Promise<Journal["kind
 
 /** Changes nothing. */
 export async function isRecoveryInterrupted(place: DataPlace): Promise<boolean> {
-  if (await place.disk.exists(`${place.paths.root}/${RECOVERY_READY}`)) return true;
+  if (await place.disk.exists(place.paths.oldRecovery)) return true;
   return (await readJournal(place))?.kind === "recovery";
 }

@@ -6,12 +6,13 @@
  * been used since, so the next start drops the list. After it the next start makes the rest.
  *
  * Paths are relative, so a directory that was moved or copied is finished where it is now. etcd
- * refuses to start meanwhile (etcd-guard.ts), and so do earlier releases (JOURNAL_FILE).
+ * refuses to start meanwhile (etcd-guard.ts), and so do earlier releases (layout.ts).
  */
 import { assert, parentOf } from "#base";
 import type { Disk } from "#io";
-import { type DataDirectory, DataDirectoryError, JOURNAL_FILE } from "./data-directory.ts";
+import { DataDirectoryError } from "./data-directory.ts";
 import { beginRenames, endRenames } from "./etcd-guard.ts";
+import type { DataDirectory } from "./layout.ts";
 import { sealed, unsealed } from "./sealed-file.ts";
 import { isVacant } from "./vacancy.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
@@ -49,27 +50,27 @@ const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than
 /** The caller holds the directory's lock. Resolves when all renames are durable. */
 export async function runJournal(place: DataPlace, journal: Journal): Promise<void> {
   const { disk, paths } = place;
-  assert(!(await disk.exists(journalPath(place))), "a pending journal is finished first");
+  assert(!(await disk.exists(paths.journal)), "a pending journal is finished first");
   await checkPossible(place, journal, journal.renames);
   await syncParents(place, journal.renames);
   const stored: StoredJournal = { ...journal, wal: paths.wal };
   const bytes = Buffer.concat([HEADER, sealed(JSON.stringify(stored))]);
-  await writeWhole(disk, journalPath(place), bytes);
+  await writeWhole(disk, paths.journal, bytes);
   await complete(place, journal, journal.renames);
 }
 
 /** Returns the kind of the journal that it finished: undefined if none had begun its renames. */
 export async function finishJournal(place: DataPlace): Promise<Journal["kind"] | undefined> {
   const { disk, paths } = place;
-  if (!(await disk.exists(journalPath(place)))) return undefined;
+  if (!(await disk.exists(paths.journal))) return undefined;
   const journal = await readJournal(place);
   if (journal !== undefined) return resumeJournal(place, journal);
-  throw stuck(paths, "renames", `${journalPath(place)} is damaged`);
+  throw stuck(paths, "renames", `${paths.journal} is damaged`);
 }
 
 /** Undefined if the file is missing, damaged, or of an earlier release. */
 export async function readJournal(place: DataPlace): Promise<StoredJournal | undefined> {
-  const bytes = await readWhole(place.disk, journalPath(place));
+  const bytes = await readWhole(place.disk, place.paths.journal);
   const text = bytes && unsealed(bytes.subarray(HEADER.length));
   return text === undefined ? undefined : (JSON.parse(text) as StoredJournal);
 }
@@ -164,7 +165,7 @@ async function removeJournal(place: DataPlace, { kind, scratch = [] }: Journal):
   for (const path of scratch) await removeDurably(disk, pathOf(place, path));
   // After a rejoin, etcd stays locked out until the new `member` directory has its guard.
   if (kind !== "rejoin") await endRenames(disk, paths.root);
-  await removeDurably(disk, journalPath(place));
+  await removeDurably(disk, paths.journal);
 }
 
 async function syncParents(place: DataPlace, renames: readonly Rename[]): Promise<void> {
@@ -184,10 +185,6 @@ export async function removeDurably(disk: Disk, path: string): Promise<void> {
 export function pathOf({ paths }: DataPlace, path: JournalPath): string {
   const directory = path.startsWith("<wal>") ? paths.wal : paths.root;
   return directory.replace(/\/+$/, "") + path.slice(path.indexOf(">") + 1);
-}
-
-function journalPath({ paths }: DataPlace): string {
-  return `${paths.root}/${JOURNAL_FILE}`;
 }
 
 export function stuck({ root }: DataDirectory, what: string, reason: string): DataDirectoryError {

@@ -9,7 +9,6 @@
  */
 import { parentOf } from "#base";
 import type { Permit } from "#lineage";
-import { REJOIN_NOTE } from "./data-directory.ts";
 import {
   type DataPlace,
   finishJournal,
@@ -18,10 +17,10 @@ import {
   type Rename,
   runJournal,
 } from "./journal.ts";
-import { isOutsideWal, isVacant } from "./vacancy.ts";
-import { WRITE_CHECK_FILE } from "./write-check.ts";
+import { entryName, entryAt, entriesIn, QUARANTINE_MARK } from "./layout.ts";
+import { isVacant } from "./vacancy.ts";
 
-export const QUARANTINE_MARK = ".quarantine-";
+const MOVED = entriesIn("").filter(({ aside }) => aside === "moves");
 
 /** Leaves no member. A rejoin leaves rejoin.json in place, and a move takes it along. */
 interface Quarantine {
@@ -73,22 +72,24 @@ export function recoveryPaths(place: DataPlace, move: RecoveryMove): RecoveryPat
 }
 
 export function recoveryLayout({ label, wal }: RecoveryMove): RecoveryPaths<JournalPath> {
+  const kept = entryName("beforeRecovery", label);
   const prefix = wal === "inside" ? "<wal>/" : "<wal>.";
   return {
-    draft: "<data>/disaster.draft",
-    kept: `<data>/before-disaster-${label}`,
-    wal: wal && { draft: `${prefix}disaster`, kept: `${prefix}before-disaster-${label}` },
+    draft: `<data>/${entryName("recoveryDraft")}`,
+    kept: `<data>/${kept}`,
+    wal: wal && { draft: `${prefix}${entryName("walDraft")}`, kept: `${prefix}${kept}` },
   };
 }
 
 async function quarantine(place: DataPlace, { kind, label }: Quarantine): Promise<string> {
   const { disk, paths } = place;
-  const member = `${paths.root}/member`;
+  const { member } = paths;
   let suffix = QUARANTINE_MARK + label;
   const isMoved = (await disk.exists(member + suffix)) && (await isVacant(disk, member));
-  const own = [...(isMoved ? [] : ["member"]), ...(kind === "move" ? [REJOIN_NOTE] : [])];
+  const stays = [isMoved && "member", kind === "rejoin" && "rejoin"];
+  const own = MOVED.filter((entry) => !stays.includes(entry.kind));
   const sources = await existing(place, [
-    ...own.map((name): JournalPath => `<data>/${name}`),
+    ...own.map(({ path }): JournalPath => `<data>/${path}`),
     ...(await separateWalFiles(place)).map((name): JournalPath => `<wal>/${name}`),
   ]);
   const targetOf = (source: JournalPath): JournalPath => `${source}${suffix}`;
@@ -102,13 +103,14 @@ async function replace(place: DataPlace, move: RecoveryMove): Promise<string> {
   const { disk, paths } = place;
   const { draft, kept, wal } = recoveryLayout(move);
   // If rejoin.json stayed, the next start would move the recovered data aside.
-  const isRejoining = await disk.exists(`${paths.root}/${REJOIN_NOTE}`);
-  const renames = between("<data>", kept, isRejoining ? ["member", REJOIN_NOTE] : ["member"]);
+  const isRejoining = await disk.exists(paths.rejoin);
+  const own = MOVED.filter(({ kind }) => isRejoining || kind !== "rejoin").map(({ path }) => path);
+  const renames = between("<data>", kept, own);
   if (wal !== undefined) {
     renames.push(...between("<wal>", wal.kept, await separateWalFiles(place)));
     renames.push(...between(wal.draft, "<wal>", await disk.list(pathOf(place, wal.draft))));
   }
-  renames.push(...between(draft, "<data>", ["member"]));
+  renames.push(...between(draft, "<data>", [entryName("member")]));
   const scratch = wal === undefined ? [draft] : [draft, wal.draft];
   await runJournal(place, { kind: "recovery", renames, scratch });
   return pathOf(place, kept);
@@ -123,19 +125,16 @@ export function between(from: JournalPath, to: JournalPath, names: readonly stri
 export async function separateWalFiles(place: DataPlace): Promise<string[]> {
   const { disk, paths } = place;
   if (!(await disk.exists(paths.wal)) || (await isWalInMember(place))) return [];
-  const stays = (name: string): boolean =>
-    isOutsideWal(name) ||
-    name.includes(QUARANTINE_MARK) ||
-    [WRITE_CHECK_FILE, "disaster"].includes(name);
+  const stays = (name: string): boolean => entryAt(`<wal>/${name}`)?.aside === "keeps";
   const names = (await disk.list(paths.wal)).filter((name) => !stays(name));
   const isShared = await isSame(place, paths.wal, paths.root);
   return isShared ? names.filter((name) => name.includes(".wal")) : names;
 }
 
 async function isWalInMember(place: DataPlace): Promise<boolean> {
-  const { root, wal } = place.paths;
+  const { member, wal } = place.paths;
   for (let path = wal; path !== parentOf(path) && !path.endsWith(".."); path = parentOf(path)) {
-    if (await isSame(place, path, `${root}/member`)) return true;
+    if (await isSame(place, path, member)) return true;
   }
   return false;
 }

@@ -3,7 +3,6 @@
  * journal. Its rejoin needs nothing here: rejoin.json is unchanged, and a move can be repeated.
  */
 import { parentOf } from "#base";
-import { JOURNAL_FILE, pathsOf, RECOVERY_READY, REJOIN_NOTE } from "./data-directory.ts";
 import { type Area, renameIn } from "./etcd/conversion.ts";
 import {
   type DataPlace,
@@ -16,13 +15,8 @@ import {
   runJournal,
   stuck,
 } from "./journal.ts";
-import {
-  between,
-  resumeMove,
-  QUARANTINE_MARK,
-  recoveryLayout,
-  separateWalFiles,
-} from "./move-aside.ts";
+import { pathsOf, entryName, QUARANTINE_MARK } from "./layout.ts";
+import { between, resumeMove, recoveryLayout, separateWalFiles } from "./move-aside.ts";
 import { unsealed } from "./sealed-file.ts";
 import { isVacant } from "./vacancy.ts";
 import { readWhole } from "./whole-file.ts";
@@ -31,7 +25,7 @@ type Finished = Journal["kind"] | undefined;
 
 /** The journal's file held a sealed list, without a header. */
 export async function finishOldConversion(place: DataPlace): Promise<Finished> {
-  const bytes = await readWhole(place.disk, `${place.paths.root}/${JOURNAL_FILE}`);
+  const bytes = await readWhole(place.disk, place.paths.journal);
   const text = bytes && unsealed(bytes);
   if (text === undefined) return undefined;
   const listed = JSON.parse(text) as { area: Area; from: string; to: string }[];
@@ -42,18 +36,18 @@ export async function finishOldConversion(place: DataPlace): Promise<Finished> {
 /** `agent.moving` held the suffix that rejoin.json, `member` and the WAL got, in that order. */
 export async function finishOldMove(place: DataPlace): Promise<Finished> {
   const { disk } = place;
-  const { root } = place.paths;
-  const suffix = (await readWhole(disk, `${root}/agent.moving`))?.toString();
+  const { member, oldMove, rejoin } = place.paths;
+  const suffix = (await readWhole(disk, oldMove))?.toString();
   if (suffix === undefined) return undefined;
-  if (suffix === "") throw stuck(place.paths, "move", `${root}/agent.moving is damaged`);
+  if (suffix === "") throw stuck(place.paths, "move", `${oldMove} is damaged`);
   // A member that was not touched yet, or was created since, may have been run without an agent.
-  const isHalfDone = (await disk.exists(`${root}/member${suffix}`))
-    ? await isVacant(disk, `${root}/member`)
-    : await disk.exists(`${root}/${REJOIN_NOTE}${suffix}`);
+  const isHalfDone = (await disk.exists(member + suffix))
+    ? await isVacant(disk, member)
+    : await disk.exists(rejoin + suffix);
   if (isHalfDone) {
     await resumeMove(place, { kind: "move", label: suffix.slice(QUARANTINE_MARK.length) });
   }
-  await removeDurably(disk, `${root}/agent.moving`);
+  await removeDurably(disk, oldMove);
   return isHalfDone ? "move" : undefined;
 }
 
@@ -66,7 +60,7 @@ interface Plan {
 /** `disaster.ready` held the plan and the new member. */
 export async function finishOldRecovery(place: DataPlace): Promise<Finished> {
   const { disk, paths } = place;
-  const ready = `${paths.root}/${RECOVERY_READY}`;
+  const ready = paths.oldRecovery;
   if (!(await disk.exists(ready))) return undefined;
   // The plan was removed only after all renames.
   if (await disk.exists(`${ready}/plan.json`)) {
@@ -93,7 +87,7 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
     wal: log && (parentOf(log.made) === log.place ? "inside" : "beside"),
   });
   const renames: Rename[] = [];
-  for (const name of ["member", REJOIN_NOTE]) {
+  for (const name of [entryName("member"), entryName("rejoin")]) {
     const isDue = (await has(`<data>/${name}`)) && !(await has(`${kept}/${name}`));
     if (isDue) renames.push(...between("<data>", kept, [name]));
   }
@@ -110,7 +104,7 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
     }
     renames.push(...between(wal.draft, "<wal>", await list(wal.draft)));
   }
-  const ready: JournalPath = `<data>/${RECOVERY_READY}`;
+  const ready: JournalPath = `<data>/${entryName("oldRecovery")}`;
   if (await has(`${ready}/member`)) renames.push(...between(ready, "<data>", ["member"]));
   // No scratch: a journal that is dropped must leave the new files for the next attempt.
   await runJournal(place, { kind: "recovery", renames });

@@ -5,7 +5,7 @@
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
 import { type ClusterOrigin, parseOrigin, type PeerMember } from "#peer-api";
-import type { DataDirectory } from "./data-directory.ts";
+import type { DataDirectory } from "./layout.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 

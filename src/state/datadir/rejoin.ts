@@ -13,18 +13,18 @@ import { ignoring } from "#base";
 import type { Disk } from "#io";
 import type { Permit } from "#lineage";
 import type { ClusterOrigin, PeerMember } from "#peer-api";
-import { DataDirectoryError, pathsOf, REJOIN_NOTE } from "./data-directory.ts";
+import { DataDirectoryError } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
 import type { DataPlace } from "./journal.ts";
-import { resumeMove, QUARANTINE_MARK } from "./move-aside.ts";
+import { pathsOf, entryName, QUARANTINE_MARK } from "./layout.ts";
+import { resumeMove } from "./move-aside.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { isVacant } from "./vacancy.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
 
 /** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
-/** A file in a moved-aside `member`, which exempts it and its WAL from that limit. */
-const WAIVED_FILE = "waived";
+/** The file `waived` exempts a moved-aside `member` and its WAL from that limit. */
 const WAIVED_TEXT = "This data may hold writes that its cluster lacks. Only you delete it.\n";
 
 export interface Rejoin {
@@ -71,11 +71,11 @@ async function writeNote(disk: Disk, root: string, rejoin: Rejoin): Promise<void
   const text = JSON.stringify(rejoin, (_key, value: unknown) =>
     typeof value === "bigint" ? `0x${value.toString(16)}` : value,
   );
-  await writeSealed(disk, pathIn(root), text);
+  await writeSealed(disk, pathsOf(root).rejoin, text);
 }
 
 export async function removeRejoin(disk: Disk, root: string): Promise<void> {
-  await disk.remove(pathIn(root));
+  await disk.remove(pathsOf(root).rejoin);
   await disk.syncDirectory(root);
 }
 
@@ -89,23 +89,19 @@ export async function resumeRejoin(
   await finishInterrupted(place);
   const found = await readRejoin(disk, root);
   if (found === undefined || found.stage === "joining") return found;
-  if (found.isWaived === true && !(await isVacant(disk, `${root}/member`))) {
-    await writeWhole(disk, `${root}/member/${WAIVED_FILE}`, Buffer.from(WAIVED_TEXT));
+  if (found.isWaived === true && !(await isVacant(disk, place.paths.member))) {
+    await writeWhole(disk, place.paths.waived, Buffer.from(WAIVED_TEXT));
   }
   await resumeMove(place, { kind: "rejoin", label: found.label });
   if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
-    await removeOldest(place, walDirectory, found.label, isQuarantined);
+    await removeOldest(place, walDirectory, found.label, (name) => name.includes(QUARANTINE_MARK));
   }
   await removeOldest(place, root, found.label, (name) =>
-    name.startsWith(`member${QUARANTINE_MARK}`),
+    name.startsWith(entryName("quarantinedMember")),
   );
   const joining: Rejoin = { ...found, stage: "joining" };
   await writeNote(disk, root, joining);
   return joining;
-}
-
-function isQuarantined(name: string): boolean {
-  return name.includes(QUARANTINE_MARK);
 }
 
 /** Keeps the newest KEPT_MAX copies, and any that is waived or of another cluster. */
@@ -119,7 +115,7 @@ async function removeOldest(
     name.slice(name.indexOf(QUARANTINE_MARK) + QUARANTINE_MARK.length);
   const names: string[] = [];
   for (const name of (await disk.list(directory)).filter(isAside)) {
-    const waiver = `${paths.root}/member${QUARANTINE_MARK}${labelOf(name)}/${WAIVED_FILE}`;
+    const waiver = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}/${entryName("waived")}`;
     // An operator may have packed a copy into a file with such a name.
     const isWaived = await disk.exists(waiver).catch(ignoring("ENOTDIR"));
     if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);
@@ -136,7 +132,7 @@ async function removeOldest(
 }
 
 async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined> {
-  const path = pathIn(root);
+  const path = pathsOf(root).rejoin;
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return undefined;
   try {
@@ -159,8 +155,4 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
         "aside and start with an empty one",
     );
   }
-}
-
-function pathIn(root: string): string {
-  return `${root}/${REJOIN_NOTE}`;
 }

@@ -4,7 +4,7 @@
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
-import type { DataDirectory } from "./data-directory.ts";
+import type { DataDirectory } from "./layout.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 

@@ -10,7 +10,7 @@ import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { walExists } from "#wal";
 import { readAncestors } from "./ancestry.ts";
-import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";
+import { findDataDirectory, openDataDirectory } from "./data-directory.ts";
 import {
   fill,
   bboltSnapshotBytes,
@@ -19,6 +19,7 @@ import {
   revisionKey,
   timers,
 } from "../../../test/support/fixtures/datadir.ts";
+import { pathsOf } from "./layout.ts";
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
 import { migrateAuthMode, readAuthMode } from "#auth";
 
@@ -105,7 +106,7 @@ test("restoreSnapshot: power loss leaves either a complete member or a directory
       () => undefined,
     );
     left = 0;
-    if (await disk.exists(`/data/${RESTORE_UNFINISHED}`)) {
+    if (await disk.exists(pathsOf("/data").restoreMark)) {
       await assert.rejects(openDataDirectory(disk, "/data"), /was interrupted/);
       await assert.rejects(findDataDirectory(disk, "/data"), /was interrupted/);
       continue;

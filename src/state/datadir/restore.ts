@@ -22,17 +22,12 @@ import { createWal } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
 import { writeAncestors } from "./ancestry.ts";
 import { bumpRevision } from "./bump-revision.ts";
-import {
-  DataDirectoryError,
-  pathsOf,
-  prepareDataDirectory,
-  RESTORE_SCRATCH,
-  RESTORE_UNFINISHED,
-} from "./data-directory.ts";
+import { DataDirectoryError, prepareDataDirectory } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
 import { deriveClusterId, deriveMemberId } from "./ids.ts";
 import { commitImport, importStore, type RowFilter } from "./import-store.ts";
+import { pathsOf, entryAt, entriesIn } from "./layout.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -102,11 +97,10 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   const { checked } = await beginCheck(options);
   const { dataDirectory: root, walDirectory } = options;
   const paths = pathsOf(root, walDirectory);
-  const mark = `${root}/${RESTORE_UNFINISHED}`;
   try {
     await disk.makeDirectory(root, 0o700);
     await disk.syncDirectory(parentOf(root));
-    await writeWhole(disk, mark, Buffer.from("see docs/operating/restore.md\n"));
+    await writeWhole(disk, paths.restoreMark, Buffer.from("see docs/operating/restore.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const old = new OldCluster();
     const { revision, keys } = await restoreStore(
@@ -122,7 +116,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await checked;
     if (old.compat !== undefined) await writeCompat(disk, root, old.compat);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
-    await removeAll(disk, [mark]);
+    await removeAll(disk, [paths.restoreMark]);
     await disk.syncDirectory(root);
     return { id: own.id, clusterId, members, revision, keys, droppedAlarms: old.alarms };
   } catch (error) {
@@ -133,12 +127,10 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
 
 type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirectory">;
 
-/** Removes what an unfinished restore created. The RESTORE_UNFINISHED marker goes last. */
+/** Removes what an unfinished restore created. Its marker goes last. */
 export async function discardRestore(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory: root, walDirectory } = place;
-  const { wal } = pathsOf(root, walDirectory);
-  const mark = `${root}/${RESTORE_UNFINISHED}`;
-  const scratch = `${root}/${RESTORE_SCRATCH}`;
+  const { member, wal, restoreMark, restoreScratch } = pathsOf(root, walDirectory);
   if (walDirectory !== undefined && (await disk.exists(wal))) {
     const segments = (await disk.list(wal)).filter((name) => /\.(wal|tmp)$/.test(name));
     await removeAll(
@@ -146,8 +138,8 @@ export async function discardRestore(place: RestorePlace): Promise<void> {
       segments.map((name) => `${wal}/${name}`),
     );
   }
-  await removeAroundMounts(disk, `${root}/member`);
-  await removeAll(disk, [`${wal}.tmp`, `${mark}.tmp`, scratch, mark]);
+  await removeAroundMounts(disk, member);
+  await removeAll(disk, [`${wal}.tmp`, `${restoreMark}.tmp`, restoreScratch, restoreMark]);
 }
 
 /**
@@ -195,10 +187,14 @@ function identify(options: RestoreOptions): {
 export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
   // `holdfast agent` restores into its own directory, which holds its files and quarantined data.
-  const hasAgent = await disk.exists(`${dataDirectory}/agent.sock`);
+  const hasAgent = await disk.exists(pathsOf(dataDirectory).agentSocket);
   const names = hasAgent ? await disk.list(dataDirectory) : [];
-  const agents = names.filter((name) => /^agent\.|\.quarantine-/.test(name));
-  if (!(await isVacant(disk, dataDirectory, [RESTORE_SCRATCH, ...agents]))) {
+  // Names such as agent.json.tmp, or an operator's agent.json.old, count as the agent's too.
+  const agents = names.filter(
+    (name) => entryAt(name)?.restore === "agent" || name.startsWith("agent."),
+  );
+  const kept = entriesIn("").flatMap(({ path, restore }) => (restore === "keeps" ? path : []));
+  if (!(await isVacant(disk, dataDirectory, [...kept, ...agents]))) {
     throw new DataDirectoryError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
   if (walDirectory !== undefined && !(await isVacant(disk, walDirectory))) {

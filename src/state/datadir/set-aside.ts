@@ -1,16 +1,14 @@
 /** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
-import { parentOf } from "#base";
 import type { Disk } from "#io";
 import type { Permit } from "#lineage";
-import { type DataDirectory } from "./data-directory.ts";
 import { type Rename, runJournal } from "./journal.ts";
-import { QUARANTINE_MARK } from "./move-aside.ts";
+import { type DataDirectory, entryName, QUARANTINE_MARK } from "./layout.ts";
 import { isOutsideWal } from "./vacancy.ts";
 
 /** How many damaged stores, and how many damaged WALs, are kept. The oldest is removed first. */
 export const STORES_ASIDE_MAX = 2;
-const PREFIX = "store.damaged-";
-const LOG_MARK = ".damaged-";
+const PREFIX = entryName("damagedStore");
+const LOG_MARK = entryName("damagedWal");
 
 /** Sets the store aside, leaves an empty directory, and returns the new path. It must be closed. */
 export async function setStoreAside(
@@ -20,7 +18,7 @@ export async function setStoreAside(
 ): Promise<string> {
   const place = await keepStore(disk, paths, paths.store);
   await disk.makeDirectory(paths.store, 0o700);
-  await disk.syncDirectory(parentOf(paths.store));
+  await disk.syncDirectory(paths.member);
   return place;
 }
 
@@ -30,7 +28,7 @@ export async function keepStore(
   paths: DataDirectory,
   directory: string,
 ): Promise<string> {
-  const parent = parentOf(paths.store);
+  const parent = paths.member;
   const numbers = (await disk.list(parent))
     .filter((name) => name.startsWith(PREFIX))
     .map((name) => Number(name.slice(PREFIX.length)))

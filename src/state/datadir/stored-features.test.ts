@@ -17,10 +17,10 @@ import {
   openDiskBackend,
   timers,
 } from "../../../test/support/fixtures/datadir.ts";
-import { pathsOf } from "./data-directory.ts";
 import { exportEtcd } from "./etcd/export.ts";
 import { importEtcd } from "./etcd/import.ts";
 import { inspectEtcd } from "./etcd/inspect.ts";
+import { pathsOf } from "./layout.ts";
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
 
 const paths = pathsOf("/data", undefined);

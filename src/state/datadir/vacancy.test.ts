@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedDisk } from "#fakes";
 import { permitWithoutData } from "#lineage";
-import { pathsOf } from "./data-directory.ts";
+import { pathsOf } from "./layout.ts";
 import { resumeRejoin, writeRejoin } from "./rejoin.ts";
 import { setLogAside } from "./set-aside.ts";
 import { isVacant } from "./vacancy.ts";

@@ -4,12 +4,11 @@
  */
 import { ignoring } from "#base";
 import type { Disk } from "#io";
-import { LOST_AND_FOUND } from "./data-directory.ts";
-import { WRITE_CHECK_FILE } from "./write-check.ts";
+import { entryName, entryAt } from "./layout.ts";
 
 /** Entries that are not a member's data and always stay in place: the lock, and `lost+found`. */
-export function isPermanentEntry(name: string): boolean {
-  return name === "lock" || name === LOST_AND_FOUND;
+function isPermanentEntry(name: string): boolean {
+  return name === entryName("lock") || name === entryName("lostAndFound");
 }
 
 /** Whether a file in a WAL directory is no part of the WAL, such as the lock or a saved old WAL. */
@@ -27,7 +26,7 @@ export async function isVacant(
   const names = await listIfDirectory(disk, path);
   if (names === undefined) return false;
   for (const name of names) {
-    if (isPermanentEntry(name) || name === WRITE_CHECK_FILE || ignored.includes(name)) continue;
+    if (entryAt(`<any>/${name}`)?.restore === "keeps" || ignored.includes(name)) continue;
     if (!(await isVacant(disk, `${path}/${name}`))) return false;
   }
   return true;

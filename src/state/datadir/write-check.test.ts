@@ -4,8 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { hostDisk } from "#host";
+import { entryName } from "./layout.ts";
 import { isVacant } from "./vacancy.ts";
-import { WRITE_CHECK_FILE, WriteCheck } from "./write-check.ts";
+import { WriteCheck } from "./write-check.ts";
 
 test("write check: a directory cannot be written → reported until it can, and no file stays", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "write-check-"));
@@ -20,7 +21,7 @@ test("write check: a directory cannot be written → reported until it can, and 
   assert.match((await problemAt(0)) ?? "", /ENOENT.*wal\/write-check/);
   mkdirSync(wal);
   // As a crash during a check leaves it.
-  writeFileSync(join(wal, WRITE_CHECK_FILE), "");
+  writeFileSync(join(wal, entryName("writeCheck")), "");
   assert.equal(await isVacant(hostDisk, root), true);
   assert.equal(await problemAt(2_000), undefined);
   assert.deepEqual(readdirSync(root, { recursive: true }), ["wal"]);

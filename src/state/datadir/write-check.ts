@@ -1,6 +1,7 @@
 /** Finds out regularly whether a file could be created and synced in some directories. */
 import { errorText } from "#base";
 import type { Disk } from "#io";
+import { entryName } from "./layout.ts";
 
 /** Each check costs a sync in each directory, so an idle host makes few. */
 const PERIOD_MS = 15_000;
@@ -8,8 +9,6 @@ const PERIOD_MS = 15_000;
 const RETRY_MS = 2_000;
 /** A check that takes this long counts as failed while it lasts. */
 const HUNG_MS = 10_000;
-/** A crash may leave this file behind. The next check removes it. */
-export const WRITE_CHECK_FILE = "write-check.tmp";
 const CONTENT = Buffer.alloc(512);
 
 export class WriteCheck {
@@ -50,7 +49,7 @@ export class WriteCheck {
     try {
       for (const directory of this.#directories) {
         running.directory = directory;
-        await this.#write(`${directory}/${WRITE_CHECK_FILE}`);
+        await this.#write(`${directory}/${entryName("writeCheck")}`);
       }
       this.#failure = undefined;
     } catch (error) {
@@ -62,6 +61,7 @@ export class WriteCheck {
 
   async #write(path: string): Promise<void> {
     const disk = this.#disk;
+    // A crash may have left the file behind.
     if (await disk.exists(path)) await disk.remove(path);
     const file = await disk.open(path, "create");
     try {

@@ -23,6 +23,7 @@ import {
   type SimulatedNetwork,
   SimulatedProcess,
 } from "#fakes";
+import { isUndeclared } from "../../support/fixtures/declared-entries.ts";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
 import { startAfterWipe, survey } from "./start-after-wipe.ts";
@@ -172,6 +173,11 @@ export class ClusterNode {
     this.diskDelayMaxMs = context.diskDelayMaxMs;
     this.process = new SimulatedProcess(context.time);
     this.disk = new SimulatedDisk({ delay: () => this.#diskDelay() });
+    const paths = pathsOf(DATA);
+    this.disk.onCreate = (path) => {
+      if (path.endsWith(STORAGE_FILE) || !isUndeclared(paths, path)) return;
+      context.invariants.breaches.push(`${host} created ${path}, which datadir/layout.ts lacks`);
+    };
   }
 
   #diskDelay(): Promise<void> {

@@ -13,7 +13,6 @@ import {
   openDataDirectory,
   pathsOf,
   readPeers,
-  REJOIN_NOTE,
   Replay,
 } from "#datadir";
 import { type Agent, type DisasterPlan, recordAfterDisaster, survivorZones } from "#fleet";
@@ -88,7 +87,7 @@ async function rebuild(
   for (const name of await disk.list(`${DATA}/member`)) {
     if (name !== "store") await disk.remove(`${DATA}/member/${name}`);
   }
-  if (await disk.exists(`${DATA}/${REJOIN_NOTE}`)) await disk.remove(`${DATA}/${REJOIN_NOTE}`);
+  if (await disk.exists(pathsOf(DATA).rejoin)) await disk.remove(pathsOf(DATA).rejoin);
   const paths = await openDataDirectory(disk, DATA, undefined);
   const bootstrap = {
     entries: [],

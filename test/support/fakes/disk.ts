@@ -146,6 +146,8 @@ export class SimulatedDisk implements Disk {
   onCall:
     | ((operation: DiskOperation, path: string, offset: number, bytes: number) => void)
     | undefined;
+  /** Called with each path that is created, or that a rename leads to. */
+  onCreate: ((path: string) => void) | undefined;
   /** Calls that were made to fail, and calls that a full disk refused. */
   failed = 0;
   refusedFull = 0;
@@ -356,6 +358,7 @@ export class SimulatedDisk implements Disk {
     const found = parent.entries.get(name);
     if (mode === "create") {
       if (found !== undefined) throw systemError("EEXIST", path);
+      this.onCreate?.(path);
       const node = new FileNode();
       parent.change((entries) => entries.set(name, node));
       return new SimulatedFile(this, path, { node, mode });
@@ -378,6 +381,7 @@ export class SimulatedDisk implements Disk {
     for (const name of split(path)) {
       let next = node.entries.get(name);
       if (next === undefined) {
+        this.onCreate?.(path);
         const made = new DirectoryNode();
         node.change((entries) => entries.set(name, made));
         next = made;
@@ -404,6 +408,7 @@ export class SimulatedDisk implements Disk {
     if (replaced?.kind === "directory" && replaced.entries.size > 0) {
       throw systemError("ENOTEMPTY", target);
     }
+    this.onCreate?.(target);
     if (isAcross) {
       from.parent.change((entries) => entries.delete(from.name));
       to.parent.change((entries) => entries.set(to.name, node));

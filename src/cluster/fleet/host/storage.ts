@@ -11,14 +11,14 @@ import {
   asideLabel,
   DataDirectoryError,
   type DataPlace,
+  entryAt,
+  entryName,
   finishInterrupted,
   formatId,
   moveMemberAside,
   pathsOf,
-  QUARANTINE_MARK,
   readPeers,
   readWhole,
-  REJOIN_NOTE,
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
@@ -50,7 +50,7 @@ const HOST_STATE = object({
 
 /** Undefined if no agent has used the directory. Throws DataDirectoryError. */
 async function readState(disk: Disk, dataDirectory: string): Promise<HostState | undefined> {
-  const path = `${dataDirectory}/agent.json`;
+  const path = pathsOf(dataDirectory).agentState;
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return undefined;
   const state = parseAs(HOST_STATE, bytes.toString());
@@ -99,15 +99,17 @@ export class HostStorage {
 
   save(state: HostState): Promise<void> {
     const json = `${JSON.stringify(state, undefined, 2)}\n`;
-    return writeWhole(this.#disk, `${this.#root}/agent.json`, Buffer.from(json));
+    return writeWhole(this.#disk, this.#place.paths.agentState, Buffer.from(json));
   }
 
   async hasData(): Promise<boolean> {
     const names = await this.#disk.list(this.#root);
-    if (names.includes(REJOIN_NOTE)) return true;
-    if (!names.includes("member")) return false;
+    if (names.includes(entryName("rejoin"))) return true;
+    if (!names.includes(entryName("member"))) return false;
     // member/wal alone is not data: a volume may be mounted there before the first start.
-    return (await this.#disk.list(`${this.#root}/member`)).some((name) => name !== "wal");
+    return (await this.#disk.list(this.#place.paths.member)).some(
+      (name) => name !== entryName("wal"),
+    );
   }
 
   /** No member may be running. Returns the directory that holds the data now. */
@@ -125,7 +127,7 @@ export class HostStorage {
   async listAside(): Promise<string[]> {
     const names = await this.#disk.list(this.#root);
     const isAside = (name: string): boolean =>
-      name.startsWith(`member${QUARANTINE_MARK}`) || name.startsWith("before-disaster-");
+      ["quarantinedMember", "beforeRecovery"].includes(entryAt(name)?.kind ?? "");
     return names.filter(isAside).map((name) => `${this.#root}/${name}`);
   }
 }

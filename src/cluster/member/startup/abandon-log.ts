@@ -8,7 +8,6 @@
  */
 import {
   type DataDirectory,
-  bootEpochPaths,
   inspectHoldings,
   type KnownPeers,
   readBootEpoch,
@@ -24,14 +23,13 @@ import type { Opening } from "./options.ts";
 
 export async function abandonLog(options: Opening, known: KnownPeers, cause: Error): Promise<void> {
   const { disk, clock, paths, walOptions, eventLog } = options;
-  const at = bootEpochPaths(paths);
-  const bootEpoch = await bootEpochOf(disk, at.bootEpoch, clock);
+  const bootEpoch = await bootEpochOf(disk, paths.bootEpoch, clock);
   const lost = bootEpoch.lost ?? cause.message;
   // The member is replaced only by a leader that has the writes of the store.
   const hasStore = await disk.exists(paths.store);
   const found = hasStore ? await inspectHoldings(options, options.openBackend) : undefined;
   const heldWrites = bootEpoch.heldWrites ?? found?.committed;
-  await writeBootEpoch(disk, at.bootEpoch, { ...bootEpoch, lost, heldWrites });
+  await writeBootEpoch(disk, paths.bootEpoch, { ...bootEpoch, lost, heldWrites });
   eventLog.note({
     kind: "damage",
     found: lost,
@@ -52,5 +50,5 @@ async function bootEpochOf(disk: Disk, path: string, clock: Clock): Promise<Stor
 
 /** The loss that an earlier start recorded, if any. */
 export async function knownLoss(disk: Disk, paths: DataDirectory): Promise<string | undefined> {
-  return (await readBootEpoch(disk, bootEpochPaths(paths).bootEpoch))?.lost;
+  return (await readBootEpoch(disk, paths.bootEpoch))?.lost;
 }

@@ -1,7 +1,6 @@
 /** Begins the boot epoch by which peers detect a rollback of this member's disk. */
 import { parentOf } from "#base";
 import {
-  bootEpochPaths,
   EMPTY_DATA_DIRECTORY,
   nextBootEpoch,
   readWatermarks,
@@ -22,12 +21,14 @@ export async function beginBootEpoch(
   join: JoinMode | undefined,
 ): Promise<BootState> {
   const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
-  const at = bootEpochPaths(paths);
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
-  const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, at.bootEpoch, { nonce, wallMs });
+  const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, paths.bootEpoch, {
+    nonce,
+    wallMs,
+  });
   if (isDamaged)
-    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.bootEpoch });
+    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: paths.bootEpoch });
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
   const epoch = isForced ? withNewBase(next, wallMs) : next;
   const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
@@ -36,11 +37,11 @@ export async function beginBootEpoch(
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
     await writeRejoin(disk, paths.root, rejoin, permitWithoutData());
   }
-  await writeBootEpoch(disk, at.bootEpoch, stored);
-  const watermarks = await readWatermarks(disk, at.watermarks);
+  await writeBootEpoch(disk, paths.bootEpoch, stored);
+  const watermarks = await readWatermarks(disk, paths.watermarks);
   if (watermarks === undefined) {
     logger.warn("cannot read the peer watermark file; rebuilding it from peers", {
-      path: at.watermarks,
+      path: paths.watermarks,
     });
   }
   const witness = await openWitness(opening);

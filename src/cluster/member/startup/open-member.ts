@@ -6,7 +6,7 @@
  *            between two attempts changes nothing.
  */
 import { assert } from "#base";
-import { writeRejoin } from "#datadir";
+import { entryName, writeRejoin } from "#datadir";
 import type { EventLog } from "#integrity";
 import type { RaftMember } from "../raft-member.ts";
 import { abandonLog } from "./abandon-log.ts";
@@ -76,7 +76,7 @@ async function act(
       logger.warn("moving this member's data aside to join another incarnation", {
         "old-incarnation": facts.own,
         incarnation: facts.wanted,
-        path: `${paths.root}/member.quarantine-${decision.note.label}`,
+        path: `${paths.root}/${entryName("quarantinedMember", decision.note.label)}`,
       });
       return { kind: "rejoin-recorded" };
     case "resume":

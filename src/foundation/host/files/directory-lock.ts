@@ -20,13 +20,14 @@ import { join } from "node:path";
 // Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
 // @ts-expect-error That version has no type declarations.
 import { tryLock } from "fs-native-extensions";
+import { DATA_NAMES } from "#io";
 import { unlessCode } from "#base";
 import { explainFileError } from "./file-error.ts";
 import { HostError } from "../system/host-error.ts";
 import { giveOwner } from "./owner.ts";
 import { hasSocketHolder } from "./released-lock.ts";
 
-export const LOCK_DIRECTORY = "lock";
+export const LOCK_DIRECTORY = DATA_NAMES.lock;
 
 export interface DirectoryLock {
   release(): Promise<void>;
@@ -48,7 +49,7 @@ export async function lockDirectory(
   directory: string,
   options: LockOptions = {},
 ): Promise<DirectoryLock> {
-  const { kind = "data", ownerModel = join(directory, "member") } = options;
+  const { kind = "data", ownerModel = join(directory, DATA_NAMES.member) } = options;
   const place = join(directory, LOCK_DIRECTORY);
   const path = join(place, "holder");
   let descriptor: number | undefined;

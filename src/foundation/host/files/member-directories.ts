@@ -1,6 +1,7 @@
 /** Creates, checks and locks the directories that a member writes. */
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { DATA_NAMES } from "#io";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { hostDisk } from "./disk.ts";
 import { explainFileError } from "./file-error.ts";
@@ -42,7 +43,7 @@ export async function lockMemberDirectories(
     if (wal !== undefined && existsSync(wal)) {
       // A WAL inside another member's files is covered by the lock of that member's data directory.
       const other = enclosingDataDirectory(realpathSync(wal));
-      const ownerModel = join(dataDirectory, "member");
+      const ownerModel = join(dataDirectory, DATA_NAMES.member);
       locks.push(
         await (other === undefined
           ? lockDirectory(wal, { kind: "WAL", ownerModel })
@@ -61,11 +62,12 @@ export async function lockMemberDirectories(
  * a path, and an unwritable directory would otherwise be noticed only at the next new file.
  */
 export function checkMemberAccess({ dataDirectory, walDirectory }: MemberDirectories): void {
-  const member = join(dataDirectory, "member");
-  const store = join(member, "store");
+  const member = join(dataDirectory, DATA_NAMES.member);
+  const store = join(member, DATA_NAMES.store);
   const { R_OK, W_OK, X_OK } = constants;
   try {
-    for (const path of [member, store, walDirectory ?? join(member, "wal"), join(member, "snap")]) {
+    const wal = walDirectory ?? join(member, DATA_NAMES.wal);
+    for (const path of [member, store, wal, join(member, DATA_NAMES.snap)]) {
       if (existsSync(path)) accessSync(path, R_OK | W_OK | X_OK);
     }
     for (const name of existsSync(store) ? readdirSync(store) : []) {
@@ -80,12 +82,15 @@ export function checkMemberAccess({ dataDirectory, walDirectory }: MemberDirecto
 function separateWal({ dataDirectory, walDirectory }: MemberDirectories): string | undefined {
   if (walDirectory === undefined) return undefined;
   const [data, wal] = [canonical(dataDirectory), canonical(walDirectory)];
-  return wal === data || `${wal}/`.startsWith(`${data}/member/`) ? undefined : walDirectory;
+  return wal === data || `${wal}/`.startsWith(`${data}/${DATA_NAMES.member}/`)
+    ? undefined
+    : walDirectory;
 }
 
 function enclosingDataDirectory(path: string): string | undefined {
   for (let at = path; at !== dirname(at); at = dirname(at)) {
-    if (basename(at) === "member" && existsSync(join(at, "format"))) return dirname(at);
+    if (basename(at) === DATA_NAMES.member && existsSync(join(at, DATA_NAMES.format)))
+      return dirname(at);
   }
   return undefined;
 }

@@ -1,6 +1,7 @@
 /** Gives files created by an operator's command to the user that the service runs as. */
 import { chownSync, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { DATA_NAMES } from "#io";
 
 /**
  * Recursively gives `target` the owner of `model`. Does nothing unless run as root: only root can
@@ -17,7 +18,7 @@ function giveTo(path: string, uid: number, gid: number): void {
   const found = lstatSync(path);
   if (found.isDirectory()) {
     for (const name of readdirSync(path)) {
-      if (name !== "lost+found") giveTo(join(path, name), uid, gid);
+      if (name !== DATA_NAMES.lostAndFound) giveTo(join(path, name), uid, gid);
     }
   }
   if (found.isSymbolicLink() || (found.uid === uid && found.gid === gid)) return;

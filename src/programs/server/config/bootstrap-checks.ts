@@ -3,7 +3,7 @@
  * yet.
  */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { pathsOf } from "#datadir";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
 import { showInitialCluster } from "./initial-cluster.ts";
@@ -16,8 +16,8 @@ type Wanted = Pick<
 
 /** Whether the data directory holds a member: Holdfast's, etcd's, or one being renamed. */
 export function isBootstrapped(dataDirectory: string): boolean {
-  const signs = ["member/format", "member/snap/db", "conversion.json", "disaster.ready"];
-  return signs.some((name) => existsSync(join(dataDirectory, name)));
+  const { format, etcdStore, journal, oldRecovery } = pathsOf(dataDirectory);
+  return [format, etcdStore, journal, oldRecovery].some((path) => existsSync(path));
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Scheduled backups (--backup-location). */
 import { errorText } from "#base";
+import { pathsOf } from "#datadir";
 import type { Collector } from "#exchange";
 import {
   hostDisk,
@@ -39,8 +40,8 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       timers: systemTimers,
       entropy: systemEntropy,
       logger: logger.child("backup"),
-      sizesFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-sizes` },
-      holdFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-hold` },
+      sizesFile: { disk: hostDisk, path: pathsOf(dataDirectory).backupSizes },
+      holdFile: { disk: hostDisk, path: pathsOf(dataDirectory).backupHold },
       lock: (path) => lockDirectory(path, { kind: "backup" }),
       openReader: (path, rest) => openSnapshotReader(hostDisk, path, rest),
     });

@@ -1,6 +1,6 @@
 /** A new member has saved no revocations of other hosts, so it asks before it admits a client. */
 import { errorText } from "#base";
-import { pathsOf, readPeers, REJOIN_NOTE } from "#datadir";
+import { pathsOf, readPeers } from "#datadir";
 import { hostDisk } from "#host";
 import type { Running } from "../features/needs.ts";
 import type { InEffect } from "./fingerprints.ts";
@@ -15,7 +15,7 @@ export async function lacksRevocations({ config, secret, clientTls }: InEffect):
   if (!checksClients || config.flags["force-new-cluster"]) return false;
   const known = await readPeers(hostDisk, pathsOf(config.dataDirectory));
   if (known?.incarnation === undefined) return true;
-  return await hostDisk.exists(`${config.dataDirectory}/${REJOIN_NOTE}`);
+  return await hostDisk.exists(pathsOf(config.dataDirectory).rejoin);
 }
 
 /** Resolves when each other member has responded or failed to. Never rejects. */

@@ -1,4 +1,5 @@
 /** Loads the certificates of the client side or the peer side, and watches their expiry. */
+import { pathsOf } from "#datadir";
 import { keepSelfSigned, parseListenUrl, systemClock, systemTimers, TlsMaterial } from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { Logger } from "#io";
@@ -75,7 +76,7 @@ async function tlsOfFiles(
   const { files, dialling, isAuto, protocol } = config[`${side}Tls`];
   if (files === undefined && !isAuto) return undefined;
   const generate = (): ReturnType<typeof keepSelfSigned> =>
-    keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
+    keepSelfSigned(`${pathsOf(config.dataDirectory).fixtures}/${side}`, {
       hosts: hostsOf(listenUrlsOf(config, side)),
       validYears: config.flags["self-signed-cert-validity"],
       now: new Date(systemClock.wallMs()),

@@ -5,7 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { pathsOf, readPeers } from "#datadir";
 import { failureOf, HostError, hostDisk, openHttpClient } from "#host";
 import type { HttpClient } from "#io";
@@ -13,14 +13,12 @@ import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { probePeer } from "../listeners/dialled-peers.ts";
 
-/** In the data directory, while the member last ran with only the secret on its peer port. */
-const SWITCHED_FILE = "fixtures/cluster-secret-only";
 /** The longest delay of that first start when a peer does not respond. */
 const ANSWER_MS_MAX = 2_000;
 
 /** `http` connects with only the secret. Throws HostError. */
 export async function refuseEarlySwitch(config: ServerConfig, http: HttpClient): Promise<void> {
-  const path = join(config.dataDirectory, SWITCHED_FILE);
+  const path = pathsOf(config.dataDirectory).secretOnly;
   const use = peerSecretUseOf(config);
   if (use === "transition") await rm(path, { force: true });
   if (use !== "only" || existsSync(path)) return;

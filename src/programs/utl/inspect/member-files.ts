@@ -2,9 +2,17 @@
 import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { CliError } from "#cli";
-import { type DataDirectory, findDataDirectory, isEtcdDirectory, pathsOf } from "#datadir";
+import {
+  type DataDirectory,
+  entryName,
+  findDataDirectory,
+  isEtcdDirectory,
+  pathsOf,
+} from "#datadir";
 import { type DirectoryLock, hostDisk, lockEtcdWal, shareDirectory } from "#host";
 import { walExists } from "#wal";
+
+const MEMBER = entryName("member");
 
 export interface Source {
   readonly path: string;
@@ -26,7 +34,7 @@ export async function withMemberFiles<T>(
   scratch: string,
   use: (files: MemberFiles) => Promise<T>,
 ): Promise<T> {
-  const member = existsSync(join(path, "member")) ? resolve(path, "member") : realpathSync(path);
+  const member = existsSync(join(path, MEMBER)) ? resolve(path, MEMBER) : realpathSync(path);
   const links = new Map<string, string>();
   const link = (target: string, name: string): string => {
     const place = join(scratch, "links", name);
@@ -35,11 +43,11 @@ export async function withMemberFiles<T>(
     links.set(place, target);
     return dirname(place);
   };
-  const root = basename(member) === "member" ? dirname(member) : link(member, "member");
+  const root = basename(member) === MEMBER ? dirname(member) : link(member, MEMBER);
   const locks: DirectoryLock[] = [shareDirectory(root)];
   try {
     const isEtcd = await isEtcdDirectory(hostDisk, root);
-    if (!isEtcd && !existsSync(join(member, "format"))) {
+    if (!isEtcd && !existsSync(pathsOf(root).format)) {
       throw new CliError(
         `${path} holds no member's data; give a data directory, a member.quarantine-* or ` +
           "before-disaster-* in one, or a snapshot file",
@@ -70,7 +78,7 @@ function findWal(
   const kept = basename(dirname(member));
   const suffix = /\.quarantine-.*/.exec(basename(member))?.[0];
   if (suffix === undefined || given.startsWith(`${member}/`)) {
-    const places = kept.startsWith("before-disaster-")
+    const places = kept.startsWith(entryName("beforeRecovery"))
       ? [`${given}.${kept}`, join(given, kept)]
       : [];
     return places.find((place) => existsSync(place)) ?? given;

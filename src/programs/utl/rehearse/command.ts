@@ -75,7 +75,7 @@ export const rehearse: UtlCommand = {
       const { config, refusal } = options;
       const conflict: Conflict = (data) => configConflict(config, data);
       const tried = await tryCopy(source, pathsOf(scratch), conflict, io);
-      const written = source.paths ? [path, `${path}/member/snap`, source.paths.wal] : [];
+      const written = source.paths ? [path, pathsOf(path).snapshots, source.paths.wal] : [];
       const checked =
         refusal === undefined && (await rehearseStart(config, tried.state, scratch, written));
       return { trial: tried, start: checked || {} };

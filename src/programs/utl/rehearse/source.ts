@@ -65,7 +65,7 @@ export async function findSource(path: string, walDirectory: string | undefined)
 /** A path is often one level off: `member`, or the parent of Debian's `default`. */
 function intended(path: string): string {
   const above = resolve(path).replace(/\/member(\/snap|\/wal)?$/, "");
-  const near = [above, join(path, "default")].find((root) => existsSync(`${root}/member/snap/db`));
+  const near = [above, join(path, "default")].find((root) => existsSync(pathsOf(root).etcdStore));
   return near === undefined || near === resolve(path)
     ? "etcd's --data-dir, a copy of it, or a snapshot file"
     : `--data-dir ${shellWord(near)}`;

@@ -4,10 +4,9 @@
  */
 import type { Disk } from "#io";
 import { DataDirectoryError } from "../data-directory.ts";
+import { pathsOf } from "../layout.ts";
 import { sealed, unsealed } from "../sealed-file.ts";
 import { readWhole, writeWhole } from "../whole-file.ts";
-
-export const COMPAT_FILE = "compat";
 
 export function encodeCompat(minorVersion: number): Buffer {
   return sealed(`3.${minorVersion}`);
@@ -15,13 +14,13 @@ export function encodeCompat(minorVersion: number): Buffer {
 
 /** Resolves when the file is durable. `<root>/member` must exist. */
 export function writeCompat(disk: Disk, root: string, minorVersion: number): Promise<void> {
-  return writeWhole(disk, `${root}/member/${COMPAT_FILE}`, encodeCompat(minorVersion));
+  return writeWhole(disk, pathsOf(root).compat, encodeCompat(minorVersion));
 }
 
 /** Copies the compat file, if there is one, from data directory `from` to `to`. */
 export async function copyCompat(disk: Disk, from: string, to: string): Promise<void> {
-  const bytes = await readWhole(disk, `${from}/member/${COMPAT_FILE}`);
-  if (bytes !== undefined) await writeWhole(disk, `${to}/member/${COMPAT_FILE}`, bytes);
+  const bytes = await readWhole(disk, pathsOf(from).compat);
+  if (bytes !== undefined) await writeWhole(disk, pathsOf(to).compat, bytes);
 }
 
 /**
@@ -33,7 +32,7 @@ export async function settleCompat(
   root: string,
   given: number | undefined,
 ): Promise<number | undefined> {
-  const path = `${root}/member/${COMPAT_FILE}`;
+  const path = pathsOf(root).compat;
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return undefined;
   if (given !== undefined) {

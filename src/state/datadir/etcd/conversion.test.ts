@@ -9,7 +9,7 @@ import { SimulatedDisk } from "#fakes";
 import { encodeLog, type LogContent, readWal } from "#wal";
 import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import { randomRuns } from "../../../../test/support/harness/long-suite.ts";
-import { findDataDirectory, isEtcdDirectory, pathsOf } from "../data-directory.ts";
+import { findDataDirectory, isEtcdDirectory } from "../data-directory.ts";
 import {
   fill,
   bboltSnapshotBytes,
@@ -19,6 +19,7 @@ import {
   timers,
 } from "../../../../test/support/fixtures/datadir.ts";
 import { findEtcdStore } from "../etcd-guard.ts";
+import { pathsOf } from "../layout.ts";
 import { settleCompat } from "./compat-file.ts";
 import { finishInterrupted } from "../interrupted.ts";
 import { exportEtcd } from "./export.ts";

@@ -8,8 +8,8 @@
  *
  * Every rename stays within its directory, because any of them can be a volume of its own.
  */
-import type { DataDirectory } from "../data-directory.ts";
-import { type DataPlace, type Rename, runJournal } from "../journal.ts";
+import { type DataPlace, type JournalPath, type Rename, runJournal } from "../journal.ts";
+import { pathsOf, type DataDirectory, entryName } from "../layout.ts";
 
 export type Area = "member" | "snap" | "wal";
 
@@ -21,11 +21,11 @@ export interface Replacement {
   readonly staged: readonly string[];
 }
 
-const STAGED = ".converting";
+const STAGED = entryName("staged");
 const AREAS: readonly Area[] = ["member", "snap", "wal"];
 
 function directoryOf(paths: DataDirectory, area: Area): string {
-  return { member: `${paths.root}/member`, snap: paths.snapshots, wal: paths.wal }[area];
+  return { member: paths.member, snap: paths.snapshots, wal: paths.wal }[area];
 }
 
 export function stagedPath(paths: DataDirectory, area: Area, name: string): string {
@@ -49,7 +49,8 @@ export async function commitConversion(
   replacements: readonly Replacement[],
 ): Promise<string> {
   const { disk, paths } = place;
-  const suffix = `.before-${kind}-${new Date(wallMs).toISOString().replace(/[-:.]/g, "")}`;
+  const time = new Date(wallMs).toISOString().replace(/[-:.]/g, "");
+  const suffix = entryName(kind === "import" ? "beforeImport" : "beforeExport", "", time);
   const renames: Rename[] = [];
   for (const { area, old, staged } of replacements) {
     const names = await disk.list(directoryOf(paths, area));
@@ -62,8 +63,6 @@ export async function commitConversion(
 }
 
 export function renameIn(area: Area, from: string, to: string): Rename {
-  const directory = (
-    { member: "<data>/member", snap: "<data>/member/snap", wal: "<wal>" } as const
-  )[area];
+  const directory = directoryOf(pathsOf("<data>", "<wal>"), area) as JournalPath;
   return { from: `${directory}/${from}`, to: `${directory}/${to}` };
 }

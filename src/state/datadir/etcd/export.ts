@@ -5,16 +5,16 @@ import type { Backend } from "#backend";
 import type { Clock, Timers } from "#io";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
 import { type Entry, entryForEtcd } from "#wire";
-import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
-import { DataDirectoryError, REJOIN_NOTE } from "../data-directory.ts";
+import { readBootEpoch } from "../boot-epoch.ts";
+import { DataDirectoryError } from "../data-directory.ts";
 import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
 import { finishInstall } from "../install-store.ts";
+import { entryName, entriesIn } from "../layout.ts";
 import { requestOf } from "../replay.ts";
 import type { DataPlace } from "../journal.ts";
 import { writeChunks } from "../write-chunks.ts";
-import { COMPAT_FILE } from "./compat-file.ts";
 import { commitConversion, discardStaged, stagedPath } from "./conversion.ts";
-import { snapFiles, walFiles } from "./import.ts";
+import { ETCD_STORE, snapFiles, walFiles } from "./import.ts";
 import { minorOf } from "./inspect.ts";
 import { replayMembership } from "./membership.ts";
 import { encodeSnapFile, encodeV2Store, membershipIn, snapFileName } from "./v2-store.ts";
@@ -34,8 +34,9 @@ export interface Exported {
   readonly warnings: readonly string[];
 }
 
-/** The format file goes first: without it, no Holdfast tool accepts the directory. */
-const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", "forced", COMPAT_FILE];
+const OWN_FILES = entriesIn("member/")
+  .filter(({ toEtcd }) => toEtcd === "moves")
+  .map(({ kind }) => entryName(kind));
 
 const ENTRIES_SINCE_35 = ["clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
 
@@ -59,7 +60,7 @@ export async function exportEtcd(options: ExportEtcdOptions): Promise<Exported> 
   const { snapName, segmentName, minorVersion, warnings } = staged;
   const suffix = await commitConversion(options, { kind: "export", wallMs: clock.wallMs() }, [
     { area: "member", old: OWN_FILES, staged: [] },
-    { area: "snap", old: ["db", ...(await snapFiles(options))], staged: [snapName, "db"] },
+    { area: "snap", old: await snapFiles(options), staged: [snapName, ETCD_STORE] },
     { area: "wal", old: await walFiles(options), staged: [segmentName] },
   ]);
   return { minorVersion, suffix, warnings };
@@ -70,8 +71,8 @@ async function requireHealthy(place: DataPlace): Promise<void> {
   if (!(await walExists(disk, paths.wal))) {
     throw refusal(place, `there is no WAL in ${paths.wal}; pass the member's --wal-dir`);
   }
-  const epoch = await readBootEpoch(disk, bootEpochPaths(paths).bootEpoch);
-  if (epoch?.lost === undefined && !(await disk.exists(`${paths.root}/${REJOIN_NOTE}`))) return;
+  const epoch = await readBootEpoch(disk, paths.bootEpoch);
+  if (epoch?.lost === undefined && !(await disk.exists(paths.rejoin))) return;
   throw refusal(place, "the member lost data and is rejoining; start it and let it finish");
 }
 
@@ -101,7 +102,7 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   await writeChunks(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
   const { snapshot } = await openSnapshotForEtcd({ backend, timers });
   try {
-    await writeChunks(disk, stagedPath(paths, "snap", "db"), snapshot.read(0));
+    await writeChunks(disk, stagedPath(paths, "snap", ETCD_STORE), snapshot.read(0));
   } finally {
     snapshot.close();
   }

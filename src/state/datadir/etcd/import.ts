@@ -26,12 +26,15 @@ import { writeBootEpoch } from "../boot-epoch.ts";
 import { FORMAT_LINE } from "../data-directory.ts";
 import { writeGuard } from "../etcd-guard.ts";
 import { importStore } from "../import-store.ts";
+import { entryName, entryAt } from "../layout.ts";
 import { sealed } from "../sealed-file.ts";
 import type { DataPlace } from "../journal.ts";
 import { writeChunks } from "../write-chunks.ts";
-import { COMPAT_FILE, encodeCompat } from "./compat-file.ts";
+import { encodeCompat } from "./compat-file.ts";
 import { commitConversion, discardStaged, stagedPath } from "./conversion.ts";
 import type { EtcdState } from "./inspect.ts";
+
+export const ETCD_STORE = entryName("etcdStore");
 
 export interface ImportEtcdOptions extends DataPlace {
   readonly clock: Clock;
@@ -45,50 +48,59 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   const { metadata, point, membership, entries, hardState, minorVersion } = state;
   const snapshot = { ...point, confState: confStateOf(membership) };
   const segment = encodeLog({ metadata, snapshot, entries, hardState });
+  const own: string[] = [];
+  /** Staged files are put in place in the order of these calls. */
+  const stage = (kind: "store" | "bootEpoch" | "compat" | "format"): string => {
+    own.push(entryName(kind));
+    return stagedPath(paths, "member", entryName(kind));
+  };
   await discardStaged(options);
   try {
-    await stageStore(options, state);
+    await stageStore(options, state, stage("store"));
     await writeChunks(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
     // Peers may remember log positions from before an export. A new `base` makes them ignore those.
     const epoch = Math.floor(clock.wallMs() / 1_000);
-    await writeBootEpoch(disk, stagedPath(paths, "member", "epoch"), {
-      epoch,
-      nonce: 0,
-      base: epoch,
-    });
+    await writeBootEpoch(disk, stage("bootEpoch"), { epoch, nonce: 0, base: epoch });
     if (minorVersion !== undefined) {
-      await writeChunks(disk, stagedPath(paths, "member", COMPAT_FILE), [
-        encodeCompat(minorVersion),
-      ]);
+      await writeChunks(disk, stage("compat"), [encodeCompat(minorVersion)]);
     }
-    await writeChunks(disk, stagedPath(paths, "member", "format"), [sealed(FORMAT_LINE)]);
-    await writeGuard(disk, stagedPath(paths, "snap", "db"));
+    await writeChunks(disk, stage("format"), [sealed(FORMAT_LINE)]);
+    await writeGuard(disk, stagedPath(paths, "snap", ETCD_STORE));
   } catch (error) {
     await discardStaged(options);
     throw error;
   }
-  const own = ["store", "epoch", ...(minorVersion === undefined ? [] : [COMPAT_FILE]), "format"];
   return commitConversion(options, { kind: "import", wallMs: clock.wallMs() }, [
-    { area: "snap", old: ["db", ...(await snapFiles(options))], staged: ["db"] },
+    { area: "snap", old: await snapFiles(options), staged: [ETCD_STORE] },
     { area: "wal", old: await walFiles(options), staged: [segment.name] },
     { area: "member", old: own, staged: own },
   ]);
 }
 
 export async function snapFiles({ disk, paths }: DataPlace): Promise<string[]> {
-  return (await disk.list(paths.snapshots)).filter((name) => /\.snap(\.db)?$/.test(name));
+  const names = (await disk.list(paths.snapshots)).filter((name) => name !== ETCD_STORE);
+  return [
+    ETCD_STORE,
+    ...names.filter((name) => entryAt(`member/snap/${name}`)?.toEtcd === "moves"),
+  ];
 }
 
 export async function walFiles({ disk, paths }: DataPlace): Promise<string[]> {
-  return (await disk.list(paths.wal)).filter((name) => /\.(wal|tmp|broken)$/.test(name));
+  return (await disk.list(paths.wal)).filter(
+    (name) => entryAt(`<wal>/${name}`)?.toEtcd === "moves",
+  );
 }
 
-async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise<void> {
+async function stageStore(
+  options: ImportEtcdOptions,
+  state: EtcdState,
+  directory: string,
+): Promise<void> {
   const isEmpty = state.point.index === 0;
   await importStore({
     ...options,
     snapshotPath: state.storePath,
-    directory: stagedPath(options.paths, "member", "store"),
+    directory,
     newPoint: state.point,
     keeps: (table, { key }) => !isEmpty && !isRewritten(table, key),
     finish: (backend) => {

@@ -5,7 +5,6 @@
 import { errorText } from "#base";
 import {
   asideLabel,
-  bootEpochPaths,
   type DataDirectory,
   formatId,
   type Loss,
@@ -126,7 +125,7 @@ export class RollbackRecovery {
       proven: (loss) => this.#lossFound(loss),
     });
     this.detector = detector;
-    const path = bootEpochPaths(boot.paths).watermarks;
+    const path = boot.paths.watermarks;
     this.#watermarks = new PeerWatermarkFile({ path, disk, logger, detector, nowMs });
     const own = { id, bootEpoch: boot.stored, view };
     this.witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
@@ -334,7 +333,7 @@ export class RollbackRecovery {
 
   #writeEpoch(content: StoredBootEpoch): Promise<void> {
     const { disk, boot } = this.#options;
-    return writeBootEpoch(disk, bootEpochPaths(boot.paths).bootEpoch, content);
+    return writeBootEpoch(disk, boot.paths.bootEpoch, content);
   }
 
   #request({ wasVoter }: Loss): Promise<ReplacementOutcome> {

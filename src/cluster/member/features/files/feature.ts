@@ -4,7 +4,6 @@
  * A process keeps writing to files that were deleted under it, and loses all of that at its next
  * start. So the member halts. It does not exit, since its open files may be the last copy.
  */
-import { parentOf } from "#base";
 import { WriteCheck } from "#datadir";
 import { waitAtMost } from "#io";
 import { diagnose, type Finding, failing, findingText } from "#runbook";
@@ -29,7 +28,7 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
   const { disk, clock, timers, lifecycle, logger, owner, recovered } = core;
   const { name } = owner;
   const { identify } = disk;
-  const directories = [recovered.paths.wal, parentOf(recovered.paths.store)];
+  const directories = [recovered.paths.wal, recovered.paths.member];
   const writes = new WriteCheck(disk, directories, clock.monotonicMs() + FIRST_WRITE_CHECK_MS);
   let lost: Finding | undefined;
   const onLost = ({ what, path }: OpenPath): void => {
