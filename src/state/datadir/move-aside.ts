@@ -125,9 +125,16 @@ export function between(from: JournalPath, to: JournalPath, names: readonly stri
 export async function separateWalFiles(place: DataPlace): Promise<string[]> {
   const { disk, paths } = place;
   if (!(await disk.exists(paths.wal)) || (await isWalInMember(place))) return [];
+  return walFilesToMove(place);
+}
+
+/** What goes aside from the WAL directory, which must exist and may hold the other data too. */
+export async function walFilesToMove(place: DataPlace): Promise<string[]> {
+  const { disk, paths } = place;
   const stays = (name: string): boolean => entryAt(`<wal>/${name}`)?.aside === "keeps";
   const names = (await disk.list(paths.wal)).filter((name) => !stays(name));
-  const isShared = await isSame(place, paths.wal, paths.root);
+  const isShared =
+    (await isSame(place, paths.wal, paths.root)) || (await isSame(place, paths.wal, paths.member));
   return isShared ? names.filter((name) => name.includes(".wal")) : names;
 }
 

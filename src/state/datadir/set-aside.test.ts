@@ -36,3 +36,15 @@ test("setLogAside: renames the segments in place and keeps only the newest copie
   const wanted = [3, 4].flatMap((round) => [`a.wal.damaged-${round}`, `b.wal.damaged-${round}`]);
   assert.deepEqual((await disk.list(paths.wal)).sort(), wanted.sort());
 });
+
+test("setLogAside: the WAL shares its directory with other data → moves only the WAL", async () => {
+  for (const wal of ["/data", "/data/member"]) {
+    const disk = new SimulatedDisk();
+    const paths = await openDataDirectory(disk, "/data", wal);
+    const others = [paths.bootEpoch, paths.peers, paths.agentState];
+    for (const path of [...others, `${wal}/a.wal`]) disk.place(path, Buffer.from("x"));
+    await setLogAside(disk, paths);
+    for (const path of [...others, `${wal}/a.wal.damaged-1`])
+      assert.ok(await disk.exists(path), path);
+  }
+});

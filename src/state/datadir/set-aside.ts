@@ -2,8 +2,8 @@
 import type { Disk } from "#io";
 import type { Permit } from "#lineage";
 import { type Rename, runJournal } from "./journal.ts";
-import { type DataDirectory, entryName, QUARANTINE_MARK } from "./layout.ts";
-import { isOutsideWal } from "./vacancy.ts";
+import { type DataDirectory, entryName } from "./layout.ts";
+import { walFilesToMove } from "./move-aside.ts";
 
 /** How many damaged stores, and how many damaged WALs, are kept. The oldest is removed first. */
 export const STORES_ASIDE_MAX = 2;
@@ -49,7 +49,7 @@ export async function setLogAside(
 ): Promise<void> {
   const { wal } = paths;
   if (!(await disk.exists(wal))) return;
-  const names = (await disk.list(wal)).filter((name) => !isOutsideWal(name));
+  const names = await walFilesToMove({ disk, paths });
   const numberOf = (name: string): number => Number(name.slice(name.indexOf(LOG_MARK) + 9));
   const asides = names.filter((name) => name.includes(LOG_MARK));
   const next = Math.max(0, ...asides.map(numberOf)) + 1;
@@ -57,7 +57,7 @@ export async function setLogAside(
     if (numberOf(name) <= next - STORES_ASIDE_MAX) await disk.remove(`${wal}/${name}`);
   }
   const renames = names
-    .filter((name) => !name.includes(LOG_MARK) && !name.includes(QUARANTINE_MARK))
+    .filter((name) => !name.includes(LOG_MARK))
     .map((name): Rename => ({ from: `<wal>/${name}`, to: `<wal>/${name}${LOG_MARK}${next}` }));
   await runJournal({ disk, paths }, { kind: "move", renames });
 }

@@ -11,11 +11,6 @@ function isPermanentEntry(name: string): boolean {
   return name === entryName("lock") || name === entryName("lostAndFound");
 }
 
-/** Whether a file in a WAL directory is no part of the WAL, such as the lock or a saved old WAL. */
-export function isOutsideWal(name: string): boolean {
-  return isPermanentEntry(name) || /^before-disaster-|\.before-(import|export)-/.test(name);
-}
-
 /** Whether `path` is missing, or holds nothing but the lock, `lost+found` and such directories. */
 export async function isVacant(
   disk: Disk,
