@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { Prng } from "#base";
+import { parentOf, Prng } from "#base";
 import { systemClock as clock, systemDigests as digests } from "#host";
 import { LineageRecorder, permitToBeginAlone } from "#lineage";
 import { openStore } from "#mvcc";
@@ -202,4 +202,22 @@ test("restoreSnapshot: the checksum is computed meanwhile and is wrong → that 
     await assert.rejects(restored, /expected sha256 \[.*\], got \[/);
     assert.deepEqual(await disk.list("/data"), []);
   }
+});
+
+test("restoreSnapshot: beside an agent's certificates and the data that it moved aside → restores, and keeps them", async () => {
+  const disk = new SimulatedDisk();
+  disk.place(SNAPSHOT, await sample());
+  const own = [
+    "/data/agent.sock",
+    "/data/fixtures/peer/cert.pem",
+    "/data/before-disaster-T/member/format",
+    "/wal/0.wal.quarantine-T",
+  ];
+  for (const path of own) {
+    await disk.makeDirectory(parentOf(path));
+    disk.place(path, Buffer.from("x"));
+  }
+  await restoreSnapshot(options(disk, { walDirectory: "/wal" }));
+  assert.ok(await walExists(disk, "/wal"));
+  for (const path of own) assert.ok(await disk.exists(path), path);
 });

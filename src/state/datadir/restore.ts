@@ -11,7 +11,7 @@
  *
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
-import { closing, parentOf } from "#base";
+import { closing, ignoring, parentOf } from "#base";
 import { FEATURE_ROWS, META_CONF_STATE, writeMembership } from "#apply";
 import { type Backend, META_DIGEST, TABLES } from "#backend";
 import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
@@ -27,7 +27,7 @@ import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
 import { deriveClusterId, deriveMemberId } from "./ids.ts";
 import { commitImport, importStore, type RowFilter } from "./import-store.ts";
-import { pathsOf, entryAt, entriesIn } from "./layout.ts";
+import { pathsOf, entryAt } from "./layout.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -188,16 +188,19 @@ export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
   // `holdfast agent` restores into its own directory, which holds its files and quarantined data.
   const hasAgent = await disk.exists(pathsOf(dataDirectory).agentSocket);
-  const names = hasAgent ? await disk.list(dataDirectory) : [];
-  // Names such as agent.json.tmp, or an operator's agent.json.old, count as the agent's too.
-  const agents = names.filter(
-    (name) => entryAt(name)?.restore === "agent" || name.startsWith("agent."),
-  );
-  const kept = entriesIn("").flatMap(({ path, restore }) => (restore === "keeps" ? path : []));
-  if (!(await isVacant(disk, dataDirectory, [...kept, ...agents]))) {
+  const isFree = async (directory: string, prefix: "" | "<wal>/"): Promise<boolean> => {
+    const names = (await disk.list(directory).catch(ignoring("ENOENT", "ENOTDIR"))) ?? [];
+    const kept = names.filter((name) => {
+      // Names such as agent.json.tmp, or an operator's agent.json.old, count as the agent's too.
+      const fate = name.startsWith("agent.") ? "agent" : entryAt(prefix + name)?.restore;
+      return fate === "keeps" || (fate === "agent" && hasAgent);
+    });
+    return isVacant(disk, directory, kept);
+  };
+  if (!(await isFree(dataDirectory, ""))) {
     throw new DataDirectoryError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
-  if (walDirectory !== undefined && !(await isVacant(disk, walDirectory))) {
+  if (walDirectory !== undefined && !(await isFree(walDirectory, "<wal>/"))) {
     throw new DataDirectoryError(`wal-dir "${walDirectory}" exists`);
   }
 }
