@@ -57,6 +57,12 @@ export class Context {
     if (this.flags.on("debug")) this.#showSettings();
   }
 
+  /** The output format. Fails with exit code 4 unless it is one of `supported`. */
+  requireFormat(...supported: Format[]): Format {
+    if (!supported.includes(this.format)) throw unsupported(this.format);
+    return this.format;
+  }
+
   get isHex(): boolean {
     this.settle();
     return this.flags.on("hex");
@@ -89,9 +95,7 @@ export class Context {
   print(answer: Printable): void {
     const { format } = this;
     const make = answer[format];
-    if (make === undefined) {
-      throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
-    }
+    if (make === undefined) throw unsupported(format);
     this.io.stdout(make.call(answer));
   }
 
@@ -122,4 +126,8 @@ export class Context {
       this.io.stderr(`${name}=${this.flags.shown(spec)}\n`);
     }
   }
+}
+
+function unsupported(format: Format): CliError {
+  return new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
 }

@@ -44,7 +44,7 @@ test("repair log: prints an event's standard kind, and its alias prints the stor
   const flags = { text: () => "", on: () => true, isGiven: () => false };
   const kinds: string[] = [];
   const context = {
-    format: "json",
+    requireFormat: () => "json",
     flags,
     client: async () => ({ endpoints, cluster, credentialHeaders: () => ({}) }),
     out: (text: string) => kinds.push(JSON.parse(text)[0].kind),

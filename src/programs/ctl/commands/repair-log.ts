@@ -29,10 +29,7 @@ function logCommand(kindName: (kind: string) => string): Command {
     flags: [singleFlag(textFlag("member", "", "query only the member with this name or ID"))],
     run: async (context, args, flags) => {
       if (args.length > 0) throw badArgs("repair log takes no arguments");
-      const { format } = context;
-      if (format !== "simple" && format !== "json") {
-        throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
-      }
+      const format = context.requireFormat("simple", "json");
       const client = await context.client();
       const { members } = await listByFirst(client, PAGE_MS_MAX);
       const wanted = flags.text("member");

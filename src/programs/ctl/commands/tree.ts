@@ -1,5 +1,5 @@
 /** `tree`: shows the keys as a tree, with counts and sizes. */
-import { badArgs, CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
+import { badArgs, countFlag, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { keyReaderOf } from "#key-view";
 import { writeTree } from "../keys/tree.ts";
@@ -31,9 +31,7 @@ export const tree: Command = {
     if (args.length > 1) throw badArgs("tree takes at most one prefix");
     if (depth < 1) throw badArgs("--depth must be at least 1");
     if (separator.length === 0) throw badArgs("--separator must not be empty");
-    if (context.format !== "simple") {
-      throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
-    }
+    context.requireFormat("simple");
     const reader = keyReaderOf(await context.client(), context.timeoutMs);
     await writeTree(
       reader,

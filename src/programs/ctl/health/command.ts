@@ -3,7 +3,7 @@
  * members and each problem with what to do about it.
  */
 import { allowsColors, CLEAR_SCREEN, mapStrings, printable, printableLines } from "#base";
-import { CliError, CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
+import { CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import { assess, type Assessment, type ClusterPoll } from "#verdict";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -40,7 +40,7 @@ export const health: Command = {
   ],
   flags: FLAGS,
   run: async (context, _, flags) => {
-    const format = formatOf(context);
+    const format = context.requireFormat("simple", "json");
     const timeoutMs = flags.durationMs("timeout");
     // If gRPC gave up before HTTP, a slow member would be healthy and leaderless in one report.
     const client = await context.client(
@@ -61,14 +61,8 @@ export const health: Command = {
 /** The assessment as it is printed. JSON has escapes of its own. */
 function assessFor(context: Context, poll: ClusterPoll): Assessment {
   const found = withTargets(assess(poll, context.minor), context);
-  if (formatOf(context) === "json") return found;
+  if (context.requireFormat("simple", "json") === "json") return found;
   return { ...mapStrings(found, printable), lines: found.lines.map(printableLines) };
-}
-
-function formatOf(context: Context): "simple" | "json" {
-  const { format } = context;
-  if (format === "simple" || format === "json") return format;
-  throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
 }
 
 async function checkOrExit(
@@ -82,7 +76,7 @@ async function checkOrExit(
     const failures = (error instanceof AggregateError ? error.errors : [error]) as Error[];
     const waiting = await Promise.all(endpoints.map((url) => waitingMembers(reader, [url])));
     const errors = failureLines(failures, waiting);
-    if (formatOf(context) === "json") {
+    if (context.requireFormat("simple", "json") === "json") {
       const json = JSON.stringify({ verdict: "unknown", isHealthy: false, errors });
       context.out(`${printable(json)}\n`);
     } else context.out("cluster may be unhealthy: failed to list members\n");
@@ -116,7 +110,7 @@ async function watch(
   reader: ClusterReader,
   first: Seen,
 ): Promise<void> {
-  const isLive = context.io.isTerminal && formatOf(context) === "simple";
+  const isLive = context.io.isTerminal && context.requireFormat("simple", "json") === "simple";
   const pauseMs = flags.durationMs("interval");
   let seen = first;
   let hasFailed = false;
@@ -131,7 +125,8 @@ async function watch(
       if (now === undefined || stop.signal.aborted) continue;
       hasFailed = false;
       if (isLive) context.out(CLEAR_SCREEN + redrawn(context, flags, now));
-      else if (formatOf(context) === "json") context.out(printableLines(healthJson(now.found)));
+      else if (context.requireFormat("simple", "json") === "json")
+        context.out(printableLines(healthJson(now.found)));
       else context.out(changes(seen.found, now.found, new Date().toISOString()));
       seen = now;
     }

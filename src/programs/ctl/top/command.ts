@@ -1,6 +1,6 @@
 /** `top`: a live view of the cluster's activity. */
 import { CLEAR_SCREEN, errorText } from "#base";
-import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
+import { badArgs, durationFlag, type Flags, switchFlag, textFlag } from "#cli";
 import type { ClusterPoll } from "#verdict";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -51,9 +51,7 @@ export const top: Command = {
     if (by !== "member") throw badArgs("--by must be member, client or prefix");
     const given = LOAD_FLAGS.find(({ name }) => flags.isGiven(name));
     if (given !== undefined) throw badArgs(`--${given.name} needs --by client or --by prefix`);
-    if (context.format !== "simple") {
-      throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
-    }
+    context.requireFormat("simple");
     const client = await context.client();
     const reader = clusterReaderOf(context, client, POLL_TIMEOUT_MS);
     await show(context, flags, () => takeSample(reader, client.endpoints));

@@ -29,10 +29,8 @@ export const LOAD_FLAGS = [
 
 export async function showLoad(context: Context, flags: Flags, by: LoadView["by"]): Promise<void> {
   const view = viewOf(flags, by);
-  const { format, io } = context;
-  if (format !== "simple" && format !== "json") {
-    throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
-  }
+  const { io } = context;
+  const format = context.requireFormat("simple", "json");
   const client = await context.client();
   const reader = clusterReaderOf(context, client, POLL_TIMEOUT_MS);
   const poll = (asked: LoadView): Promise<ClusterLoad> => pollLoad(reader, client.endpoints, asked);

@@ -1,6 +1,5 @@
 /** What `undo` prints: text for people, or with `-w json` one object per line. */
 import { bytesFromLatin1, shellWord } from "#base";
-import { CliError, Exit } from "#cli";
 import { shown } from "#key-view";
 import { SKIP_REASONS, type SkipReason, type Step, Tally } from "#undo";
 import type { Context } from "../context.ts";
@@ -30,10 +29,7 @@ export class Report {
   readonly #isJson: boolean;
 
   constructor(context: Context) {
-    const { format } = context;
-    if (format !== "simple" && format !== "json") {
-      throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
-    }
+    const format = context.requireFormat("simple", "json");
     this.#context = context;
     this.#isJson = format === "json";
   }
