@@ -28,7 +28,7 @@ export async function openClient(
   const tls = overrides.tls ?? tlsOf(flags, endpoints);
   // Report an unusable secret file as such, and not as a failure to connect.
   await tls?.credentials?.();
-  const user = await userOf(flags, io);
+  const user = await userOf(io, flags.text("user"), flags.text("password"));
   if (user !== undefined) warnOfCarriageReturn(user.password, io);
   const token = flags.text("auth-jwt-token");
   const orDefault = (count: number): number | undefined => (count > 0 ? count : undefined);
@@ -142,9 +142,7 @@ function readFile(path: string): Buffer {
   }
 }
 
-async function userOf(flags: Flags, io: CliIo) {
-  const given = flags.text("user");
-  const password = flags.text("password");
+export async function userOf(io: CliIo, given: string, password = "") {
   if (given === "") return undefined;
   if (password !== "") return { name: given, password };
   const colon = given.indexOf(":");

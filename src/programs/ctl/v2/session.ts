@@ -10,7 +10,7 @@ import {
 import type { Context } from "../context.ts";
 import { CliExit, type Flags } from "#cli";
 import { goDialText } from "#cli/http-get";
-import { readPem, secretCredentials } from "#cli/open-client";
+import { readPem, secretCredentials, userOf } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 const SECRET_ENDPOINT_DEFAULT = "https://127.0.0.1:2379";
@@ -38,7 +38,7 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
     const name = flag.toUpperCase().replaceAll("-", "_");
     return flags.text(flag) || (io.env[`ETCDCTL_${name}`] ?? "");
   };
-  const user = await userOf(context, given("username"));
+  const user = await userOf(context.io, given("username"));
   const tls = tlsOf({
     secret: given("cluster-secret-file"),
     secretUser: user === undefined ? "root" : "",
@@ -85,16 +85,6 @@ function tlsOf(names: {
   const files = { ca: read(ca), cert: read(cert), key: read(key) };
   const credentials = secret === "" ? undefined : secretCredentials(secret, secretUser, files);
   return { ...files, credentials, insecureSkipVerify };
-}
-
-async function userOf(
-  { io }: Context,
-  text: string,
-): Promise<{ readonly name: string; readonly password: string } | undefined> {
-  if (text === "") return undefined;
-  const colon = text.indexOf(":");
-  if (colon !== -1) return { name: text.slice(0, colon), password: text.slice(colon + 1) };
-  return { name: text, password: await io.readPassword("Password: ") };
 }
 
 /** Every endpoint failed. `reasons` holds their errors, in order. */
