@@ -85,7 +85,6 @@ test("ByteReader: reads fixed-width values and rejects truncated ones", () => {
   refuses("010203", (from) => from.fixed32(), "value is cut off");
   assert.equal(reader("01000000").fixed32(), 1);
   assert.equal(reader("00000001").fixed32Be(), 1);
-  assert.equal(reader("0100000000000000").fixed64(), 1n);
   assert.equal(reader("ffffffffffffffff").fixed64Be(), 2n ** 64n - 1n);
 });
 

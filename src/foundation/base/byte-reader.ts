@@ -10,7 +10,7 @@
  *         varint, one beyond 64 bits, a field number of 0 or beyond 2^29 - 1).
  */
 import { MalformedError } from "./malformed.ts";
-import { fromHalves, readUint64Be, readUint64Le } from "./uint64.ts";
+import { fromHalves, readUint64Be } from "./uint64.ts";
 
 /** How deep unknown groups may nest in each other. */
 const GROUP_DEPTH_MAX = 64;
@@ -198,11 +198,6 @@ export class ByteReader {
   fixed32Be(): number {
     const pos = this.#take(4);
     return this.buffer.readUInt32BE(pos);
-  }
-
-  fixed64(): bigint {
-    const pos = this.#take(8);
-    return readUint64Le(this.buffer, pos);
   }
 
   fixed64Be(): bigint {

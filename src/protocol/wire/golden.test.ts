@@ -5,13 +5,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MalformedError } from "#base";
+import { decodeHardState } from "../../../test/support/fixtures/wire-decoders.ts";
 import { decodeRaftRequest, encodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { marshal } from "./marshal.ts";
 import type { RaftOperation } from "./operations.ts";
 import {
   decodeConfChange,
   decodeEntry,
-  decodeHardState,
   encodeConfChange,
   encodeEntry,
   encodeHardState,

@@ -95,12 +95,6 @@ export function readHeaderRevision(reader: ByteReader, revision: number): number
   return found;
 }
 
-export function decodeHeader(bytes: Buffer, lo = 0, hi = bytes.length): ResponseHeader {
-  const header = emptyHeader();
-  readHeader(new ByteReader(bytes, lo, hi), header);
-  return header;
-}
-
 /** The header of any response message (its field 1). */
 export function decodeHeaderOf(response: Buffer): ResponseHeader {
   const reader = new ByteReader(response);

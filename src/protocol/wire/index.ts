@@ -5,7 +5,6 @@ export * from "./cold-schemas.ts";
 export { ResponseHeaderSchema } from "./header-schema.ts";
 export { type Fields, message, type MessageShape, type Schema } from "./schema.ts";
 export {
-  decodeHeader,
   decodeHeaderOf,
   encodeHeader,
   encodeHeaderField,
@@ -76,10 +75,8 @@ export {
   decodeConfChangeV2,
   decodeConfState,
   decodeEntry,
-  decodeHardState,
   decodeRaftMessage,
   decodeSnapshot,
-  decodeSnapshotMetadata,
   emptyConfState,
   emptyRaftMessage,
   encodeConfChange,

@@ -71,19 +71,6 @@ export function encodeHardState(writer: ByteWriter, state: HardState): void {
   writer.uint(state.commit);
 }
 
-export function decodeHardState(bytes: Buffer, lo = 0, hi = bytes.length): HardState {
-  const reader = new ByteReader(bytes, lo, hi);
-  const state: HardState = { term: 0, vote: 0n, commit: 0 };
-  while (reader.pos < reader.end) {
-    const tag = reader.tag();
-    if (tag === 8) state.term = reader.uint();
-    else if (tag === 16) state.vote = reader.bigUint();
-    else if (tag === 24) state.commit = reader.uint();
-    else reader.skip(tag);
-  }
-  return state;
-}
-
 /* ConfState */
 
 export function encodeConfState(writer: ByteWriter, state: ConfState): void {
@@ -213,17 +200,11 @@ export function encodeSnapshotMetadata(writer: ByteWriter, metadata: SnapshotMet
   writer.uint(metadata.term);
 }
 
-export function decodeSnapshotMetadata(bytes: Buffer, lo = 0, hi = bytes.length): SnapshotMetadata {
-  const metadata = emptySnapshotMetadata();
-  readSnapshotMetadata(new ByteReader(bytes, lo, hi), metadata);
-  return metadata;
-}
-
-function emptySnapshotMetadata(): SnapshotMetadata {
+export function emptySnapshotMetadata(): SnapshotMetadata {
   return { confState: emptyConfState(), index: 0, term: 0 };
 }
 
-function readSnapshotMetadata(reader: ByteReader, metadata: SnapshotMetadata): void {
+export function readSnapshotMetadata(reader: ByteReader, metadata: SnapshotMetadata): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag === 10) {

@@ -5,6 +5,11 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { type ByteWriter, type Key, latin1FromBytes, MalformedError, type Prng } from "#base";
 import {
+  decodeHardState,
+  decodeHeader,
+  decodeSnapshotMetadata,
+} from "../../support/fixtures/wire-decoders.ts";
+import {
   AlarmMemberSchema,
   AlarmRequestSchema,
   AlarmResponseSchema,
@@ -222,7 +227,7 @@ const kvRows: Row[] = [
   row(ResponseHeaderSchema, {
     make: make.header,
     encode: wire.encodeHeader,
-    decode: wire.decodeHeader,
+    decode: decodeHeader,
     from: headerFrom,
   }),
   row(kvpb.RangeRequestSchema, {
@@ -547,7 +552,7 @@ const raftRows: Row[] = [
       commit: make.uint(prng),
     }),
     encode: wire.encodeHardState,
-    decode: wire.decodeHardState,
+    decode: decodeHardState,
     from: (m) => ({ term: number(m.term), vote: m.vote, commit: number(m.commit) }),
   }),
   row(raftpb.ConfStateSchema, {
@@ -584,7 +589,7 @@ const raftRows: Row[] = [
   row(raftpb.SnapshotMetadataSchema, {
     make: (prng) => make.snapshot(prng).metadata,
     encode: wire.encodeSnapshotMetadata,
-    decode: wire.decodeSnapshotMetadata,
+    decode: decodeSnapshotMetadata,
     from: metadataFrom,
   }),
   row(raftpb.SnapshotSchema, {
