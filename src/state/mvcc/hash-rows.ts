@@ -2,16 +2,12 @@
  * HashKV over rows outside an open store, such as those of a snapshot file (UT-05). Gives the same
  * hash as hash-kv.ts, and builds a temporary index if the rows were ever compacted.
  */
+import type { Row } from "#backend";
 import { indexRecord } from "./restore.ts";
 import { RecordHash } from "./hash-kv.ts";
 import { KeyIndex } from "./key-index.ts";
 import { mainOf } from "./revision.ts";
 import type { HashOutcome } from "./types.ts";
-
-interface Row {
-  readonly key: Buffer;
-  readonly value: Buffer;
-}
 
 export interface RowsToHash {
   /** Reads table `key` from its start, in batches. A batch is valid only until the next is read. */

@@ -1,17 +1,12 @@
 /** Formats Auth service responses. */
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson } from "../print/header.ts";
+import { headerFields, headerJson, type PrintStyle } from "../print/header.ts";
 import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
 import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
 import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "./methods.ts";
 
-interface Style {
-  readonly isHex: boolean;
-  readonly minor: number;
-}
-
 /** The response to a change. `line` is the message for the simple format. */
-export function printDone(answer: Answer, line: string, style: Style): Printable {
+export function printDone(answer: Answer, line: string, style: PrintStyle): Printable {
   return {
     ...encoded(answer, {}),
     simple: () => line,
@@ -33,7 +28,7 @@ export function printUsers(answer: NamesAnswer): Printable {
   };
 }
 
-export function printRoles(answer: NamesAnswer, style: Style): Printable {
+export function printRoles(answer: NamesAnswer, style: PrintStyle): Printable {
   return {
     ...encoded(answer, { roles: answer.names }),
     simple: () => answer.names.map((role) => `${role}\n`).join(""),
@@ -53,7 +48,7 @@ export function printStatus(answer: StatusAnswer): Printable {
 
 const TYPES = ["READ", "WRITE", "READWRITE"];
 
-export function printRole(name: string, answer: RoleAnswer, style: Style): Printable {
+export function printRole(name: string, answer: RoleAnswer, style: PrintStyle): Printable {
   const { permissions } = answer;
   const perm = permissions.map(({ type, key, rangeEnd }) =>
     omitEmpty({ permType: type, key, range_end: rangeEnd }),

@@ -2,9 +2,8 @@
 import type { HashKvResponse, StatusResponse } from "#client";
 import { humanBytes, quote } from "#base";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson } from "./header.ts";
+import { headerFields, headerJson, type PrintStyle } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
-import type { MemberStyle } from "./members.ts";
 import { table } from "#cli";
 
 /** An endpoint as the user typed it, and its response. */
@@ -21,7 +20,7 @@ export interface EndpointHealth {
   readonly error: string;
 }
 
-export function printStatus(found: readonly At<StatusResponse>[], style: MemberStyle): Printable {
+export function printStatus(found: readonly At<StatusResponse>[], style: PrintStyle): Printable {
   const columns = STATUS_COLUMNS.filter((column) => isColumnIn(column, style.minor));
   const rows = (): string[][] => found.map((one) => columns.map((column) => column.cell(one)));
   return {
@@ -39,7 +38,7 @@ export function printStatus(found: readonly At<StatusResponse>[], style: MemberS
   };
 }
 
-export function printHashKv(found: readonly At<HashKvResponse>[], style: MemberStyle): Printable {
+export function printHashKv(found: readonly At<HashKvResponse>[], style: PrintStyle): Printable {
   const hasRevision = style.minor >= 6;
   const rows = (): string[][] =>
     found.map(({ endpoint, answer: { hash, hashRevision } }) => {
@@ -58,7 +57,7 @@ export function printHashKv(found: readonly At<HashKvResponse>[], style: MemberS
 }
 
 /** The command prints the simple format itself, since it uses both stdout and stderr. */
-export function printHealth(found: readonly EndpointHealth[], { minor }: MemberStyle): Printable {
+export function printHealth(found: readonly EndpointHealth[], { minor }: PrintStyle): Printable {
   return {
     simple: () => found.map((one) => healthLine(one)).join(""),
     json: () =>
@@ -173,7 +172,7 @@ function statusJson(answer: StatusResponse, minor: number): GoJson {
   return { ...fields, downgradeInfo: omitEmpty({ enabled, targetVersion }) };
 }
 
-function statusFields({ endpoint, answer }: At<StatusResponse>, style: MemberStyle): string {
+function statusFields({ endpoint, answer }: At<StatusResponse>, style: PrintStyle): string {
   const isNew = style.minor >= 6;
   const since6 = (...rows: string[]): string[] => (isNew ? rows : []);
   return [
@@ -209,7 +208,7 @@ function hashKvJson(answer: HashKvResponse, minor: number): GoJson {
   });
 }
 
-function hashKvFields({ endpoint, answer }: At<HashKvResponse>, style: MemberStyle): string {
+function hashKvFields({ endpoint, answer }: At<HashKvResponse>, style: PrintStyle): string {
   const isNew = style.minor >= 6;
   return (
     headerFields(answer.header, style.isHex && isNew, style.minor) +

@@ -4,6 +4,12 @@ import { DEFAULT_MINOR } from "../compat.ts";
 import { type GoJson, omitEmpty } from "./json.ts";
 import { hex16, quote } from "#base";
 
+export interface PrintStyle {
+  /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
+  readonly minor: number;
+  readonly isHex: boolean;
+}
+
 /** The header's fields. In lease responses etcdctl inlines them at the top level. */
 export function headerJson(header: ResponseHeader): Record<string, GoJson> {
   return omitEmpty({

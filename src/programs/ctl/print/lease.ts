@@ -10,15 +10,10 @@ import type {
 } from "#client";
 import { encodeHeader, encodeLeaseRevokeResponse } from "#wire";
 import type { Printable } from "../context.ts";
-import { areFieldsHex, headerFields, headerJson } from "./header.ts";
+import { areFieldsHex, headerFields, headerJson, type PrintStyle } from "./header.ts";
 import { type GoJson, goJson } from "./json.ts";
 
-interface Style {
-  readonly isHex: boolean;
-  readonly minor: number;
-}
-
-export function printGrant(answer: LeaseGrantResponse, style: Style): Printable {
+export function printGrant(answer: LeaseGrantResponse, style: PrintStyle): Printable {
   const { id, ttlSeconds: ttl } = answer;
   return {
     simple: () => `lease ${hex16(id)} granted with TTL(${ttl}s)\n`,
@@ -27,7 +22,7 @@ export function printGrant(answer: LeaseGrantResponse, style: Style): Printable 
   };
 }
 
-export function printRevoke(id: bigint, { header }: HeaderResponse, style: Style): Printable {
+export function printRevoke(id: bigint, { header }: HeaderResponse, style: PrintStyle): Printable {
   return {
     simple: () => `lease ${hex16(id)} revoked\n`,
     json: () => `${goJson({ header: headerJson(header) })}\n`,
@@ -40,7 +35,7 @@ export function printRevoke(id: bigint, { header }: HeaderResponse, style: Style
   };
 }
 
-export function printKeepAlive(answer: LeaseKeepAliveResponse, style: Style): Printable {
+export function printKeepAlive(answer: LeaseKeepAliveResponse, style: PrintStyle): Printable {
   const { id, ttlSeconds: ttl } = answer;
   return {
     simple: () => `lease ${hex16(id)} keepalived with TTL(${ttl})\n`,
@@ -53,7 +48,7 @@ export function printKeepAlive(answer: LeaseKeepAliveResponse, style: Style): Pr
 export function printTimeToLive(
   answer: LeaseTimeToLiveResponse,
   areKeysAsked: boolean,
-  style: Style,
+  style: PrintStyle,
 ): Printable {
   const { id, ttlSeconds: ttl, grantedTtlSeconds: granted, keys } = answer;
   return {
@@ -80,7 +75,7 @@ function timeToLiveLine(answer: LeaseTimeToLiveResponse, areKeysAsked: boolean):
   return Buffer.concat([Buffer.from(`${line}, attached keys([`), ...joined, Buffer.from("])\n")]);
 }
 
-export function printLeases(answer: LeaseLeasesResponse, style: Style): Printable {
+export function printLeases(answer: LeaseLeasesResponse, style: PrintStyle): Printable {
   const { header, leases } = answer;
   return {
     simple: () => `found ${leases.length} leases\n${leases.map((id) => `${hex16(id)}\n`).join("")}`,
@@ -109,10 +104,10 @@ function wrapped(
   };
 }
 
-function fieldsOf(answer: { header: ResponseHeader; id: bigint }, style: Style): string {
+function fieldsOf(answer: { header: ResponseHeader; id: bigint }, style: PrintStyle): string {
   return headerFields(answer.header, style.isHex, style.minor) + idField(answer.id, style);
 }
 
-function idField(id: bigint, style: Style): string {
+function idField(id: bigint, style: PrintStyle): string {
   return `"ID" : ${areFieldsHex(style) ? hex16(id) : id}\n`;
 }

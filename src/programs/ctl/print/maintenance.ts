@@ -14,9 +14,9 @@ import {
   MoveLeaderResponseSchema,
 } from "#wire";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson } from "./header.ts";
+import { headerFields, headerJson, type PrintStyle } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
-import { type MemberStyle, wireHeader } from "./members.ts";
+import { wireHeader } from "./members.ts";
 
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
@@ -35,7 +35,7 @@ function alarmNumber(kind: AlarmKind): 0 | 1 | 2 {
 export function printAlarms(
   header: ResponseHeader | undefined,
   alarms: readonly MemberAlarm[],
-  { isHex, minor }: MemberStyle,
+  { isHex, minor }: PrintStyle,
 ): Printable {
   const id = ({ memberId }: MemberAlarm): string => {
     return isHex && minor >= 6 ? memberId.toString(16) : String(memberId);

@@ -2,18 +2,12 @@
 import type { ClusterMember, MemberListResponse, ResponseHeader } from "#client";
 import { encodeMessage, MemberAddResponseSchema, MemberListResponseSchema } from "#wire";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson, hexHeaderJson } from "./header.ts";
+import { headerFields, headerJson, hexHeaderJson, type PrintStyle } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import { quote } from "#base";
 import { table } from "#cli";
 
-export interface MemberStyle {
-  /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
-  readonly minor: number;
-  readonly isHex: boolean;
-}
-
-export function printMembers(answer: MemberListResponse, style: MemberStyle): Printable {
+export function printMembers(answer: MemberListResponse, style: PrintStyle): Printable {
   const rows = (): string[][] => answer.members.map((member) => memberRow(member, style.minor));
   return {
     simple: () =>
@@ -31,7 +25,7 @@ export function printMembers(answer: MemberListResponse, style: MemberStyle): Pr
 export function printMemberChange(
   answer: MemberListResponse & { readonly member?: ClusterMember },
   line: string,
-  style: MemberStyle,
+  style: PrintStyle,
 ): Printable {
   const { member } = answer;
   return {
@@ -69,7 +63,7 @@ function memberRow(member: ClusterMember, minor: number): string[] {
 function membersJson(
   { header, members }: MemberListResponse,
   added: ClusterMember | undefined,
-  style: MemberStyle,
+  style: PrintStyle,
 ): string {
   const isHex = isHexIn(style);
   const member = (one: ClusterMember): GoJson => memberJson(one, isHex);
@@ -82,7 +76,7 @@ function membersJson(
 }
 
 /** Since 3.6, --hex also applies to IDs. */
-function isHexIn({ minor, isHex }: MemberStyle): boolean {
+function isHexIn({ minor, isHex }: PrintStyle): boolean {
   return isHex && minor >= 6;
 }
 
@@ -97,7 +91,7 @@ function memberJson(member: ClusterMember, isHex: boolean): Record<string, GoJso
   return isHex ? { ...fields, ID: member.id.toString(16) } : fields;
 }
 
-function memberFields({ header, members }: MemberListResponse, style: MemberStyle): string {
+function memberFields({ header, members }: MemberListResponse, style: PrintStyle): string {
   const isHex = isHexIn(style);
   const blocks = members.map((member) => {
     return (

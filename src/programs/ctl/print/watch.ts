@@ -3,7 +3,14 @@ import { ByteWriter } from "#base";
 import type { KeyValue, ResponseHeader, WatchEvent } from "#client";
 import { encodeWatchResponse } from "#wire";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines } from "./header.ts";
+import {
+  headerFields,
+  headerJson,
+  keyValueFields,
+  keyValueJson,
+  keyValueLines,
+  type PrintStyle,
+} from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import { keyValueProto } from "./kv-proto.ts";
 
@@ -15,12 +22,7 @@ export interface Shown {
   readonly end?: { readonly compactRevision: number; readonly reason: string };
 }
 
-export interface WatchStyle {
-  readonly isHex: boolean;
-  readonly minor: number;
-}
-
-export function printWatch(shown: Shown, style: WatchStyle): Printable {
+export function printWatch(shown: Shown, style: PrintStyle): Printable {
   const { header, events } = shown;
   return {
     simple: () => Buffer.concat(events.flatMap((event) => eventLines(event, style.isHex))),
@@ -45,7 +47,7 @@ function pairsOf({ kv, prevKv }: WatchEvent): KeyValue[] {
   return prevKv === undefined ? [kv] : [prevKv, kv];
 }
 
-function eventFields(event: WatchEvent, style: WatchStyle): string {
+function eventFields(event: WatchEvent, style: PrintStyle): string {
   const { kv, prevKv } = event;
   const before = prevKv === undefined ? "" : keyValueFields("Prev", prevKv, style);
   return `"Type" : ${eventName(event)}\n${before}${keyValueFields("", kv, style)}`;

@@ -2,16 +2,11 @@
 import { humanBytes, quote } from "#base";
 import { columns, table } from "#cli";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson } from "../print/header.ts";
+import { headerFields, headerJson, type PrintStyle } from "../print/header.ts";
 import { goJson, omitEmpty } from "../print/json.ts";
 import type { QuotaRow, QuotasAnswer, Subject } from "./methods.ts";
 
 const HEADER = ["KIND", "NAME", "BYTES", "KEYS", "REQUESTS/S", "MODE", "STATE"];
-
-interface Style {
-  readonly isHex: boolean;
-  readonly minor: number;
-}
 
 export function subjectText({ prefix, user }: Subject): string {
   return user === "" ? `prefix ${quote(prefix)}` : `user ${quote(user)}`;
@@ -36,7 +31,7 @@ export function stateOf(row: QuotaRow): "counting" | "ok" | "full" | "exceeded" 
   return margins.includes(0n) ? "full" : "ok";
 }
 
-function cellsOf(row: QuotaRow, { isHex }: Style): string[] {
+function cellsOf(row: QuotaRow, { isHex }: PrintStyle): string[] {
   const end = [row.warnOnly ? "warn-only" : "enforced", stateOf(row)];
   if (row.user !== "") {
     const rate = usageText(row.requestsPerSecond, row.maxRequestsPerSecond, String);
@@ -82,7 +77,7 @@ function jsonOf(row: QuotaRow) {
   });
 }
 
-export function printQuotas({ header, bytes, quotas }: QuotasAnswer, style: Style): Printable {
+export function printQuotas({ header, bytes, quotas }: QuotasAnswer, style: PrintStyle): Printable {
   const rows = quotas.map((row) => cellsOf(row, style));
   return {
     simple: () => (rows.length === 0 ? "" : columns([HEADER, ...rows])),

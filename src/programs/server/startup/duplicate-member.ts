@@ -4,10 +4,9 @@
  * messages, and peers would mistake them for restarts of one member, detect a disk rollback, and
  * remove it.
  */
-import { DataDirectoryError, formatId } from "#datadir";
+import { DataDirectoryError, formatId, type KnownPeers } from "#datadir";
 import { fetchCluster, fetchIdentity } from "#peer";
 import type { HttpClient } from "#io";
-import type { PeerMember } from "#peer-api";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;
@@ -19,19 +18,12 @@ interface SecondCopyOptions {
   readonly listening: readonly string[];
 }
 
-interface KnownCluster {
-  readonly id: bigint;
-  readonly clusterId: bigint;
-  readonly incarnation?: string | undefined;
-  readonly members: readonly PeerMember[];
-}
-
 /**
  * Probes this member's registered peer URLs before it sends any Raft message. A URL that leads to
  * this process is harmless, since it responds 503 until the member has started.
  */
 export async function refuseRunningMember(
-  known: KnownCluster,
+  known: KnownPeers,
   { dataDirectory, http, listening }: SecondCopyOptions,
 ): Promise<void> {
   const own = known.members.find(({ id }) => id === known.id);
