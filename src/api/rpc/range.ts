@@ -10,12 +10,11 @@ import {
   needsSelection,
   queryOf,
   Selection,
-  withoutValue,
 } from "#apply";
 import { type Wait, WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
-import type { RangeCursor } from "#mvcc";
+import { type RangeCursor, withoutValue } from "#mvcc";
 import {
   decodeRangeRequest,
   type EncodedKeyValue,

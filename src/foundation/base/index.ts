@@ -32,6 +32,7 @@ export { IntervalTree, OPEN_END } from "./interval-tree.ts";
 export { parseJson, parseJsonObject, stringsOf } from "./json.ts";
 export {
   bytesFromLatin1,
+  compareKeys,
   endOfPrefix,
   latin1FromBytes,
   latin1FromText,

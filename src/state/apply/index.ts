@@ -14,7 +14,6 @@ export {
   needsSelection,
   queryOf,
   Selection,
-  withoutValue,
 } from "./selection.ts";
 export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";

@@ -7,18 +7,11 @@
  */
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
-import { LoadedRecord, type RangeQuery, type RecordRef } from "#mvcc";
+import { LoadedRecord, type RangeQuery, type RecordRef, withoutValue } from "#mvcc";
 import { type EncodedKeyValue, type RangeRequest, type RangeResponse, sizeFramedPair } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 import { pointQuery } from "./range.ts";
-import {
-  dropsValues,
-  hasMore,
-  needsSelection,
-  queryOf,
-  Selection,
-  withoutValue,
-} from "./selection.ts";
+import { dropsValues, hasMore, needsSelection, queryOf, Selection } from "./selection.ts";
 
 export interface ResponseSettings {
   readonly bytesMax: number;

@@ -6,19 +6,15 @@
 import { Heap, type Sliced, type WorkBudget } from "#base";
 import type { RangeQuery } from "#mvcc";
 import {
-  decodeKeyValue,
   type EncodedKeyValue,
   keyValueCreateRevision,
   keyValueModRevision,
   keyValueValue,
   keyValueVersion,
-  marshalKeyValue,
   type RangeRequest,
   SortOrder,
   SortTarget,
 } from "#wire";
-
-const EMPTY = Buffer.alloc(0);
 
 /** False if the records of `queryOf` are the response as they come, and need no `Selection`. */
 export function needsSelection(request: RangeRequest): boolean {
@@ -53,12 +49,6 @@ export function hasMore(request: RangeRequest, matching: number): boolean {
 /** Values are read only to sort by them. The response has each record `withoutValue`. */
 export function dropsValues(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget === SortTarget.VALUE;
-}
-
-export function withoutValue(kv: EncodedKeyValue): EncodedKeyValue {
-  const decoded = decodeKeyValue(kv);
-  decoded.value = EMPTY;
-  return marshalKeyValue(decoded);
 }
 
 export function hasRevisionFilter(request: RangeRequest): boolean {

@@ -3,7 +3,7 @@ export {
   checkpointName,
   checkpointNumber,
 } from "./checkpoint.ts";
-export { LoadedRecord, LostRecord } from "./records.ts";
+export { LoadedRecord, LostRecord, withoutValue } from "./records.ts";
 export { hashRows } from "./hash-rows.ts";
 export { openStore, RecordsMissing } from "./restore.ts";
 export type * from "./types.ts";

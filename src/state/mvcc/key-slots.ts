@@ -13,7 +13,7 @@
  * Limits: a released run is reused only for the same size. A long key is stored in LongKeys, and
  *   its run holds the handle (f64) instead of the key.
  */
-import { assert, type ByteWriter, compareShort, type Key, NumberList } from "#base";
+import { assert, type ByteWriter, compareKeys, compareShort, type Key, NumberList } from "#base";
 import { LeaseLists } from "./lease-lists.ts";
 import { cellBytes, LongKeys } from "./long-keys.ts";
 
@@ -153,7 +153,7 @@ export class KeySlots {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
-    if (length === LONG) return order(this.key(slot), key);
+    if (length === LONG) return compareKeys(this.key(slot), key);
     const start = keyStart(slot);
     const end = Math.min(length, key.length);
     for (let index = shared; index < end; index += 1) {
@@ -172,7 +172,8 @@ export class KeySlots {
     if (firstLength === LONG && secondLength === LONG) {
       return this.#longKey(one).compare(this.#longKey(other));
     }
-    if (firstLength === LONG || secondLength === LONG) return order(this.key(one), this.key(other));
+    if (firstLength === LONG || secondLength === LONG)
+      return compareKeys(this.key(one), this.key(other));
     const a = keyStart(one);
     const b = keyStart(other);
     return compareShort(first.bytes, a, a + firstLength, second.bytes, b, b + secondLength);
@@ -366,9 +367,4 @@ function write(key: Key, bytes: Buffer, start: number): void {
   // For short keys, a loop is faster than the native call.
   if (key.length > 64) bytes.latin1Write(key, start, key.length);
   else for (let at = 0; at < key.length; at += 1) bytes[start + at] = key.charCodeAt(at);
-}
-
-function order(one: Key, other: Key): number {
-  if (one === other) return 0;
-  return one < other ? -1 : 1;
 }

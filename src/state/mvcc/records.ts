@@ -92,7 +92,7 @@ export class OldKeyOnlyRecord implements RecordRef {
   }
 
   read(): EncodedKeyValue {
-    return (this.#record ??= keyOnly(this.#stored.read()));
+    return (this.#record ??= withoutValue(this.#stored.read()));
   }
 }
 
@@ -134,10 +134,10 @@ export function keyOnlyRecord(
       lease: index.lease(slot),
     });
   }
-  return keyOnly(readRecord(backend, index.main, index.sub));
+  return withoutValue(readRecord(backend, index.main, index.sub));
 }
 
-function keyOnly(stored: EncodedKeyValue): EncodedKeyValue {
+export function withoutValue(stored: EncodedKeyValue): EncodedKeyValue {
   const record = decodeKeyValue(stored);
   record.value = EMPTY;
   return marshalKeyValue(record);

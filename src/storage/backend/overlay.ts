@@ -5,7 +5,7 @@
  * A batch is an arena of segments, and each operation (operation.ts) is copied in once, on arrival.
  * A commit reads the same bytes, so sealing copies nothing and causes no long pause.
  */
-import { assert, compareShort, copyShort, NumberList } from "#base";
+import { assert, compareKeys, compareShort, copyShort, NumberList } from "#base";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES } from "./operation.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
 import { SEGMENT_BYTES, type Segment, SegmentPool } from "./segment-pool.ts";
@@ -361,8 +361,4 @@ class AppendedCursor implements OverlayCursor {
     const { appended } = this.#batch;
     return this.#at < appended.length ? this.#batch.keyAt(appended.at(this.#at)) : undefined;
   }
-}
-
-export function compareKeys(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
 }

@@ -4,9 +4,8 @@
  * A `StableStorage` stands for the disk and outlives the backend, as a file outlives a process.
  * Writes reach it one batch at a time, when the batch becomes durable.
  */
-import { assert, type Wait } from "#base";
+import { assert, compareKeys, type Wait } from "#base";
 import { BackendFailed, CorruptRecord } from "../../../src/storage/backend/errors.ts";
-import { compareKeys } from "../../../src/storage/backend/overlay.ts";
 import { recordChecksum } from "../../../src/storage/backend/record-checksum.ts";
 import {
   KEY_BYTES_MAX,
