@@ -2,7 +2,7 @@
  * Decodes protobuf without a schema, showing fields by number. A length-delimited field is guessed
  * to be a string if it is printable, else a message if it parses completely, else bytes.
  */
-import { ByteReader, MalformedError } from "#base";
+import { ByteReader, unlessMalformed } from "#base";
 import { readableText } from "./bytes.ts";
 import type { Paint } from "./paint.ts";
 
@@ -53,7 +53,7 @@ function shown(value: Value, paint: Paint, depth: number): string {
 export function readFields(bytes: Buffer): Field[] | undefined {
   const reader = new ByteReader(bytes);
   const fields: Field[] = [];
-  try {
+  return unlessMalformed(() => {
     while (reader.pos < reader.end) {
       const tag = reader.uint();
       const number = Math.floor(tag / 8);
@@ -62,11 +62,8 @@ export function readFields(bytes: Buffer): Field[] | undefined {
       if (value === undefined) return undefined;
       fields.push({ number, value });
     }
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
-  return fields;
+    return fields;
+  });
 }
 
 function readValue(reader: ByteReader, bytes: Buffer, wireType: number): Value | undefined {

@@ -6,7 +6,7 @@ import { fdatasync, rmSync, statSync } from "node:fs";
 import { open, rename, rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { assert, BackgroundSync, errorText } from "#base";
+import { assert, BackgroundSync, closing, errorText } from "#base";
 import { SupervisedThread } from "#thread";
 import { commitRecordOperation } from "./commit-record.ts";
 import {
@@ -271,12 +271,7 @@ async function prepare(preparation: Preparation): Promise<void> {
 }
 
 async function syncPath(path: string): Promise<void> {
-  const file = await open(path, "r");
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await closing(open(path, "r"), (file) => file.sync());
 }
 
 function codeOf(error: unknown, path: string): string {

@@ -16,7 +16,7 @@ import {
   restoreBackups,
   withLocation,
 } from "#backup";
-import { codeOf, errorText } from "#base";
+import { errorText, ignoring } from "#base";
 import {
   discardRestore,
   isRestoreUnfinished,
@@ -110,12 +110,7 @@ async function ownBackups(config: ServerConfig, logger: Logger): Promise<BackupH
 
 /** Whether --initial-restore-from names a file, and not a backup location. */
 export async function isSnapshotFile(from: string): Promise<boolean> {
-  try {
-    return (await stat(from)).isFile();
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return false;
-    throw error;
-  }
+  return (await stat(from).catch(ignoring("ENOENT")))?.isFile() === true;
 }
 
 async function restoreWith(
