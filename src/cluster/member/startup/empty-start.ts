@@ -23,7 +23,8 @@ export interface EmptyMember {
 }
 
 export interface EmptySurvey extends Pick<EmptyMember, "bootstrap"> {
-  readonly reports: readonly PeerReport[];
+  /** The reports of running clusters that have an ID, a peer URL or a name of the flags. */
+  readonly related: readonly PeerReport[];
 }
 
 export type EmptyStart =

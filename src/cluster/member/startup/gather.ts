@@ -15,6 +15,7 @@ import {
   writeCompat,
 } from "#datadir";
 import { EventLog } from "#integrity";
+import type { PeerReport } from "#peer-api";
 import { MaintenancePacer } from "#scheduler";
 import { WalCorrupt, walExists } from "#wal";
 import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";
@@ -32,6 +33,8 @@ import {
   type LostWalFacts,
   type ReadableFacts,
 } from "./start-decision.ts";
+
+const NO_SURVEY: EmptySurvey = { related: [], bootstrap: undefined };
 
 /** The facts, with the open store and the WAL that they were read from. */
 export interface Gathered extends ReadableFacts {
@@ -78,7 +81,7 @@ export async function gather(
   opening: Opening,
   isWalNew: boolean,
 ): Promise<Gathered | LostWalFacts> {
-  const { disk, paths, name, discovery, clock } = opening;
+  const { disk, paths, name, discovery, surveyEmpty, clock } = opening;
   const recordedLoss = await knownLoss(disk, paths);
   let recovery: Recovery | undefined;
   try {
@@ -88,11 +91,13 @@ export async function gather(
     // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
     recovery = await withStore(opening);
     const found = await readDiskFacts(recovery);
-    const log =
-      incarnationToJoin(found) === undefined ? await readLogOf(recovery, found) : undefined;
-    const survey = await askPeers(recovery, found);
+    const isChanging = incarnationToJoin(found) !== undefined;
+    const log = isChanging ? undefined : await readLogOf(recovery, found);
+    const reports = isChanging || found.isForced ? await askPeers(recovery, found) : [];
+    const isEmpty = !isChanging && !found.hasWal && found.rejoin === undefined;
+    const survey = isEmpty && surveyEmpty ? await surveyEmpty() : NO_SURVEY;
     const self = { name, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
-    return { kind: "readable", ...found, ...survey, ...self, recovery, log };
+    return { kind: "readable", ...found, ...survey, ...self, reports, recovery, log };
   } catch (cause) {
     await recovery?.local.close(true);
     // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
@@ -175,24 +180,11 @@ export function readLog(recovery: Recovery): Promise<RaftLogFound> {
   return readRaftLog({ disk, walDirectory: paths.wal, applied, catchUpEntries, logger });
 }
 
-async function askPeers(recovery: Recovery, found: DiskFacts): Promise<EmptySurvey> {
-  const { discovery, surveyEmpty, clock, timers, settings } = recovery;
-  const { knownMembers, known, hasWal, rejoin } = found;
-  const isChanging = incarnationToJoin(found) !== undefined;
-  const none = { reports: [], bootstrap: undefined };
-  const isEmpty = !hasWal && rejoin === undefined && !isChanging;
-  const survey = isEmpty && surveyEmpty !== undefined ? await surveyEmpty() : none;
-  if (discovery === undefined || !(found.isForced || isChanging)) return survey;
-  const asking = {
-    ...settings,
-    clusterId: known?.clusterId,
-    knownMembers,
-    discovery,
-    clock,
-    timers,
-  };
-  const reports = found.isForced
-    ? await surveyBeforeForce(asking)
-    : await discover(discovery, peerUrlsOf(knownMembers));
-  return { ...survey, reports };
+async function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
+  const { discovery, settings } = recovery;
+  const { knownMembers, known, isForced } = found;
+  if (discovery === undefined) return [];
+  if (!isForced) return discover(discovery, peerUrlsOf(knownMembers));
+  const cluster = { clusterId: known?.clusterId, knownMembers };
+  return surveyBeforeForce({ ...recovery, ...settings, ...cluster, discovery });
 }

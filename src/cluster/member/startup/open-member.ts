@@ -84,7 +84,7 @@ async function act(
     case "rejoin":
       return create(facts, decision.force, { kind: "join", ...decision.rejoin });
     case "empty": {
-      const mode = await opening.startMode(decision.how, facts.reports);
+      const mode = await opening.startMode(decision.how, facts.related);
       return mode.kind === "version-adopted" ? mode : create(facts, decision.force, mode);
     }
   }

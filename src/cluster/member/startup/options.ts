@@ -21,7 +21,7 @@ export interface OpenMemberOptions
   /** How an empty member carries out the decision. Rejects if that is a refusal. */
   readonly startMode: (
     decided: EmptyStart,
-    reports: readonly PeerReport[],
+    related: readonly PeerReport[],
   ) => Promise<StartMode | { readonly kind: "version-adopted" }>;
   readonly clusterToken: string;
   /** The cluster incarnation to join. Data of any other incarnation is moved aside. */

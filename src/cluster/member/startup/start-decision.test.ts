@@ -29,6 +29,7 @@ const EMPTY = {
   appliedIndex: 0,
   lineage: EMPTY_LINEAGE,
   reports: [],
+  related: [],
 };
 const RAN = { hasWal: true, appliedIndex: 7, own: "a", known };
 const WANTS = { wanted: "b", reports: [leader] };
@@ -37,9 +38,10 @@ const FORCED = { ...RAN, isForced: true };
 const LOST = { kind: "wal-lost", cause: new Error("corrupt"), known, mayReplace: true };
 const CHANGE = "change-incarnation incarnation-a";
 
-const CASES = [
+const CASES: [string, object, string][] = [
   ["an empty directory", {}, "empty configured"],
-  ["an empty directory that a cluster lists", { reports: [leader] }, "empty join"],
+  ["an empty directory that a cluster lists", { related: [leader] }, "empty join"],
+  ["an empty directory beside an unrelated cluster", { reports: [leader] }, "empty configured"],
   ["a WAL and a store", RAN, "resume"],
   ["a WAL and an empty store", { ...RAN, appliedIndex: 0 }, "resume"],
   ["a lost WAL", LOST, "replace-wal"],

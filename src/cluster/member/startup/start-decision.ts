@@ -4,7 +4,7 @@
  */
 import { DataDirectoryError, type KnownPeers, type Rejoin } from "#datadir";
 import type { Lineage, Permit } from "#lineage";
-import type { PeerMember } from "#peer-api";
+import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
 import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
@@ -41,12 +41,13 @@ export interface DiskFacts {
   readonly isForced: boolean;
 }
 
-/** `reports` is empty for an ordinary restart, which asks no peer. */
 export interface ReadableFacts extends DiskFacts, EmptySurvey {
   readonly kind: "readable";
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly wallMs: number;
+  /** Peers are asked only for --force-new-cluster and --join-incarnation. */
+  readonly reports: readonly PeerReport[];
 }
 
 export type StartDecision =
@@ -82,7 +83,7 @@ export function decideStart(facts: LostWalFacts | ReadableFacts): StartDecision 
   }
   if (facts.hasWal) return { kind: "resume", force };
   if (rejoin !== undefined) return { kind: "rejoin", force, rejoin };
-  return { kind: "empty", force, how: decideEmptyStart(reports, facts) };
+  return { kind: "empty", force, how: decideEmptyStart(facts.related, facts) };
 }
 
 /** The value of --join-incarnation, unless the member has that incarnation or is joining it. */

@@ -89,7 +89,7 @@ async function begin(
     resolve: async (host) => (host === "c.example" ? "10.0.0.3" : Promise.reject(new Error(host))),
     logger,
   };
-  const { reports, bootstrap } = await surveyEmpty(parts);
+  const { related: reports, bootstrap } = await surveyEmpty(parts);
   return startModeOf(parts, decideEmptyStart(reports, { peerUrls: [C], bootstrap }), reports);
 }
 

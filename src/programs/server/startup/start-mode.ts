@@ -94,7 +94,7 @@ export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
       members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
       (!isNew && members.some(({ name }) => name === config.name)),
   );
-  return { reports: related, bootstrap };
+  return { related, bootstrap };
 }
 
 /** Carries out the decision for an empty member. Rejects with ConfigError. */

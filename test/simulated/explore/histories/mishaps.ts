@@ -69,7 +69,7 @@ function emptyStarts({ first, world }: Situation): Move[] {
         const reports = peers.map((peer) => peerReport(sightOf(peers), peer));
         const bootstraps = (host: Holder): boolean => {
           const bootstrap = { clusterId: idOf(cluster.id), id: idOf(host.data.id), tokenId: TOKEN };
-          const start = startOf(emptied(host), { reports, bootstrap });
+          const start = startOf(emptied(host), { related: reports, bootstrap });
           return start.kind === "empty" && start.how.kind === "configured";
         };
         if (!wiped.every(bootstraps)) return [];

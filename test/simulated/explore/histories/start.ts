@@ -25,6 +25,7 @@ export function startOf({ name, data }: Host, given: Partial<ReadableFacts>): St
     own: data?.log.cluster.incarnation,
     lineage: data ? lineageOf(data.log) : EMPTY_LINEAGE,
     ...{ rejoin: undefined, wanted: undefined, isForced: false, reports: [], bootstrap: undefined },
+    related: [],
     ...given,
   });
 }
