@@ -213,7 +213,7 @@ async function unlessAddedAgain(
   return await outcome;
 }
 
-/** Refuses to start a clone, except with --force-new-cluster, which contacts no old peer. */
+/** Refuses to start a clone, except with --force-new-cluster, whose member leaves its old peers. */
 async function refuseClone(
   config: ServerConfig,
   { http, urls: listening }: PeerPorts,
