@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { chownSync, cpSync, existsSync, readdirSync, renameSync, statSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { openStoreReadOnly } from "#backend";
 import { closing } from "#base";
@@ -93,6 +94,15 @@ test("recover: makes a single-member cluster with the whole log, new IDs and a b
   assert.deepEqual({ ...kept.log, lastWriteMs: 0 }, { ...before.log, lastWriteMs: 0 });
   assert.deepEqual({ ...kept.store, sizeBytes: 0 }, { ...before.store, sizeBytes: 0 });
   await openDataDirectory(hostDisk, place.directory);
+});
+
+test("recover: keeps the etcd version, and the revocations of the lost hosts", async (t) => {
+  const place = { directory: temporary(t), walDirectory: undefined };
+  await makeMember(place.directory, { puts: PUTS });
+  const { compat, revocations } = pathsOf(place.directory);
+  for (const path of [compat, revocations]) await writeFile(path, path);
+  await recoverAt(place);
+  for (const path of [compat, revocations]) assert.equal(await readFile(path, "utf8"), path);
 });
 
 test("recover: a separate WAL directory is replaced, and the old one is kept", async (t) => {

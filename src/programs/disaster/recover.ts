@@ -25,7 +25,6 @@ import {
 } from "#backend";
 import {
   bumpRevision,
-  copyCompat,
   type DataDirectory,
   deriveClusterId,
   deriveMemberId,
@@ -38,9 +37,11 @@ import {
   type RecoveryPaths,
   recoveryPaths,
   Replay,
+  readWhole,
   recordFormat,
   ancestorsIn,
   writeAncestors,
+  writeWhole,
 } from "#datadir";
 import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
 import { type Permit, withDecision, writeLineage } from "#lineage";
@@ -134,7 +135,10 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const paths = await openDataDirectory(disk, draft, plan.wal?.draft ?? innerLog);
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
-  await copyCompat(disk, survivor.directory, draft);
+  for (const kept of ["compat", "revocations"] as const) {
+    const bytes = await readWhole(disk, own[kept]);
+    if (bytes !== undefined) await writeWhole(disk, paths[kept], bytes);
+  }
   // An interrupted snapshot install leaves two stores. The WAL determines which is valid.
   const openBackend = (directory: string) => openLmdbBackend({ directory });
   const openReadOnly = openStoreReadOnly;

@@ -71,7 +71,7 @@ export { changeMembers, Replay, requestOf } from "./replay.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
 export { WriteCheck } from "./write-check.ts";
 export { writeChunks } from "./write-chunks.ts";
-export { copyCompat, settleCompat, writeCompat } from "./etcd/compat-file.ts";
+export { settleCompat, writeCompat } from "./etcd/compat-file.ts";
 export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";
 export { type EtcdState, inspectEtcd, minorOf } from "./etcd/inspect.ts";

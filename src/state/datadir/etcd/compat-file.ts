@@ -17,12 +17,6 @@ export function writeCompat(disk: Disk, root: string, minorVersion: number): Pro
   return writeWhole(disk, pathsOf(root).compat, encodeCompat(minorVersion));
 }
 
-/** Copies the compat file, if there is one, from data directory `from` to `to`. */
-export async function copyCompat(disk: Disk, from: string, to: string): Promise<void> {
-  const bytes = await readWhole(disk, pathsOf(from).compat);
-  if (bytes !== undefined) await writeWhole(disk, pathsOf(to).compat, bytes);
-}
-
 /**
  * The etcd minor version to run as; undefined if the member was not imported. A `given` version is
  * persisted, because the cluster version may rise to it and does not go back down by itself.
