@@ -1,4 +1,5 @@
 /** Flags for one member's identity, storage, listeners and request limits. */
+import { TXN_OPS_MAX } from "#base";
 import type { FlagSpecs } from "./spec.ts";
 
 export const MEMBER_FLAGS = {
@@ -122,7 +123,7 @@ export const MEMBER_FLAGS = {
   "max-txn-ops": {
     kind: "uint",
     agreement: "value",
-    default: "128",
+    default: String(TXN_OPS_MAX),
     help: "Maximum number of operations in one transaction.",
   },
   "max-request-bytes": {
