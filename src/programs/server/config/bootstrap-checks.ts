@@ -14,10 +14,10 @@ type Wanted = Pick<
   "name" | "advertisePeerUrls" | "initialCluster" | "initialClusterState"
 >;
 
-/** Whether the data directory holds a member: Holdfast's, etcd's, or one being renamed. */
+/** Whether the directory holds a member: Holdfast's, etcd's, or one being renamed or rejoining. */
 export function isBootstrapped(dataDirectory: string): boolean {
-  const { format, etcdStore, journal, oldRecovery } = pathsOf(dataDirectory);
-  return [format, etcdStore, journal, oldRecovery].some((path) => existsSync(path));
+  const { format, etcdStore, journal, oldRecovery, rejoin } = pathsOf(dataDirectory);
+  return [format, etcdStore, journal, oldRecovery, rejoin].some((path) => existsSync(path));
 }
 
 /**

@@ -121,3 +121,11 @@ test("restoreInitially: a snapshot file → it is restored once, and a damaged o
   truncateSync(file, statSync(file).size - 32);
   await assert.rejects(start(`${root}/other`, file), /checksum|hash/);
 });
+
+test("restoreInitially: a member that crashed after moving its data aside → rejoins, and restores nothing", async (t) => {
+  const [data, location] = [temporary(t), temporary(t)];
+  await backUp(location);
+  writeFileSync(join(data, "rejoin.json"), "");
+  assert.deepEqual(await start(data, location), []);
+  assert.deepEqual(readdirSync(data), ["rejoin.json"]);
+});
