@@ -36,8 +36,6 @@ export class Progress {
   readonly inflights: Inflights;
   /** Set while sending waits for an answer; any answer or heartbeat response clears it. */
   isFlowPaused = false;
-  /** The driver has postponed appends to this member (`Raft.defer`). */
-  isDeferred = false;
   #match = 0;
   #next: number;
 
@@ -74,7 +72,6 @@ export class Progress {
   #enter(state: ProgressState): void {
     this.state = state;
     this.isFlowPaused = false;
-    this.isDeferred = false;
     this.pendingSnapshot = 0;
     this.inflights.reset();
   }

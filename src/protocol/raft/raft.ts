@@ -687,14 +687,8 @@ export class Raft {
   #broadcastAppend(): void {
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
-      if (id !== this.id && !progress.isDeferred) this.#sendAppend(id, progress);
+      if (id !== this.id) this.#sendAppend(id, progress);
     }
-  }
-
-  /** Holds back new entries and commit indexes until `resumeSending`. Responses still go out. */
-  defer(id: bigint): void {
-    const progress = this.tracker.progress(id);
-    if (progress?.state === "replicate") progress.isDeferred = true;
   }
 
   /** Sends the commit index to members that have not been told that `index` is committed. */
@@ -703,7 +697,7 @@ export class Raft {
     if (this.role !== "leader") return;
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
-      if (id === this.id || progress.isDeferred) continue;
+      if (id === this.id) continue;
       if (progress.canRaiseCommit(index)) this.#sendAppend(id, progress);
     }
   }
@@ -801,7 +795,7 @@ export class Raft {
     }
     if (from === this.id) return "ok";
     // Fill the inflight window.
-    while (!progress.isDeferred && this.#trySendAppend(from, progress, false)) {
+    while (this.#trySendAppend(from, progress, false)) {
       // Each message advances `next` or pauses the flow.
     }
     if (from === this.leadTransferee && progress.match === this.log.lastIndex()) {
@@ -850,11 +844,10 @@ export class Raft {
     this.#answerConfirmedReads();
   }
 
-  /** Resumes appends after `defer`, or once entries that were `pending` in storage are loaded. */
+  /** Resumes appends once entries that were `pending` in storage are loaded. */
   resumeSending(to: bigint): void {
     const progress = this.tracker.progress(to);
     if (this.role !== "leader" || to === this.id || progress === undefined) return;
-    progress.isDeferred = false;
     while (this.#trySendAppend(to, progress, false)) {
       // Send until the inflight window is full.
     }

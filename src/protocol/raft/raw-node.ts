@@ -190,12 +190,7 @@ export class RawNode {
     this.raft.tellCommitAgain(index);
   }
 
-  /** A member gets no new entries, and is told of no commit, until `resumeSending`. */
-  defer(id: bigint): void {
-    this.raft.defer(id);
-  }
-
-  /** Resumes appends after `defer`, or once entries that were `pending` in storage are loaded. */
+  /** Resumes appends once entries that were `pending` in storage are loaded. */
   resumeSending(id: bigint): void {
     this.raft.resumeSending(id);
   }

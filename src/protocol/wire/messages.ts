@@ -345,8 +345,6 @@ export interface Message {
   digest: StateDigest | undefined;
   /** Restart counters and log positions that reveal disk rollbacks, encoded by peer-note.ts. */
   note: Buffer | undefined;
-  /** No client is watching or reading at the sending follower (docs/design/replication.md). */
-  isUnread: boolean;
   /** The members that the sending follower has no connection to, while priorities differ. */
   disconnected: readonly bigint[] | undefined;
   /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */

@@ -250,8 +250,7 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /* Message */
 
-/** Field 2004 of raftpb.Message, a varint that etcd ignores. */
-const UNREAD_TAG = 2004 << 3;
+// Field 2004 of raftpb.Message is reserved: releases up to 0.5.0 send it.
 /** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;
 /** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */
@@ -276,7 +275,6 @@ export function emptyRaftMessage(): Message {
     vote: 0n,
     digest: undefined,
     note: undefined,
-    isUnread: false,
     disconnected: undefined,
     incarnation: undefined,
     history: undefined,
@@ -322,10 +320,6 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
     writer.uint(PEER_NOTE_TAG);
     writer.uint(message.note.length);
     writer.raw(message.note);
-  }
-  if (message.isUnread) {
-    writer.uint(UNREAD_TAG);
-    writer.bool(true);
   }
   if (message.incarnation !== undefined) {
     writer.uint(INCARNATION_TAG);
@@ -411,9 +405,6 @@ function readAddedField(reader: ByteReader, tag: number, message: Message): void
   switch (tag) {
     case STATE_DIGEST_TAG:
       message.digest = readStateDigest(reader);
-      return;
-    case UNREAD_TAG:
-      message.isUnread = reader.bool();
       return;
     case INCARNATION_TAG:
       message.incarnation = reader.utf8();

@@ -45,7 +45,7 @@ test("encodeRaftMessage: a state digest round-trips, and stays absent if none wa
 
 test("decodeRaftMessage: skips a digest field of the wrong size and reads on", () => {
   const field = Buffer.from([0x9a, 0x7d, 3, 1, 2, 3]);
-  const rest = { ...emptyRaftMessage(), to: 1n, from: 2n, isUnread: true };
+  const rest = { ...emptyRaftMessage(), to: 1n, from: 2n, incarnation: "a" };
   const bytes = Buffer.concat([field, marshal(encodeRaftMessage, rest)]);
   assert.deepEqual(decodeRaftMessage(bytes), rest);
 });

@@ -123,10 +123,6 @@ class Hub implements WatchHub, StreamHost {
     return stream;
   }
 
-  get hasWatchers(): boolean {
-    return this.#watchers > 0;
-  }
-
   get stats(): WatchStats {
     let slowWatchers = 0;
     for (const stream of this.#streams) slowWatchers += stream.behind.length;

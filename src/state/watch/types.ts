@@ -129,5 +129,4 @@ export interface WatchHub {
   /** `progressJitterMs` delays the stream's progress notifications, to spread the load (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
-  readonly hasWatchers: boolean;
 }

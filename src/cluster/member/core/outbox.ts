@@ -7,15 +7,13 @@ import type { LeaderChoice } from "./feature.ts";
 import { isAnswerToLeader, type Outbox } from "./replication/ready-loop.ts";
 
 export function openOutbox(core: Core, choice: Pick<LeaderChoice, "disconnected">): Outbox {
-  const { network, repair, consistency, snapshots, watch, reads } = core;
+  const { network, repair, consistency, snapshots } = core;
   const fence = new FeatureFence(core);
   return {
     send(message: Message): void {
       if (!fence.allows(message) || !repair.sends(message)) return;
       if (isAnswerToLeader(message.type)) {
         message.digest = consistency.report(message.type);
-        // The leader does not delay its appends to a member on which clients watch or read.
-        message.isUnread = !watch.hub.hasWatchers && !reads.isRecent;
         message.disconnected = choice.disconnected;
       }
       network.send(message);

@@ -180,7 +180,6 @@ export class Runner {
     core.repair.tick(nowMs, this.loop);
     for (const feature of this.#features) feature.tick?.(nowMs);
     core.watch.hub.tick(nowMs);
-    core.reads.tick(nowMs);
     core.scheduler.tick(nowMs);
     core.obsoleteEntries.tick(nowMs);
     if (core.lifecycle.isPublished) core.negotiation.tick(nowMs, this.#attributes);

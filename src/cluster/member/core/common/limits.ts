@@ -78,10 +78,6 @@ export const CLOSE_WAIT_MS = 2_000;
 export const OLD_STORE_KEPT_MS = 10_000;
 /** A new commit index is announced separately if no append has carried it within this time. */
 export const COMMIT_NOTIFY_DELAY_MS = 2;
-/** Longest delay of appends to a follower that no client reads from, in COMMIT_NOTIFY_DELAY_MS. */
-export const UNREAD_WAITS_MAX = 5;
-/** A member counts as having readers for this long after a client's last read. */
-export const RECENT_READ_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const READY_RUNS_MAX = 4;
 /** Entries above this size carry no state digest, since appending the digest copies the entry. */

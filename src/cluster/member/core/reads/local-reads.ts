@@ -5,7 +5,6 @@ import { isDamage } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import type { RangeCursor, RangeQuery } from "#mvcc";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
-import { RECENT_READ_MS } from "../common/limits.ts";
 import type { WatchSink, WatchStream } from "#watch";
 import type { MemberKv } from "../common/types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -21,19 +20,10 @@ export interface LocalReadsOptions {
 export class LocalReads implements MemberKv {
   /** Range requests served since startup. */
   ranges = 0;
-  /** A client has read within the last `RECENT_READ_MS`. */
-  isRecent = false;
   readonly #options: LocalReadsOptions;
-  #nowMs = 0;
-  #lastAtMs = 0;
 
   constructor(options: LocalReadsOptions) {
     this.#options = options;
-  }
-
-  tick(nowMs: number): void {
-    this.#nowMs = nowMs;
-    if (nowMs - this.#lastAtMs > RECENT_READ_MS) this.isRecent = false;
   }
 
   prepareRange(request: RangeRequest): Wait {
@@ -41,7 +31,7 @@ export class LocalReads implements MemberKv {
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {
-    if (!this.#admits()) return errors.Corrupt;
+    if (this.#options.repair.isQuarantined) return errors.Corrupt;
     this.ranges += 1;
     try {
       return this.#options.state.current.range(request);
@@ -51,7 +41,7 @@ export class LocalReads implements MemberKv {
   }
 
   openRange(query: RangeQuery): RangeCursor | EtcdError {
-    if (!this.#admits()) return errors.Corrupt;
+    if (this.#options.repair.isQuarantined) return errors.Corrupt;
     this.ranges += 1;
     try {
       return this.#options.state.current.openRange(query);
@@ -61,7 +51,7 @@ export class LocalReads implements MemberKv {
   }
 
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
-    if (!this.#admits()) return errors.Corrupt;
+    if (this.#options.repair.isQuarantined) return errors.Corrupt;
     try {
       return this.#options.state.current.readTxn(request);
     } catch (error) {
@@ -71,12 +61,6 @@ export class LocalReads implements MemberKv {
 
   openWatchStream(sink: WatchSink): WatchStream {
     return this.#options.watch.openStream(sink);
-  }
-
-  #admits(): boolean {
-    this.isRecent = true;
-    this.#lastAtMs = this.#nowMs;
-    return !this.#options.repair.isQuarantined;
   }
 
   /** Turns corruption into an EtcdError, since a throw inside the Ready loop stops the member. */

@@ -23,7 +23,7 @@ async function setUp(backend = new MemoryBackend(), index = 7) {
       return state.term;
     },
     ...{ applied: 7, committed: 7, durableIndex: 7, progressOf: unreached },
-    roundTrips: { farthestMs: 0, quorumMs: 0, requestMs: 0, distant: [] },
+    roundTrips: { farthestMs: 0, quorumMs: 0, requestMs: 0 },
     // The last peer lags.
     progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
     transferLeader: (to: bigint) => void state.targets.push(to),

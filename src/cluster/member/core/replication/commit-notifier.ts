@@ -38,11 +38,6 @@ export class CommitNotifier {
     if (this.#firstAwaited === 0) this.#firstAwaited = this.#lastAwaited;
   }
 
-  /** A commit must be announced at once, or as soon as it is durable. */
-  get isAwaited(): boolean {
-    return this.#firstAwaited !== 0 || this.isHeld;
-  }
-
   /**
    * Followers learn a new commit index with the next append or after a short delay, and at once if
    * their clients wait for it. A separate announcement costs a round trip per follower.

@@ -30,7 +30,6 @@ import type { RaftStorage } from "../log/raft-storage.ts";
 import { type Applier, ApplyQueue } from "./apply-queue.ts";
 import { CommitNotifier } from "./commit-notifier.ts";
 import type { Driver } from "./driver.ts";
-import { LazyFollowers } from "./lazy-followers.ts";
 import type { ProposalBatch } from "./proposals.ts";
 import type { RaftStatus } from "./raft-status.ts";
 import { type DurableLog, StorageQueue } from "./storage-queue.ts";
@@ -88,7 +87,6 @@ export class ReadyLoop {
   readonly #storageQueue: StorageQueue;
   readonly #applyQueue: ApplyQueue;
   readonly #commits: CommitNotifier;
-  readonly #lazy: LazyFollowers;
   /** The WAL records a snapshot beyond all queued entries, so all of them are committed. */
   #isSnapshotRecorded = false;
   #isStopped = false;
@@ -99,13 +97,7 @@ export class ReadyLoop {
     this.#options = options;
     this.#driver = driver;
     this.#status = driver.status;
-    const sending = { node: driver.node, timers, wake: () => driver.wake() };
-    this.#commits = new CommitNotifier(sending);
-    this.#lazy = new LazyFollowers({
-      ...sending,
-      isCommitAwaited: () => this.#commits.isAwaited,
-      isDistant: (other) => driver.distance.roundTrips.distant.includes(other),
-    });
+    this.#commits = new CommitNotifier({ node: driver.node, timers, wake: () => driver.wake() });
     this.#storageQueue = new StorageQueue({
       log: options.wal,
       hardState: options.hardState,
@@ -150,7 +142,6 @@ export class ReadyLoop {
     // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === status.term && status.isLeader) {
-      this.#lazy.answered(message);
       this.#options.events.followerAnswered(message);
     }
     if (message.type === MessageType.TIMEOUT_NOW) status.transferTerm = message.term + 1;
@@ -164,7 +155,6 @@ export class ReadyLoop {
     const isHurried = startsNoBatch(message, status.committed);
     const isRead = message.type === MessageType.READ_INDEX && message.entries.length === 1;
     if (isRead && status.isLeader) {
-      this.#lazy.asks(message.from);
       this.#driver.reads.addForwarded(message);
     } else {
       this.#driver.node.step(message);
@@ -185,7 +175,6 @@ export class ReadyLoop {
 
   /** Normal entries join the next batch; a configuration change has a queue of its own. */
   #takeForwarded(message: Message): void {
-    this.#lazy.asks(message.from);
     const isChange = message.entries.some((entry) => entry.type !== EntryType.NORMAL);
     if (isChange) this.#driver.changes.addForwarded(message.entries, this.#driver.nowMs);
     // The follower has ordered its clients' proposals already, and gets the share of one client.
@@ -231,10 +220,7 @@ export class ReadyLoop {
     const { window, reads, changes, proposals, status, nowMs } = this.#driver;
     window.update();
     if (reads.isWaiting) reads.start(nowMs);
-    if (status.leader !== NONE && changes.propose()) {
-      this.#lazy.resumeAll();
-      this.#commits.awaitNewest();
-    }
+    if (status.leader !== NONE && changes.propose()) this.#commits.awaitNewest();
     const isWanted = proposals.isWaiting || status.isChangeWaiting;
     if (isWanted && status.isLeader && this.#isBusy()) {
       status.heldSinceMs ??= nowMs;
@@ -253,17 +239,13 @@ export class ReadyLoop {
     const batch = proposals.take(status.isLeader, errors.NotPrimaryLessor, window);
     if (batch === undefined) return;
     const { term } = status;
-    if (status.isLeader) {
-      this.#options.outbox.addDigest(batch.data);
-      this.#lazy.choose();
-    }
+    if (status.isLeader) this.#options.outbox.addDigest(batch.data);
     if (node.proposeBatch(batch.data) !== "ok") return proposals.requeue(batch);
     proposals.submitted(batch, term);
     this.#track(batch);
     // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
     // the same time, so that their election timers are blocked too.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
-    if (isLong) this.#lazy.resumeAll();
     if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();
   }
 

@@ -20,10 +20,9 @@ test("roundTripsOf: three sites → the quorum is the nearer follower, unless th
     quorumMs: 40,
     requestMs: 40,
     farthestMs: 150,
-    distant: [2n],
   });
-  assert.deepEqual([seen([150, undefined]).quorumMs, seen([150, undefined]).distant], [150, []]);
-  assert.deepEqual([seen([150, 2]).quorumMs, seen([150, 2]).distant], [0, [2n]]);
+  assert.equal(seen([150, undefined]).quorumMs, 150);
+  assert.equal(seen([150, 2]).quorumMs, 0);
 });
 
 test("roundTripsOf: a request takes the way to the leader, and a learner is no part of a quorum", () => {

@@ -2,7 +2,6 @@
 import type { PeerNetwork } from "#peer-api";
 import { ETCD_RAFT_OPTIONS, type RawNode } from "#raft";
 import {
-  COMMIT_NOTIFY_DELAY_MS,
   INFLIGHT_APPENDS_MAX,
   INFLIGHT_APPENDS_PER_MS,
   LOCAL_ROUND_TRIP_MS_MAX,
@@ -17,15 +16,12 @@ export interface RoundTrips {
   readonly requestMs: number;
   /** To the farthest connected member. */
   readonly farthestMs: number;
-  /** The members that respond noticeably later than the nearest quorum. */
-  readonly distant: readonly bigint[];
 }
 
 export const LOCAL_ROUND_TRIPS: RoundTrips = {
   quorumMs: 0,
   requestMs: 0,
   farthestMs: 0,
-  distant: [],
 };
 
 export class Distance {
@@ -87,7 +83,6 @@ export function roundTripsOf(
     quorumMs: unlessLocal(quorumMs),
     requestMs: unlessLocal(Math.max(quorumMs, leaderMs)),
     farthestMs: unlessLocal(peers.at(-1)?.ms ?? 0),
-    distant: peers.filter(({ ms }) => ms > quorumMs + COMMIT_NOTIFY_DELAY_MS).map(({ id }) => id),
   };
 }
 
