@@ -76,8 +76,6 @@ export const FORWARD_RETRY_MS = 50;
 export const CLOSE_WAIT_MS = 2_000;
 /** A store that a snapshot has replaced is kept open this long for the reads under way. */
 export const OLD_STORE_KEPT_MS = 10_000;
-/** A new commit index is announced separately if no append has carried it within this time. */
-export const COMMIT_NOTIFY_DELAY_MS = 2;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const READY_RUNS_MAX = 4;
 /** Entries above this size carry no state digest, since appending the digest copies the entry. */

@@ -124,13 +124,13 @@ test("CommitNotifier: announces at once a write that a follower's client waits f
   assert.equal(notifier.isHeld, false);
 });
 
-test("CommitNotifier: announces other writes after a short delay (RA-03)", () => {
+test("CommitNotifier: announces other writes in the same iteration of the event loop (RA-03)", () => {
   const { node, notifier, work, answer, time } = setUp();
   node.propose(Buffer.from("a"));
   work();
   answer(MessageType.APP_RESP, { index: 6 });
   notifier.share();
   assert.deepEqual(told(work()), []);
-  time.advance(2);
+  time.advance(0);
   assert.deepEqual(told(work()), ["append 6"]);
 });

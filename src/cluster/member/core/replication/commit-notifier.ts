@@ -1,11 +1,10 @@
 /**
- * Decides when the leader announces its commit index: normally with the next append, at once if a
- * follower's client waits, and for a configuration change only once the commit index is durable.
+ * Decides when the leader announces its commit index: normally after its own responses, at once if
+ * a follower's client waits, and for a configuration change only once the commit index is durable.
  */
 import type { RawNode } from "#raft";
 import type { Timers } from "#io";
 import type { Message } from "#wire";
-import { COMMIT_NOTIFY_DELAY_MS } from "../common/limits.ts";
 
 export interface CommitNotifierOptions {
   readonly node: RawNode;
@@ -39,8 +38,8 @@ export class CommitNotifier {
   }
 
   /**
-   * Followers learn a new commit index with the next append or after a short delay, and at once if
-   * their clients wait for it. A separate announcement costs a round trip per follower.
+   * Followers learn a new commit index at once if their clients wait for it. Otherwise the leader
+   * answers its own clients first, and under load the next append has carried it by then.
    */
   share(): void {
     const { node, timers, wake } = this.#options;
@@ -51,7 +50,7 @@ export class CommitNotifier {
       node.shareCommit();
     } else if (!this.#isSharePlanned) {
       this.#isSharePlanned = true;
-      timers.after(COMMIT_NOTIFY_DELAY_MS, () => {
+      timers.soon(() => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
         // Under steady writes, appends have already carried the commit index, so there is no Ready.
