@@ -94,6 +94,12 @@ export class Driver {
     this.scheduler.wake();
   }
 
+  /** Like `wake`, but a lone request does not wait for others to join its batch. */
+  wakeFor(pendingRequests: number): void {
+    if (pendingRequests <= 1) this.scheduler.wakeNow();
+    else this.scheduler.wake();
+  }
+
   tick(mayCampaign: boolean): void {
     this.distance.tick();
     // A member that may not campaign must still notice that its leader is gone, or it would

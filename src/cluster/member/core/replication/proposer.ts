@@ -32,7 +32,7 @@ export interface ProposerOptions {
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
-  readonly driver: Pick<Driver, "proposals" | "wake">;
+  readonly driver: Pick<Driver, "proposals" | "wake" | "wakeFor">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -141,7 +141,7 @@ export class Proposer {
     }
     if (this.#isPaused && !isLeaders) return proposals.hold(proposal);
     proposals.add(proposal);
-    driver.wake();
+    driver.wakeFor(proposals.size);
   }
 
   /** While paused, new proposals are held, and those made before go on. */

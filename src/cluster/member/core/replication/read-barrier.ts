@@ -11,7 +11,7 @@ export interface ReadBarrierOptions {
   readonly id: bigint;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly state: CurrentState<"lessor">;
-  readonly driver: Pick<Driver, "nowMs" | "reads" | "wake">;
+  readonly driver: Pick<Driver, "nowMs" | "reads" | "wakeFor">;
   readonly raft: Pick<RaftStatus, "applied" | "committed" | "isLeader">;
   readonly cluster: { readonly voters: readonly bigint[] };
   readonly repair: { readonly rollbackEvidence: string | undefined };
@@ -34,7 +34,7 @@ export class ReadBarrier {
     const isCaughtUp = raft.applied >= raft.committed;
     if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
     driver.reads.add(waiter, driver.nowMs, isProbe, requester);
-    driver.wake();
+    driver.wakeFor(driver.reads.size);
   }
 
   /** This member leads and has applied the first entry of its term (RA-07). */

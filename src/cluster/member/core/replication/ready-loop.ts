@@ -152,15 +152,13 @@ export class ReadyLoop {
       this.#takeForwarded(message);
       return "taken";
     }
-    const isHurried = startsNoBatch(message, status.committed);
     const isRead = message.type === MessageType.READ_INDEX && message.entries.length === 1;
     if (isRead && status.isLeader) {
       this.#driver.reads.addForwarded(message);
     } else {
       this.#driver.node.step(message);
     }
-    if (isHurried) this.#driver.scheduler.wakeNow();
-    else this.#driver.wake();
+    this.#driver.wakeFor(this.#driver.reads.size);
     return "taken";
   }
 
@@ -183,7 +181,7 @@ export class ReadyLoop {
       this.#options.scheduler.observe(follower, data.length);
       this.#driver.proposals.addForwarded(data, this.#driver.nowMs, follower);
     }
-    this.#driver.wake();
+    this.#driver.wakeFor(message.entries.length + this.#driver.proposals.size);
   }
 
   /**
@@ -379,14 +377,4 @@ function isFromLeader(type: number): boolean {
 
 export function isAnswerToLeader(type: number): boolean {
   return type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
-}
-
-/**
- * Guesses whether a message concerns at most one write and no read, so that waiting for others
- * would gain nothing. An acknowledgement may in fact cover many writes.
- */
-function startsNoBatch({ type, entries, context, commit }: Message, committed: number): boolean {
-  const isHeartbeat = type === MessageType.HEARTBEAT || type === MessageType.HEARTBEAT_RESP;
-  if (isHeartbeat) return context.length === 0 && commit <= committed;
-  return type === MessageType.APP_RESP || (type === MessageType.APP && entries.length <= 1);
 }
