@@ -1,4 +1,4 @@
-/** Reports CPU time and memory beside the previous release, with the builds taking turns. */
+/** Reports CPU time, memory and latency beside the previous release. The builds take turns. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -37,4 +37,5 @@ if (previous === undefined)
 const programs = [build(previous[1]), join(ROOT, "bin", "holdfast")];
 console.log(`this build / ${previous[0]}`);
 for (const run of RUNS) node(ROOT, "bench/interleaved.ts", ...run, ...programs);
+node(ROOT, "bench/latency.ts", "--tls", "--targets", programs.toReversed().join());
 node(ROOT, "bench/starts.ts", "--targets", programs.join());

@@ -151,7 +151,7 @@ const IDLE_STAGES: readonly Stage[] = [
   {
     name: "costs",
     command: "test/standalone/qualify/costs.ts",
-    summary: /^this build \/ |, peak \d/,
+    summary: /^this build \/ |, peak \d|^median and p99, |^CPU time /,
     failure: /^\w*Error/,
   },
 ];
