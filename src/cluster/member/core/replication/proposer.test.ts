@@ -38,7 +38,7 @@ function setUp() {
     state: { current },
     driver: {
       proposals,
-      wake: () => {
+      wakeFor: () => {
         world.wakes += 1;
       },
     },

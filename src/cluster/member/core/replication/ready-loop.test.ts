@@ -127,8 +127,9 @@ function setUp(isStateVoid = false) {
  * blocked that write, and the install waited for the change.
  */
 test("ReadyLoop: a snapshot install and a committed configuration change that is still queued do not deadlock", async () => {
-  const { time, loop, raft, receive, run, changed, installed } = setUp();
+  const { time, driver, loop, raft, receive, run, changed, installed } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
+  driver.wake();
   // The first entries are applied; the change is still queued.
   time.advance(1.5 * TURN_MS);
   const metadata = { index: 5_000, term: 1, confState: CONF_STATE };
@@ -144,13 +145,15 @@ test("ReadyLoop: a snapshot install and a committed configuration change that is
  * stayed marked as waiting, so the member never exited when it was removed.
  */
 test("ReadyLoop: a snapshot that replaces a corrupt state resets isChangeWaiting for the configuration change that it skips", async () => {
-  const { time, loop, raft, receive, run, changed, installed } = setUp(true);
+  const { time, driver, loop, raft, receive, run, changed, installed } = setUp(true);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
+  driver.wake();
   // Advance time synchronously, so that no WAL write can complete.
   time.advance(10 * TURN_MS);
   assert.equal(raft.isChangeWaiting, true);
   const metadata = { index: 5_000, term: 1, confState: CONF_STATE };
   receive({ type: MessageType.SNAP, snapshot: { data: Buffer.alloc(0), metadata } });
+  driver.wake();
   time.advance(10 * TURN_MS);
   await run(20);
   assert.deepEqual([changed, installed], [[], [5_000]]);
