@@ -93,12 +93,17 @@ async function buildWithFailpoints(): Promise<string> {
 /**
  * The script that etcd's suite starts as `etcd`, with almost none of our environment. It counts the
  * starts of members, as embed.go does.
+ *
+ * The suite's blackhole cuts only a follower's responses, and waits for it to fall behind. That
+ * begins when 512 appends are unacknowledged, and ends at the streams' read timeout. Holdfast puts
+ * several writes into one append, so it needs more than the default 5 s to suffer the fault.
  */
 function launcher({ hasFailpoints }: Suite, program: string, startsPath: string): string {
   const hook = new URL("gofail-hook.ts", import.meta.url).href;
   return `#!/bin/sh
 [ "$1" = --version ] || echo $$ >>${shellWord(startsPath)}
 export FAILPOINT_NAMES=${hasFailpoints ? FAILPOINTS.map(({ name }) => name).join() : ""}
+export ETCD_RAFT_READ_TIMEOUT=20s
 export NODE_OPTIONS=--import=${shellWord(hook)}
 exec ${shellWord(program)} "$@"
 `;
