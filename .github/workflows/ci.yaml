@@ -32,3 +32,39 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run
+  # The client library alone, without the server's packages.
+  client:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "20.18"
+      - name: Build and pack, in the system's own shell
+        run: npm run package:client
+      - name: Install and load the package
+        shell: bash
+        run: |
+          mkdir ../consumer
+          cp holdfast-client-*.tgz ../consumer
+          cd ../consumer
+          npm init --yes
+          npm install --no-audit --no-fund ./holdfast-client-*.tgz
+          use='connect({ endpoints: "127.0.0.1:2379" }).close()'
+          node --eval "require('holdfast-client').$use"
+          node --input-type=module --eval "import { connect } from 'holdfast-client'; $use"
+      # The tests run the TypeScript sources.
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - name: Run the tests that need neither the server nor its packages
+        shell: bash
+        run: |
+          git ls-files 'src/clients/client/*.test.ts' |
+            grep -v -e '/guard\.test\.ts$' -e '/node\.test\.ts$' |
+            xargs node --test

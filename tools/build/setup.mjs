@@ -17,12 +17,20 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
+import { NODE_MAJOR_WANTED, serverObstacle, THIS_MACHINE } from "./requirements.mjs";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const BIN = join(ROOT, "node_modules", ".bin");
-const NODE_MAJOR_WANTED = 24;
+export const NPM_CI = [
+  "ci",
+  "--no-audit",
+  "--no-fund",
+  "--loglevel=error",
+  "--include=dev",
+  "--include=optional",
+];
 
 /** Set-up messages go to stderr, to keep the started program's stdout clean. */
 export function say(line) {
@@ -65,21 +73,26 @@ export function packagesMissing(root = ROOT) {
   });
 }
 
+/** Runs npm, and exits if it fails. The arguments must need no quoting. */
+export function npm(args, cwd = ROOT) {
+  const options = { cwd, stdio: ["ignore", 2, 2] };
+  // npm_execpath is the npm that runs this script; it is missing when started by hand. On Windows
+  // the npm on PATH is a .cmd file, which only the system's shell can start.
+  const script = process.env.npm_execpath;
+  const result = script?.endsWith(".js")
+    ? spawnSync(process.execPath, [script, ...args], options)
+    : spawnSync(`npm ${args.join(" ")}`, { ...options, shell: true });
+  if (result.error !== undefined) fail(`npm could not be started: ${result.error.message}`);
+  if (result.status !== 0)
+    fail(`npm ${args[0]} failed with exit code ${result.status}; see its output above`);
+}
+
 function install() {
   const missing = packagesMissing();
   if (missing.length === 0) return;
   say(`installing packages (${missing.length} missing or outdated) ...`);
   const started = performance.now();
-  const flags = ["ci", "--no-audit", "--no-fund", "--loglevel=error"];
-  flags.push("--include=dev", "--include=optional");
-  // npm_execpath is the npm that runs this script; it is missing when started by hand.
-  const npm = process.env.npm_execpath;
-  const result = npm?.endsWith(".js")
-    ? spawnSync(process.execPath, [npm, ...flags], { cwd: ROOT, stdio: ["ignore", 2, 2] })
-    : spawnSync("npm", flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
-  if (result.error !== undefined) fail(`npm could not be started: ${result.error.message}`);
-  if (result.status !== 0)
-    fail(`npm ci failed with exit code ${result.status}; see its output above`);
+  npm(NPM_CI);
   say(`installed in ${((performance.now() - started) / 1000).toFixed(1)} s`);
 }
 
@@ -125,21 +138,41 @@ function resolveEntryPoints(directory) {
   for (const file of filesBelow(".", directory)) {
     const text = readFileSync(join(directory, file), "utf8");
     const resolved = text.replace(/(?<=from |import\(|import )"(#[^"]+)"/g, (_, name) => {
-      const path = relative(join("src", dirname(file)), imports[name]).replace(/\.ts$/, ".js");
+      const from = posix.join("src", posix.dirname(file));
+      const path = posix.relative(from, imports[name]).replace(/\.ts$/, ".js");
       return JSON.stringify(path.startsWith(".") ? path : `./${path}`);
     });
     if (resolved !== text) writeFileSync(join(directory, file), resolved);
   }
 }
 
+function succeeds(program, args, cwd = ROOT) {
+  const { error, status } = spawnSync(program, args, { cwd, stdio: ["ignore", 2, 2] });
+  if (error !== undefined) say(`${program} could not be started: ${error.message}`);
+  return status === 0;
+}
+
+/** Compiles a TypeScript project of `root` into `directory`. Returns false if that failed. */
+export function compile(project, directory, root = ROOT) {
+  const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+  const args = [tsc, "-p", join(root, project), "--outDir", directory];
+  if (!succeeds(process.execPath, args, root)) return false;
+  resolveEntryPoints(directory);
+  return true;
+}
+
+/** Makes `client/` of the compiled modules in `directory`. Returns false if that failed. */
+export function writeClient(directory, root = ROOT) {
+  const script = join(root, "tools", "build", "client-package.mjs");
+  return succeeds(process.execPath, [script, directory]);
+}
+
 function bundle(directory) {
   const args = [join(ROOT, "tools", "build", "bundle.mjs"), directory];
-  const succeeds = (node, words) =>
-    spawnSync(node, words, { stdio: ["ignore", 2, 2] }).status === 0;
   return (
     succeeds(process.execPath, args) &&
     succeeds(nodePath(), [join(directory, "program", "compile.js")]) &&
-    succeeds(process.execPath, [join(ROOT, "tools", "build", "client-package.mjs"), directory])
+    writeClient(directory)
   );
 }
 
@@ -173,10 +206,7 @@ export function build() {
   const aside = join(ROOT, ".cache", `build-${process.pid}`);
   mkdirSync(aside, { recursive: true });
   try {
-    const flags = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", aside];
-    const result = spawnSync(bin("tsc"), flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
-    if (result.status === 0) resolveEntryPoints(aside);
-    if (result.status !== 0 || !bundle(aside) || !bundleConsole(aside)) {
+    if (!compile("tsconfig.build.json", aside) || !bundle(aside) || !bundleConsole(aside)) {
       say("the build failed; see the compiler's output above");
       return false;
     }
@@ -193,9 +223,8 @@ export function build() {
 
 /** Installs the packages without building, for programs that run from the sources. */
 export function setUpPackages() {
-  if (Number(process.versions.node.split(".")[0]) < 20) {
-    fail(`Node ${process.versions.node} is too old: setup needs 20 or newer`);
-  }
+  const obstacle = serverObstacle(THIS_MACHINE);
+  if (obstacle !== undefined) fail(obstacle);
   install();
   // The lock file's Node.js needs glibc. On musl it must not hide the one on PATH.
   if (existsSync(bin("node")) && spawnSync(bin("node"), ["--version"]).error?.code === "ENOENT") {
