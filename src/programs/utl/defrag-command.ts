@@ -1,6 +1,6 @@
 /** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
 import { isStoreDamage } from "#backend";
-import { CliError, type CliOutput, switchFlag } from "#cli";
+import { CliError, type CliOutput, type Flags, switchFlag } from "#cli";
 import { recordFormat } from "#datadir";
 import { explainFileError, hostDisk } from "#host";
 import { lineWriter } from "./log-lines.ts";
@@ -28,25 +28,13 @@ export const defrag: UtlCommand = {
       "compress all values, or with =false none, which restores format 1; default: as the store is",
     ),
   ],
-  run: ({ io }, _args, flags) =>
-    defragment(
-      {
-        dataDirectory: flags.text("data-dir"),
-        timeoutMs: flags.durationMs("timeout"),
-        compresses: flags.isGiven("value-compression") ? flags.on("value-compression") : undefined,
-      },
-      io,
-    ),
+  run: ({ io }, _args, flags) => defragment(flags, io),
 };
 
-interface DefragOptions {
-  readonly dataDirectory: string;
-  readonly timeoutMs: number;
-  readonly compresses: boolean | undefined;
-}
-
-async function defragment(options: DefragOptions, io: CliOutput): Promise<void> {
-  const { dataDirectory } = options;
+async function defragment(flags: Flags, io: CliOutput): Promise<void> {
+  const dataDirectory = flags.text("data-dir");
+  const compresses = flags.isGiven("value-compression") ? flags.on("value-compression") : undefined;
+  const options = { dataDirectory, timeoutMs: flags.durationMs("timeout"), compresses };
   const log = lineWriter(io);
   try {
     await withStore({ ...options, isReadOnly: false }, io, async (backend, paths) => {

@@ -8,7 +8,7 @@ import { readMeta } from "#backup";
 import { hostDisk, systemDigests, systemTimers } from "#host";
 import { type HashOutcome, hashRows, openStore } from "#mvcc";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
-import { Exit, CliError, type CliOutput } from "#cli";
+import { CliError, type CliOutput, Exit, type Flags } from "#cli";
 import { yieldToLoop } from "#io";
 import { withStore } from "./offline.ts";
 import { type Field, printerOf } from "./print.ts";
@@ -26,38 +26,19 @@ export const hashKv: UtlCommand = {
     },
   ],
   flags: [decimalFlag("rev", "maximum revision to hash; default the latest")],
-  run: ({ io }, files, flags) =>
-    printHash(
-      files,
-      {
-        revision: readDecimal(flags, "rev"),
-        format: flags.text("write-out"),
-        timeoutMs: flags.durationMs("timeout"),
-      },
-      io,
-    ),
+  run: ({ io }, files, flags) => printHash(files, flags, io),
 };
 
-interface HashKvOptions {
-  /** The revision to hash at; 0 for the latest. */
-  readonly revision: number;
-  readonly format: string;
-  readonly timeoutMs: number;
-}
-
-async function printHash(
-  files: readonly string[],
-  options: HashKvOptions,
-  io: CliOutput,
-): Promise<void> {
+async function printHash(files: readonly string[], flags: Flags, io: CliOutput): Promise<void> {
+  const revision = readDecimal(flags, "rev");
   const [path, ...others] = files;
   if (path === undefined || others.length > 0) {
     throw new CliError(`accepts 1 arg(s), received ${files.length}`, Exit.ERROR);
   }
-  const print = printerOf(options.format);
+  const print = printerOf(flags.text("write-out"));
   const outcome = statSync(path).isDirectory()
-    ? await ofDirectory(path, options, io)
-    : await ofFile(path, options.revision);
+    ? await ofDirectory(path, revision, flags.durationMs("timeout"), io)
+    : await ofFile(path, revision);
   if (outcome === "compacted") throw new CliError("mvcc: required revision has been compacted");
   if (outcome === "future") throw new CliError("mvcc: required revision is a future revision");
   io.stdout(print(fieldsOf(outcome)));
@@ -78,7 +59,8 @@ async function ofFile(path: string, revision: number): Promise<Outcome> {
 /** Hashes the store only. The WAL may hold later entries, which the member replays at start. */
 function ofDirectory(
   dataDirectory: string,
-  { revision, timeoutMs }: HashKvOptions,
+  revision: number,
+  timeoutMs: number,
   io: CliOutput,
 ): Promise<Outcome> {
   return withStore({ dataDirectory, timeoutMs, isReadOnly: true }, io, async (backend) => {

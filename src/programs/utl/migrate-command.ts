@@ -3,7 +3,7 @@
  * the same for every etcd version, and its storage version is the cluster version, which must not
  * be changed on one member alone. So this only checks the version and says how to change it.
  */
-import { badArgs, CliError, type CliOutput, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, type CliOutput, type Flags, switchFlag, textFlag } from "#cli";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";
@@ -23,22 +23,8 @@ export const migrate: UtlCommand = {
     { ...textFlag("target-version", "", "etcd version as X.Y, at least 3.5"), isRequired: true },
     switchFlag("force", "accepted for compatibility and ignored"),
   ],
-  run: ({ io }, _args, flags) =>
-    checkVersion(
-      {
-        dataDirectory: flags.text("data-dir"),
-        targetVersion: flags.text("target-version"),
-        timeoutMs: flags.durationMs("timeout"),
-      },
-      io,
-    ),
+  run: ({ io }, _args, flags) => checkVersion(flags, io),
 };
-
-interface MigrateOptions {
-  readonly dataDirectory: string;
-  readonly targetVersion: string;
-  readonly timeoutMs: number;
-}
 
 interface Minor {
   readonly major: number;
@@ -47,8 +33,9 @@ interface Minor {
 
 const MINIMAL: Minor = { major: 3, minor: 5 };
 
-async function checkVersion(options: MigrateOptions, io: CliOutput): Promise<void> {
-  const target = readTarget(options.targetVersion);
+async function checkVersion(flags: Flags, io: CliOutput): Promise<void> {
+  const options = { dataDirectory: flags.text("data-dir"), timeoutMs: flags.durationMs("timeout") };
+  const target = readTarget(flags.text("target-version"));
   const version = await withStore({ ...options, isReadOnly: true }, io, (backend) =>
     Promise.resolve(backend.get("cluster", Buffer.from("clusterVersion"))?.toString()),
   );
