@@ -3,6 +3,8 @@
  */
 import type { Digests } from "#io";
 
+type WithId<Member> = Member & { readonly id: bigint };
+
 /** First 8 bytes of SHA-1 over the sorted peer URLs and the cluster token (ID-01). */
 export function deriveMemberId(
   peerUrls: readonly string[],
@@ -24,6 +26,18 @@ export function deriveClusterId(memberIds: readonly bigint[], digests: Digests):
     digest.update(bytes);
   }
   return digest.digest().readBigUInt64BE(0);
+}
+
+/** The IDs of a new cluster. `members` is sorted by ID, and `own` is the one called `name`. */
+export function deriveCluster<Member extends { name: string; peerUrls: readonly string[] }>(
+  listed: readonly Member[],
+  { name, clusterToken, digests }: { name: string; clusterToken: string; digests: Digests },
+): { clusterId: bigint; members: WithId<Member>[]; own: WithId<Member> | undefined } {
+  const ids = listed.map(({ peerUrls }) => deriveMemberId(peerUrls, clusterToken, digests));
+  const members = listed.map((member, at) => ({ ...member, id: ids[at] as bigint }));
+  const own = members.find((member) => member.name === name);
+  members.sort((a, b) => (a.id < b.id ? -1 : 1));
+  return { clusterId: deriveClusterId(ids, digests), members, own };
 }
 
 /** Ids are shown as lowercase hex without leading zeros (ID-04). */

@@ -21,7 +21,7 @@ export { isForceLeftOver, markForced, unmarkForced } from "./forced-file.ts";
 export { type KnownPeers, readPeers, writePeers } from "./peers-file.ts";
 export { readCurrentAt, writeCurrentAt } from "./replica-file.ts";
 export { setLogAside, setStoreAside } from "./set-aside.ts";
-export { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "./ids.ts";
+export { deriveCluster, deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "./ids.ts";
 export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 export {
   nextBootEpoch,

@@ -25,7 +25,7 @@ import { bumpRevision } from "./bump-revision.ts";
 import { DataDirectoryError, prepareDataDirectory } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
-import { deriveClusterId, deriveMemberId } from "./ids.ts";
+import { deriveCluster } from "./ids.ts";
 import { commitImport, importStore, type RowFilter } from "./import-store.ts";
 import { pathsOf, entryAt } from "./layout.ts";
 import { OldCluster } from "./old-cluster.ts";
@@ -164,23 +164,16 @@ function identify(options: RestoreOptions): {
   clusterId: bigint;
   own: Identified;
 } {
-  const { digests, clusterToken, name } = options;
-  const members = options.members.map((member) => ({
-    ...member,
-    id: deriveMemberId(member.peerUrls, clusterToken, digests),
-  }));
-  const own = members.find((member) => member.name === name);
+  const { members, clusterId, own } = deriveCluster(options.members, options);
   if (own === undefined) {
     throw new DataDirectoryError(
-      `couldn't find local name "${name}" in the initial cluster configuration`,
+      `couldn't find local name "${options.name}" in the initial cluster configuration`,
     );
   }
-  members.sort((a, b) => (a.id < b.id ? -1 : 1));
-  const ids = members.map(({ id }) => id);
-  if (new Set(ids).size !== ids.length) {
+  if (new Set(members.map(({ id }) => id)).size !== members.length) {
     throw new DataDirectoryError(`two members of the new cluster have the same peer URLs`);
   }
-  return { members, clusterId: deriveClusterId(ids, digests), own };
+  return { members, clusterId, own };
 }
 
 /** Rejects with DataDirectoryError, in etcdutl's words, when either directory holds anything. */

@@ -57,7 +57,7 @@ export async function create(
     await writePeers(disk, paths, known);
   }
   const boot = await beginBootEpoch(recovery, join);
-  const created = await createLog({ ...recovery, walDirectory: paths.wal, startMode });
+  const created = await createLog(recovery, startMode);
   known ??= { ...created, origin: "empty" };
   // The checks for a clone need the file, so no member may run without it.
   if (join === undefined) await writePeers(disk, paths, known);

@@ -3,7 +3,7 @@
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
 import { ctlLine, scaledTimeoutMs } from "#base";
-import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
+import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
   discover,
@@ -174,19 +174,9 @@ function warnOfOtherCluster(
   );
 }
 
-function bootstrapIds({ config, digests }: StartModeParts): {
-  clusterId: bigint;
-  id: bigint;
-  tokenId: string;
-} {
-  const { initialCluster, clusterToken, name } = config;
-  const ids = initialCluster.map(({ peerUrls }) => deriveMemberId(peerUrls, clusterToken, digests));
-  const id = ids[initialCluster.findIndex((member) => member.name === name)] ?? 0n;
-  return {
-    clusterId: deriveClusterId(ids, digests),
-    id,
-    tokenId: deriveTokenId(clusterToken, digests),
-  };
+function bootstrapIds({ config, digests }: StartModeParts): NonNullable<EmptySurvey["bootstrap"]> {
+  const { clusterId, own } = deriveCluster(config.initialCluster, { ...config, digests });
+  return { clusterId, id: own?.id ?? 0n, tokenId: deriveTokenId(config.clusterToken, digests) };
 }
 
 function otherUrls(config: StartModeParts["config"]): string[] {
