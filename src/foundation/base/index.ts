@@ -45,6 +45,7 @@ export { parseSize } from "./parse-size.ts";
 export { isTlsUrl, mistypedPath, parentOf, peerAddressOf } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "./slices.ts";
+export { readUint32, writeUint32 } from "./uint32.ts";
 export {
   fromHalves,
   hex16,

@@ -3,7 +3,7 @@
  *
  * Invariant: once `isOver` is set, nothing is sent and no event fires.
  */
-import { assert } from "#base";
+import { assert, writeUint32 } from "#base";
 import { Code } from "#errors";
 import {
   ErrorCode,
@@ -451,8 +451,5 @@ function asBuffer(bytes: Uint8Array): Buffer {
 
 export function writePrefix(into: Uint8Array, at: number, length: number): void {
   into[at] = 0;
-  into[at + 1] = length >>> 24;
-  into[at + 2] = length >>> 16;
-  into[at + 3] = length >>> 8;
-  into[at + 4] = length;
+  writeUint32(into, at + 1, length);
 }

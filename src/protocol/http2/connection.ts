@@ -11,7 +11,7 @@
  *
  * Invariant: each stream in `#streams` has `isClosed` false; all others have it true.
  */
-import { assert, compareShort, IdTable } from "#base";
+import { assert, compareShort, IdTable, readUint32, writeUint32 } from "#base";
 import { BANDWIDTH_PROBE, BandwidthProbe } from "./bandwidth-probe.ts";
 import {
   ConnectionError,
@@ -22,16 +22,7 @@ import {
   sizeError,
 } from "./error-code.ts";
 import { FloodGuard } from "./flood-guard.ts";
-import {
-  Flag,
-  FrameType,
-  INITIAL_WINDOW_BYTES,
-  PREFACE,
-  readUint31,
-  readUint32,
-  Setting,
-  writeUint32,
-} from "./frame.ts";
+import { Flag, FrameType, INITIAL_WINDOW_BYTES, PREFACE, readUint31, Setting } from "./frame.ts";
 import { FrameReader } from "./frame-reader.ts";
 import type { HeaderBlock } from "./header-block.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";

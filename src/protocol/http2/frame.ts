@@ -1,4 +1,5 @@
 /** Frame layout of HTTP/2 (RFC 9113 sections 4 and 6) and its settings. */
+import { readUint32, writeUint32 } from "#base";
 
 export const FRAME_HEADER_BYTES = 9;
 
@@ -38,30 +39,9 @@ export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1")
 /** The flow-control window before any SETTINGS or WINDOW_UPDATE (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
-export function readUint32(bytes: Uint8Array, at: number): number {
-  return (
-    (bytes[at] as number) * 0x100_0000 +
-    (((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number))
-  );
-}
-
 /** A stream id or window increment: the highest bit is reserved and ignored. */
 export function readUint31(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at] as number) & 0x7f) << 24) |
-    ((bytes[at + 1] as number) << 16) |
-    ((bytes[at + 2] as number) << 8) |
-    (bytes[at + 3] as number)
-  );
-}
-
-export function writeUint32(into: Uint8Array, at: number, value: number): void {
-  into[at] = value >>> 24;
-  into[at + 1] = value >>> 16;
-  into[at + 2] = value >>> 8;
-  into[at + 3] = value;
+  return readUint32(bytes, at) & 0x7fff_ffff;
 }
 
 export function writeFrameHeader(
@@ -76,8 +56,5 @@ export function writeFrameHeader(
   into[at + 2] = length;
   into[at + 3] = typeAndFlags >>> 8;
   into[at + 4] = typeAndFlags;
-  into[at + 5] = streamId >>> 24;
-  into[at + 6] = streamId >>> 16;
-  into[at + 7] = streamId >>> 8;
-  into[at + 8] = streamId;
+  writeUint32(into, at + 5, streamId);
 }

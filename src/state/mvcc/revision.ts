@@ -2,7 +2,7 @@
  * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, followed by `t` for
  * a tombstone (DB-03).
  */
-import { fromHalves } from "#base";
+import { fromHalves, readUint32, writeUint32 } from "#base";
 
 export const REVISION_BYTES = 17;
 export const TOMBSTONE_BYTES = 18;
@@ -17,10 +17,7 @@ const tombstoneScratch = scratch(TOMBSTONE_BYTES);
 export function revisionKey(main: number, sub: number, isTombstone: boolean): Buffer {
   const key = isTombstone ? tombstoneScratch : putScratch;
   writeMain(key, main);
-  key[13] = sub >>> 24;
-  key[14] = sub >>> 16;
-  key[15] = sub >>> 8;
-  key[16] = sub;
+  writeUint32(key, 13, sub);
   return key;
 }
 
@@ -33,12 +30,12 @@ export function lowestKey(main: number): Buffer {
 }
 
 export function mainOf(key: Uint8Array): number {
-  return fromHalves(uint32(key, 0), uint32(key, 4));
+  return fromHalves(readUint32(key, 0), readUint32(key, 4));
 }
 
 /** Sub-revisions are counted in memory, so they fit 31 bits. */
 export function subOf(key: Uint8Array): number {
-  return uint32(key, 13);
+  return readUint32(key, 13);
 }
 
 export function isTombstoneKey(key: Uint8Array): boolean {
@@ -53,23 +50,6 @@ function scratch(size: number): Buffer {
 }
 
 function writeMain(key: Buffer, main: number): void {
-  const high = Math.floor(main / TWO_32);
-  key[0] = high >>> 24;
-  key[1] = high >>> 16;
-  key[2] = high >>> 8;
-  key[3] = high;
-  key[4] = main >>> 24;
-  key[5] = main >>> 16;
-  key[6] = main >>> 8;
-  key[7] = main;
-}
-
-function uint32(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at] as number) << 24) |
-      ((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number)) >>>
-    0
-  );
+  writeUint32(key, 0, Math.floor(main / TWO_32));
+  writeUint32(key, 4, main);
 }
