@@ -30,7 +30,7 @@ export function hexHeaderJson(header: ResponseHeader): Record<string, GoJson> {
 }
 
 /** Whether the fields format prints IDs in hexadecimal, as --hex does since 3.6. */
-export function areFieldsHex({ isHex, minor }: { isHex: boolean; minor: number }): boolean {
+export function areFieldsHex({ isHex, minor }: PrintStyle): boolean {
   return isHex && minor >= 6;
 }
 
@@ -61,11 +61,7 @@ export function keyValueJson(kv: KeyValue): Record<string, GoJson> {
 }
 
 /** Formats a key-value pair for `-w fields`. `prefix`, "Prev" or "", starts each field name. */
-export function keyValueFields(
-  prefix: string,
-  kv: KeyValue,
-  style: { isHex: boolean; minor: number },
-): string {
+export function keyValueFields(prefix: string, kv: KeyValue, style: PrintStyle): string {
   const isHex = areFieldsHex(style);
   return (
     `"${prefix}Key" : ${quote(kv.key)}\n` +

@@ -7,7 +7,7 @@ import type {
   TxnResponse,
   TxnResult,
 } from "#client";
-import { ByteWriter, latin1FromBytes } from "#base";
+import { latin1FromBytes } from "#base";
 import {
   type EncodedKeyValue,
   encodeDeleteRangeResponse,
@@ -25,27 +25,25 @@ export function keyValueProto(kv: KeyValue): EncodedKeyValue {
 }
 
 export function rangeProto(answer: RangeResponse): Buffer {
-  const writer = new ByteWriter();
-  encodeRangeResponse(writer, answer.header, wireRange(answer));
-  return writer.take();
+  return marshal(
+    (writer, body) => encodeRangeResponse(writer, answer.header, body),
+    wireRange(answer),
+  );
 }
 
 export function putProto(answer: PutResponse): Buffer {
-  const writer = new ByteWriter();
-  encodePutResponse(writer, answer.header, wirePut(answer));
-  return writer.take();
+  return marshal((writer, body) => encodePutResponse(writer, answer.header, body), wirePut(answer));
 }
 
 export function deleteProto(answer: DeleteResponse): Buffer {
-  const writer = new ByteWriter();
-  encodeDeleteRangeResponse(writer, answer.header, wireDelete(answer));
-  return writer.take();
+  return marshal(
+    (writer, body) => encodeDeleteRangeResponse(writer, answer.header, body),
+    wireDelete(answer),
+  );
 }
 
 export function txnProto(answer: TxnResponse): Buffer {
-  const writer = new ByteWriter();
-  encodeTxnResponse(writer, answer.header, wireTxn(answer));
-  return writer.take();
+  return marshal((writer, body) => encodeTxnResponse(writer, answer.header, body), wireTxn(answer));
 }
 
 function wireRange(answer: RangeResponse) {

@@ -1,5 +1,5 @@
 /** Formats Lease service responses. */
-import { ByteWriter, hex16, quote } from "#base";
+import { hex16, quote } from "#base";
 import type {
   HeaderResponse,
   LeaseGrantResponse,
@@ -8,7 +8,7 @@ import type {
   LeaseTimeToLiveResponse,
   ResponseHeader,
 } from "#client";
-import { encodeHeader, encodeLeaseRevokeResponse } from "#wire";
+import { encodeHeader, encodeLeaseRevokeResponse, marshal } from "#wire";
 import type { Printable } from "../context.ts";
 import { areFieldsHex, headerFields, headerJson, type PrintStyle } from "./header.ts";
 import { type GoJson, goJson } from "./json.ts";
@@ -27,11 +27,7 @@ export function printRevoke(id: bigint, { header }: HeaderResponse, style: Print
     simple: () => `lease ${hex16(id)} revoked\n`,
     json: () => `${goJson({ header: headerJson(header) })}\n`,
     fields: () => headerFields(header, style.isHex, style.minor),
-    protobuf: () => {
-      const writer = new ByteWriter();
-      encodeLeaseRevokeResponse(writer, header);
-      return writer.take();
-    },
+    protobuf: () => marshal(encodeLeaseRevokeResponse, header),
   };
 }
 
@@ -96,11 +92,7 @@ function wrapped(
 ): Pick<Printable, "json" | "protobuf"> {
   return {
     json: () => `${goJson({ ...headerJson(header), ...fields })}\n`,
-    protobuf: () => {
-      const writer = new ByteWriter();
-      encodeHeader(writer, header);
-      return writer.take();
-    },
+    protobuf: () => marshal(encodeHeader, header),
   };
 }
 

@@ -1,7 +1,6 @@
 /** Formats watch responses in every output format. */
-import { ByteWriter } from "#base";
 import type { KeyValue, ResponseHeader, WatchEvent } from "#client";
-import { encodeWatchResponse } from "#wire";
+import { encodeWatchResponse, marshal } from "#wire";
 import type { Printable } from "../context.ts";
 import {
   headerFields,
@@ -74,8 +73,7 @@ function eventJson({ type, kv, prevKv }: WatchEvent): GoJson {
 }
 
 function watchProto({ header, events, end }: Shown): Buffer {
-  const writer = new ByteWriter();
-  encodeWatchResponse(writer, {
+  return marshal(encodeWatchResponse, {
     header,
     watchId: 0,
     created: false,
@@ -89,5 +87,4 @@ function watchProto({ header, events, end }: Shown): Buffer {
       prevKv: prevKv === undefined ? undefined : keyValueProto(prevKv),
     })),
   });
-  return writer.take();
 }
