@@ -146,7 +146,7 @@ export function readLineageName(name: string): LineageFileName | undefined {
   return { kind: "lineage", timeMs: Date.parse(time), index: Number(index), ...size };
 }
 
-function formatTime(timeMs: number): string {
+export function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 

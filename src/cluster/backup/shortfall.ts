@@ -1,5 +1,6 @@
 /** Tells when a restore to a time stops well before that time. Pure. */
 import { type BackupFile, type Chain, endOf } from "./chain.ts";
+import { formatTime } from "./names.ts";
 
 /** A restore may always stop one log period early. This allows for the default one. */
 const EXPECTED_MS = 15_000;
@@ -13,16 +14,12 @@ export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): 
   const unchanged = later.findLast(({ revision }) => revision === reached.revision) ?? reached;
   if (timeMs - unchanged.timeMs <= EXPECTED_MS) return undefined;
   const state =
-    `the state is that of ${textOf(unchanged.timeMs)} (revision ${reached.revision}), ` +
+    `the state is that of ${formatTime(unchanged.timeMs)} (revision ${reached.revision}), ` +
     `${Math.round((timeMs - unchanged.timeMs) / 1000)} s before --to-time`;
   const next = later.find(({ revision }) => revision > reached.revision);
   if (next === undefined) return `${state}: the backups end there`;
   return (
-    `${state}. The next backup is of ${textOf(next.timeMs)} (revision ${next.revision}), and does ` +
-    "not tell which of its writes came before that time"
+    `${state}. The next backup is of ${formatTime(next.timeMs)} (revision ${next.revision}), and ` +
+    "does not tell which of its writes came before that time"
   );
-}
-
-function textOf(timeMs: number): string {
-  return new Date(timeMs).toISOString();
 }

@@ -1,4 +1,5 @@
 /** What an agent tells other agents about its host. All decisions are made from these reports. */
+import { compareKeys } from "#base";
 import { LINEAGE } from "#lineage";
 import { array, boolean, count, hexId, type Infer, object, oneOf, string } from "#schema";
 import { CLUSTER_REF, FLEET_RECORD } from "./record.ts";
@@ -166,7 +167,7 @@ export function preferredHost(
   const rank = ({ peerUrls, member }: HostReport): number =>
     sharesUrl(peerUrls, listedUrls) ? 0 : 1 + Number(member === undefined);
   return hosts.toSorted(
-    (a, b) => rank(a) - rank(b) || compareText(a.peerUrls.join(), b.peerUrls.join()),
+    (a, b) => rank(a) - rank(b) || compareKeys(a.peerUrls.join(), b.peerUrls.join()),
   )[0];
 }
 
@@ -187,11 +188,6 @@ export function sharesUrl(a: readonly string[], b: readonly string[]): boolean {
 
 export function hasSameUrls(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((url) => b.includes(url));
-}
-
-/** Compares strings in the same way on every host, whatever its locale. */
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
 }
 
 export function namesOf(things: readonly { readonly name: string }[]): string {

@@ -1,4 +1,5 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
+import { compareKeys } from "#base";
 import { quorumSize, type ZoneTolerance, zoneTolerance } from "#quorum";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { cutOffFrom } from "./plan/links.ts";
@@ -13,7 +14,7 @@ import {
   type RecordedStandby,
   type Restart,
 } from "./record.ts";
-import { compareText, type HostReport, namesOf, sharesUrl } from "./report.ts";
+import { type HostReport, namesOf, sharesUrl } from "./report.ts";
 
 export interface HostStatus {
   /** The host id. Empty for a member that has no agent. */
@@ -126,7 +127,7 @@ function finish(rows: readonly HostStatus[]): HostStatus[] {
     const isNoted = row.note?.includes(text) === true;
     return isNoted ? row : { ...row, note: row.note === undefined ? text : `${row.note}; ${text}` };
   });
-  return noted.sort((a, b) => compareText(a.name, b.name));
+  return noted.sort((a, b) => compareKeys(a.name, b.name));
 }
 
 function memberStatus(

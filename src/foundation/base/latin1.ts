@@ -41,7 +41,7 @@ export function endOfPrefix(prefix: Key): Key {
   return "\0";
 }
 
-/** Orders by code unit, which is byte order for a `Key`. */
+/** Orders by code unit, whatever the locale, which is byte order for a `Key`. */
 export function compareKeys(left: string, right: string): number {
   return left < right ? -1 : left > right ? 1 : 0;
 }

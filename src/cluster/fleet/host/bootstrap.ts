@@ -9,11 +9,12 @@
  * A fleet can grow to twice that many. So no host pledges or bootstraps while the listed hosts that
  * do not respond are enough to have created a cluster by themselves.
  */
+import { compareKeys } from "#base";
 import { quorumSize } from "#quorum";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
-import { compareText, type HostReport, namesOf } from "../report.ts";
+import { type HostReport, namesOf } from "../report.ts";
 import { chooseRestorer } from "./newest-backups.ts";
 
 export type Pledge = Infer<typeof PLEDGE>;
@@ -149,8 +150,8 @@ function candidatesAmong(all: readonly HostReport[]): HostReport[] {
     .sort(
       (a, b) =>
         restores(b) - restores(a) ||
-        compareText(a.id, b.id) ||
-        compareText(a.peerUrls.join(), b.peerUrls.join()),
+        compareKeys(a.id, b.id) ||
+        compareKeys(a.peerUrls.join(), b.peerUrls.join()),
     )
     .filter((host, at, sorted) => sorted.findIndex(({ id }) => id === host.id) === at);
 }

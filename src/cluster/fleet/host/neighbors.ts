@@ -3,10 +3,10 @@
  * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
  * which is how a new host becomes known.
  */
-import { isTlsUrl, toError } from "#base";
+import { compareKeys, isTlsUrl, toError } from "#base";
 import type { Clock, Logger } from "#io";
 import { type Listing, NotAnAgent } from "../ports.ts";
-import { compareText, type HostReport } from "../report.ts";
+import type { HostReport } from "../report.ts";
 
 /**
  * Most URLs polled besides those of --join and the members. If exceeded: further URLs are not
@@ -93,7 +93,7 @@ export class Neighbors {
       }
     };
     await Promise.all(urls.filter((url) => this.#mayAsk(url)).map(ask));
-    return new Map([...found].sort(([a], [b]) => compareText(a, b)));
+    return new Map([...found].sort(([a], [b]) => compareKeys(a, b)));
   }
 
   /** The URLs that callers and responding hosts have named. */

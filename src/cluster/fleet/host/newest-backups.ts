@@ -1,6 +1,7 @@
 /** Decides which host restores a lost cluster. Each may see other backups than the rest. Pure. */
+import { compareKeys } from "#base";
 import { coverageOfBackup, knowsPartOf } from "#lineage";
-import { compareText, type HostBackups, type HostReport, namesOf } from "../report.ts";
+import { type HostBackups, type HostReport, namesOf } from "../report.ts";
 
 export type RestoreChoice = { readonly host: HostReport } | { readonly objection: string };
 
@@ -17,7 +18,7 @@ function byState(a: HostBackups, b: HostBackups): number {
 
 function describe(holders: readonly Holder[]): string {
   return holders
-    .toSorted((a, b) => compareText(a.name, b.name))
+    .toSorted((a, b) => compareKeys(a.name, b.name))
     .map(
       ({ name, newest }) =>
         `${name} has ${newest.directory}${newest.revision > 0 ? ` up to revision ${newest.revision}` : ""}`,

@@ -1,6 +1,7 @@
 /** Records the hosts without a member, so that it is noticed when one vanishes. Pure. */
+import { compareKeys } from "#base";
 import type { RecordedStandby } from "../record.ts";
-import { compareText, type HostReport, sharesUrl } from "../report.ts";
+import { type HostReport, sharesUrl } from "../report.ts";
 import { type Plan, type Step, step } from "./step.ts";
 import { type FleetView, type MemberView, votersOf } from "./view.ts";
 
@@ -81,7 +82,7 @@ export function recordStandbys(view: FleetView, plan: Plan): Step | undefined {
   const succeeded = missingStandbys({ ...view, record: { ...view.record, standbys: kept } });
   const staying = kept.filter((one) => !succeeded.slice(0, arrived.length).includes(one));
   const byHost = new Map([...staying, ...arrived].map((one) => [one.host, one]));
-  const standbys = [...byHost.values()].sort((a, b) => compareText(a.host, b.host));
+  const standbys = [...byHost.values()].sort((a, b) => compareKeys(a.host, b.host));
   if (JSON.stringify(standbys) === JSON.stringify(recorded)) return undefined;
   return { ...step("record the standbys", undefined, { standbys }), isQuiet: true };
 }

@@ -1,4 +1,5 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
+import { compareKeys } from "#base";
 import { chooseSuccessor } from "#quorum";
 import {
   type ClusterRef,
@@ -7,7 +8,7 @@ import {
   isSameCluster,
   mayVoteIn,
 } from "../record.ts";
-import { compareText, type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
+import { type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
 export interface Progress {
@@ -82,7 +83,7 @@ export function viewOf(observation: Observation): FleetView {
   const { cluster, record } = observation;
   const hosts = observation.hosts
     .filter((host) => isSameCluster(host.cluster, cluster))
-    .sort((a, b) => compareText(a.id, b.id) || compareText(a.peerUrls.join(), b.peerUrls.join()));
+    .sort((a, b) => compareKeys(a.id, b.id) || compareKeys(a.peerUrls.join(), b.peerUrls.join()));
   const rows = observation.members.map((row) => memberView(row, hosts, observation));
   // If the link is cut during a switchover, the new site keeps the copies that it has.
   const isSwitching = rows.some(({ isLearner, isOutside }) => !isLearner && isOutside);

@@ -1,5 +1,6 @@
 /** Picks the standby to add and the voter to remove, so that voters spread over zones. Pure. */
-import { compareText, type HostReport } from "../report.ts";
+import { compareKeys } from "#base";
+import type { HostReport } from "../report.ts";
 import { isHealthy, type MemberView } from "./view.ts";
 
 function countIn(zone: string, voters: readonly MemberView[]): number {
@@ -41,7 +42,7 @@ export function bestLearner(
       Number(a.unfitness !== undefined) - Number(b.unfitness !== undefined) ||
       Number(isHealthy(b)) - Number(isHealthy(a)) ||
       countIn(a.zone, staying) - countIn(b.zone, staying) ||
-      compareText(a.name, b.name),
+      compareKeys(a.name, b.name),
   )[0];
 }
 
@@ -56,6 +57,6 @@ export function surplusVoter(voters: readonly MemberView[]): MemberView | undefi
       Number(isHealthy(a)) - Number(isHealthy(b)) ||
       countIn(b.zone, voters) - countIn(a.zone, voters) ||
       Number(a.isLeader) - Number(b.isLeader) ||
-      compareText(b.name, a.name),
+      compareKeys(b.name, a.name),
   )[0];
 }

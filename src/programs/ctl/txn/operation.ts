@@ -1,4 +1,5 @@
 /** Operations of `txn`: get, put and del with the flags of the commands. */
+import { bytesFromLatin1 } from "#base";
 import { op, type KeySpan, type Op } from "#client";
 import { DEL_FLAGS, delRequest } from "../commands/del.ts";
 import { GET_FLAGS, getRequest } from "../commands/get.ts";
@@ -36,29 +37,29 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
     flags: GET_FLAGS,
     make: (args, flags) => {
       const { key, request } = getRequest(args, flags);
-      return op.get(bytes(key), { ...request, ...spanBytes(request) });
+      return op.get(bytesFromLatin1(key), { ...request, ...spanBytes(request) });
     },
   },
   put: {
     flags: PUT_FLAGS,
     make: (args, flags) => {
       const request = putRequest(args, flags);
-      return op.put(bytes(args[0] as string), bytes(valueOfTxnPut(args, request)), request);
+      return op.put(
+        bytesFromLatin1(args[0] as string),
+        bytesFromLatin1(valueOfTxnPut(args, request)),
+        request,
+      );
     },
   },
   del: {
     flags: DEL_FLAGS,
     make: (args, flags) => {
       const { key, request } = delRequest(args, flags);
-      return op.delete(bytes(key), { ...request, ...spanBytes(request) });
+      return op.delete(bytesFromLatin1(key), { ...request, ...spanBytes(request) });
     },
   },
 };
 
-function bytes(word: string): Buffer {
-  return Buffer.from(word, "latin1");
-}
-
 function spanBytes({ rangeEnd }: KeySpan): KeySpan {
-  return typeof rangeEnd === "string" ? { rangeEnd: bytes(rangeEnd) } : {};
+  return typeof rangeEnd === "string" ? { rangeEnd: bytesFromLatin1(rangeEnd) } : {};
 }
