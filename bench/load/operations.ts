@@ -10,7 +10,6 @@ import {
   decodeKeyValue,
   decodePutResponse,
   decodeRangeResponse,
-  decodeRangeStreamResponse,
   decodeTxnResponse,
   emptyPutRequest,
   emptyRangeRequest,
@@ -23,6 +22,7 @@ import {
 import { LARGE_RANGE_KEYS, type OperationName, PAGE_KEYS, VALUE_BYTES } from "../cases.ts";
 import { KV_PUT, KV_RANGE, KV_RANGE_STREAM, KV_TXN } from "./channel.ts";
 import { KEY_BYTES, orderedKey, writeOrderedKey, writeUint32 } from "./keys.ts";
+import { decodeRangeStreamResponse } from "../../test/support/fixtures/wire-decoders.ts";
 
 export interface Operation {
   /** The gRPC path of the request that `prepare` built last. */

@@ -8,7 +8,6 @@ import type { RangeQuery } from "#mvcc";
 import {
   decodeKeyValue,
   decodeRangeResponse,
-  decodeRangeStreamResponse,
   decodeTxnResponse,
   encodeRangeRequest,
   encodeTxnRequest,
@@ -29,6 +28,7 @@ import {
   txnRequest,
 } from "../../../test/support/fixtures/apply.ts";
 import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
+import { decodeRangeStreamResponse } from "../../../test/support/fixtures/wire-decoders.ts";
 
 const KEYS = 900;
 const SETTINGS = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 100 };

@@ -130,10 +130,6 @@ test("ByteWriter: writes fixed-width integers in both byte orders", () => {
     "deadbeef",
   );
   assert.equal(
-    hex((writer) => writer.fixed64(1n)),
-    "0100000000000000",
-  );
-  assert.equal(
     hex((writer) => writer.fixed64Be(-1n)),
     "ffffffffffffffff",
   );

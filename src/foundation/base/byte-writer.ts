@@ -7,7 +7,7 @@
  * Ownership: a view is valid until the next write or reset. Arguments are copied, never retained.
  * Errors: RangeError when a message would pass 2 GiB (callers bound messages long before).
  */
-import { writeUint64Be, writeUint64Le } from "./uint64.ts";
+import { writeUint64Be } from "./uint64.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const TWO_63 = 2 ** 63;
@@ -177,11 +177,6 @@ export class ByteWriter {
   fixed32Be(value: number): void {
     this.ensure(4);
     this.length = this.buffer.writeUInt32BE(value >>> 0, this.length);
-  }
-
-  fixed64(value: bigint): void {
-    this.ensure(8);
-    this.length = writeUint64Le(this.buffer, value, this.length);
   }
 
   fixed64Be(value: bigint): void {

@@ -112,8 +112,6 @@ export class LocalCall implements ServerStream {
   /** Response metadata is dropped: etcd's services send none. */
   addHeader(): void {}
 
-  addTrailer(): void {}
-
   canSend(): boolean {
     return !this.isOver;
   }

@@ -79,7 +79,6 @@ export class Call implements Exchange, ServerStream {
   /** Bytes left to send of the message that `beginMessage` announced. */
   #messageBytesLeft = 0;
   #extraHeaders: string[] | undefined = undefined;
-  #extraTrailers: string[] | undefined = undefined;
 
   constructor(
     host: CallHost,
@@ -125,11 +124,6 @@ export class Call implements Exchange, ServerStream {
     assert(!this.#hasHeaders, "addHeader after the headers were sent");
     this.#extraHeaders ??= [];
     this.#extraHeaders.push(name, value);
-  }
-
-  addTrailer(name: string, value: string): void {
-    this.#extraTrailers ??= [];
-    this.#extraTrailers.push(name, value);
   }
 
   respond(message: Uint8Array): void {
@@ -239,14 +233,13 @@ export class Call implements Exchange, ServerStream {
   #finish(code: Code, message: string): void {
     this.#done(code, message);
     const { http2, okTrailers } = this.#host;
-    if (code === Code.OK && this.#hasHeaders && this.#extraTrailers === undefined) {
+    if (code === Code.OK && this.#hasHeaders) {
       http2.sendHeaders(this.#stream, okTrailers, true);
       return;
     }
     const list = this.#hasHeaders ? [] : [...RESPONSE_FIELDS, ...(this.#extraHeaders ?? [])];
     list.push("grpc-status", String(code));
     if (message !== "") list.push("grpc-message", encodeStatusMessage(message));
-    if (this.#extraTrailers !== undefined) list.push(...this.#extraTrailers);
     http2.sendHeaders(this.#stream, list, true);
   }
 

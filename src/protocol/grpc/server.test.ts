@@ -92,7 +92,7 @@ test("GrpcServer: text and binary metadata pass in both directions", () => {
           call.path,
         );
         call.addHeader("x-header", "1");
-        call.addTrailer("x-trailer-bin", "AQI");
+        call.addHeader("x-header-bin", "AQI");
         call.respond(request);
       },
     },
@@ -103,7 +103,8 @@ test("GrpcServer: text and binary metadata pass in both directions", () => {
   assert.equal(code, Code.OK);
   assert.deepEqual(seen, ["abc.1", "AP8", undefined, true, "/a.Echo/Say"]);
   assert.equal(call.headers?.get("x-header"), "1");
-  assert.equal(call.trailers?.get("x-trailer-bin"), "AQI");
+  assert.equal(call.headers?.get("x-header-bin"), "AQI");
+  assert.equal(call.trailers?.get("grpc-status"), "0");
 });
 
 test("GrpcServer: a deadline ends the call with DEADLINE_EXCEEDED and notifies the handler once (FR-33)", () => {

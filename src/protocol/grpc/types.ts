@@ -30,8 +30,6 @@ export interface ServerCall {
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
   /** Adds a response header. Call before sending the first message. */
   addHeader(name: string, value: string): void;
-  /** Adds a trailer. Call before ending the call. */
-  addTrailer(name: string, value: string): void;
 
   /**
    * Whether a message of this length may be sent. If not, this fails the call, and the message need

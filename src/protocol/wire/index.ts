@@ -91,7 +91,6 @@ export {
 } from "./raft.ts";
 export {
   decodeRangeResponse,
-  decodeRangeStreamResponse,
   encodePair,
   encodeRangeHead,
   encodeRangeResponse,

@@ -5,7 +5,6 @@ import { decodeHeaderOf, sizeHeaderField } from "./header.ts";
 import { marshalKeyValue } from "./key-value.ts";
 import {
   decodeRangeResponse,
-  decodeRangeStreamResponse,
   encodePair,
   encodeRangeHead,
   encodeRangeResponse,
@@ -15,6 +14,7 @@ import {
   sizeFramedPairs,
   sizeRangeResponse,
 } from "./range-response.ts";
+import { decodeRangeStreamResponse } from "../../../test/support/fixtures/wire-decoders.ts";
 
 const header = { clusterId: 2n ** 64n - 1n, memberId: 5n, revision: 9, raftTerm: 2 };
 

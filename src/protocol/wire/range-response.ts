@@ -118,20 +118,3 @@ export function encodeRangeStreamHead(writer: ByteWriter, responseBytes: number)
   writer.byte(10); // Field 1
   writer.uint(responseBytes);
 }
-
-/** Decodes one chunk's RangeResponse. Merging all chunks gives the unary response (RS-04). */
-export function decodeRangeStreamResponse(bytes: Buffer, lo = 0, hi = bytes.length): RangeResponse {
-  const reader = new ByteReader(bytes, lo, hi);
-  const response: RangeResponse = { revision: 0, kvs: [], more: false, count: 0 };
-  while (reader.pos < reader.end) {
-    const tag = reader.tag();
-    if (tag !== 10) {
-      reader.skip(tag);
-      continue;
-    }
-    const outer = reader.enter();
-    readRangeResponse(reader, response);
-    reader.leave(outer);
-  }
-  return response;
-}

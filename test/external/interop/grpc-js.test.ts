@@ -109,7 +109,7 @@ test("grpc-js client: metadata both ways, binary too", async (context) => {
   const ending = await unary(client, "/test.Echo/Metadata", "", { metadata });
   assert.deepEqual(ending.metadata.get("x-answer"), ["why"]);
   assert.deepEqual(ending.response, Buffer.of(0, 1, 254, 255));
-  assert.deepEqual(ending.status.metadata.get("x-bytes-bin"), [Buffer.of(0, 1, 254, 255)]);
+  assert.deepEqual(ending.metadata.get("x-bytes-bin"), [Buffer.of(0, 1, 254, 255)]);
 });
 
 test("grpc-js client: a deadline and a cancel end the call at the server too (FR-33)", async (context) => {

@@ -32,7 +32,7 @@ export function testMethods(): Map<string, Method> {
         kind: "unary",
         handle: (call) => {
           call.addHeader("x-answer", call.metadata("x-question") ?? "none");
-          call.addTrailer("x-bytes-bin", call.metadata("x-bytes-bin") ?? "");
+          call.addHeader("x-bytes-bin", call.metadata("x-bytes-bin") ?? "");
           call.respond(Buffer.from(call.metadata("x-bytes-bin") ?? "", "base64"));
         },
       },

@@ -53,7 +53,7 @@ function unknownField(prng: Prng): Buffer {
   const wireType = prng.pick([0, 1, 2, 3, 5]);
   writer.uint(number * 8 + wireType);
   if (wireType === 0) writer.uint(prng.uint32());
-  else if (wireType === 1) writer.fixed64(BigInt(prng.uint32()));
+  else if (wireType === 1) writer.fixed64Be(BigInt(prng.uint32()));
   else if (wireType === 2) writer.bytes(prng.bytes(prng.below(200)));
   else if (wireType === 5) writer.fixed32(prng.uint32());
   else {

@@ -7,6 +7,7 @@ import { type ByteWriter, type Key, latin1FromBytes, MalformedError, type Prng }
 import {
   decodeHardState,
   decodeHeader,
+  decodeRangeStreamResponse,
   decodeSnapshotMetadata,
 } from "../../support/fixtures/wire-decoders.ts";
 import {
@@ -260,7 +261,7 @@ const kvRows: Row[] = [
       for (const kv of kvs) wire.encodePair(writer, kv);
       wire.encodeRangeTail(writer, more, count);
     },
-    decode: (bytes) => ({ header: undefined, response: wire.decodeRangeStreamResponse(bytes) }),
+    decode: (bytes) => ({ header: undefined, response: decodeRangeStreamResponse(bytes) }),
     view: ({ response }) => rangeView(response),
     from: (m) =>
       m.rangeResponse === undefined

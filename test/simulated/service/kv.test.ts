@@ -7,7 +7,6 @@ import {
   decodeKeyValue,
   decodePutResponse,
   decodeRangeResponse,
-  decodeRangeStreamResponse,
   decodeTxnResponse,
   emptyPutRequest,
   emptyRangeRequest,
@@ -20,6 +19,7 @@ import {
   type TxnRequest,
 } from "#wire";
 import { type Answer, put, range, Service } from "./harness.ts";
+import { decodeRangeStreamResponse } from "../../support/fixtures/wire-decoders.ts";
 
 const value = (text: string) => Buffer.from(text);
 
