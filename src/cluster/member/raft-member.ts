@@ -24,7 +24,7 @@ import { inStage } from "./core/common/waiter.ts";
 import { type Core, openCore } from "./core/core.ts";
 import type { ApplyTimer } from "./core/entry-applier.ts";
 import type { Feature, Ports } from "./core/feature.ts";
-import type { MemberEnvironment, MemberOwner, RecoveredMember } from "./core/inputs.ts";
+import type { MemberOwner, RecoveredMember } from "./core/inputs.ts";
 import type { AppliedLog } from "./core/log/applied-log.ts";
 import { coreMetrics } from "./core/metrics.ts";
 import type { MemberServing } from "./core/replication/serving.ts";
@@ -32,6 +32,7 @@ import { Runner } from "./core/runner.ts";
 import type { Maintenance } from "./core/snapshot/maintenance.ts";
 import { openFeatures, type Services, servicesOf } from "./features/all.ts";
 import type { CoreMember, MemberStatus } from "./member.ts";
+import type { MemberEnvironment } from "./core/common/environment.ts";
 
 export type RaftMember = RunningMember & Services;
 

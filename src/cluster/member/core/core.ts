@@ -16,7 +16,7 @@ import { Negotiation } from "./cluster/negotiation.ts";
 import { Replicas } from "./cluster/replicas.ts";
 import { Lifecycle } from "./common/lifecycle.ts";
 import { electionTicksOf, requestTimeoutMsOf } from "./common/settings.ts";
-import type { MemberEnvironment, MemberInputs, RecoveredMember } from "./inputs.ts";
+import type { MemberInputs, RecoveredMember } from "./inputs.ts";
 import { AppliedLog } from "./log/applied-log.ts";
 import { ConfStates } from "./log/conf-states.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
@@ -37,6 +37,7 @@ import { Serving } from "./replication/serving.ts";
 import { Maintenance } from "./snapshot/maintenance.ts";
 import { Snapshots } from "./snapshot/snapshots.ts";
 import { StateRef } from "./store/state-ref.ts";
+import type { MemberEnvironment } from "./common/environment.ts";
 
 /** What exists before Raft does. */
 interface Base

@@ -2,32 +2,17 @@
 import type { Backend } from "#backend";
 import type { DataDirectory, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
-import type { Clock, Digests, Disk, Entropy, Logger, ProcessMemory, Timers } from "#io";
+import type { ProcessMemory } from "#io";
 import type { ClusterOrigin, PeerMember, PeerNetwork } from "#peer-api";
 import type { Place } from "#runbook";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import type { StoredLog } from "./log/raft-storage.ts";
-import type { AuthSettings, MemberSettings } from "./common/settings.ts";
+import type { AuthSettings } from "./common/settings.ts";
 import type { BootState } from "./repair/rollback-recovery.ts";
 import type { SnapshotsOptions } from "./snapshot/snapshots.ts";
 import type { LocalStore } from "./store/local-store.ts";
 import type { Discovery } from "./cluster/discovery.ts";
-
-/** What every component may use: the member's identity, its settings and the injected I/O. */
-export interface MemberEnvironment {
-  readonly id: bigint;
-  readonly clusterId: bigint;
-  /** Such as "3.7.1". Reported to peers, and used to decide the cluster version. */
-  readonly serverVersion: string;
-  readonly settings: MemberSettings;
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly entropy: Entropy;
-  readonly digests: Digests;
-  readonly logger: Logger;
-}
 
 /** What startup recovered from the data directory. */
 export interface RecoveredMember {

@@ -6,9 +6,10 @@ import type { PeerReport } from "#peer-api";
 import type { MaintenancePacer } from "#scheduler";
 import type { WalOptions } from "#wal";
 import type { StartMode } from "../core/cluster/start-mode.ts";
-import type { MemberEnvironment, MemberOwner } from "../core/inputs.ts";
+import type { MemberOwner } from "../core/inputs.ts";
 import type { EmptyStart, EmptySurvey } from "./empty-start.ts";
 import type { OpenedStore } from "./open-store.ts";
+import type { MemberEnvironment } from "../core/common/environment.ts";
 
 export interface OpenMemberOptions
   extends Omit<MemberEnvironment, "id" | "clusterId">,

@@ -8,7 +8,6 @@ import type { Consistency } from "#integrity";
 import type { PeerMember, PeerNetwork, PeerSurvey } from "#peer-api";
 import { REPLICAS_MAX } from "#quorum";
 import { NONE } from "#raft";
-import type { Clock, Digests, Entropy, Logger, Timers } from "#io";
 import type { ConfState } from "#wire";
 import type { ChangeObserver, MembershipEffect } from "../common/change-observer.ts";
 import { ClusterChanges, type ClusterChangesOptions } from "./cluster-changes.ts";
@@ -23,30 +22,20 @@ import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
 import { confirmRemoval, needsConfirmation } from "./removal-confirmation.ts";
-import type { MemberSettings } from "../common/settings.ts";
 import { LeadershipTransfers } from "./leadership-transfers.ts";
 import type { MemberCluster, MembershipChange, Waiter } from "../common/types.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 import type { ConfStates } from "../log/conf-states.ts";
+import type { MemberEnvironment } from "../common/environment.ts";
 
-export interface ClusterServiceOptions {
-  readonly id: bigint;
-  readonly clusterId: bigint;
-  /** This member's version, such as "3.7.1". */
-  readonly serverVersion: string;
+export interface ClusterServiceOptions extends MemberEnvironment {
   readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
   readonly driver: ClusterChangesOptions["driver"] & Pick<Driver, "proposals" | "transferLeader">;
   readonly raft: RaftStatus;
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
   readonly confStates: ConfStates;
-  readonly settings: MemberSettings;
   readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader" | "setPaused">;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly entropy: Entropy;
-  readonly digests: Digests;
-  readonly logger: Logger;
   /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
   readonly survey: PeerSurvey | undefined;
   readonly consistency: Pick<Consistency, "areKnownToDiffer">;

@@ -6,7 +6,7 @@
 import { errorText, toError } from "#base";
 import { type EventLog, Scrubber } from "#integrity";
 import { type DataDirectory, writePeers } from "#datadir";
-import type { Clock, Disk, DiskSpaceFound, Logger, Timers } from "#io";
+import type { DiskSpaceFound } from "#io";
 import type { ClusterOrigin, PeerNetwork } from "#peer-api";
 import { quorumSize } from "#quorum";
 import type { MaintenancePacer } from "#scheduler";
@@ -15,19 +15,18 @@ import { AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
 import type { Proposer } from "../replication/proposer.ts";
-import type { MemberSettings } from "../common/settings.ts";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { ClusterMember } from "../common/types.ts";
 import { IGNORE_RESULT } from "../common/waiter.ts";
 import { DiskMonitor, type DiskMonitorOptions } from "./disk-monitor.ts";
 import type { StateRepair } from "./state-repair.ts";
+import type { MemberEnvironment } from "../common/environment.ts";
 
 /** Delay before a failed write of the member list is retried. */
 const SAVE_PEERS_RETRY_MS = 10_000;
 
-export interface FileMonitorOptions {
-  readonly id: bigint;
+export interface FileMonitorOptions extends MemberEnvironment {
   readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
   readonly raft: DiskMonitorOptions["raft"];
   readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
@@ -41,14 +40,8 @@ export interface FileMonitorOptions {
   readonly wal: GrowingLog;
   readonly eventLog: EventLog;
   readonly paths: DataDirectory;
-  readonly clusterId: bigint;
   readonly incarnation: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
-  readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "verifyAfterMs">;
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 export class FileMonitor {

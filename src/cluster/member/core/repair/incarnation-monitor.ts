@@ -13,7 +13,6 @@ import { forkSides, knowsPartOf, parseLineage, permitWithoutData } from "#lineag
 import type { ClusterOrigin, PeerCaller, PeerMember, PeerReport } from "#peer-api";
 import type { IncarnationSide } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
-import type { Clock, Disk, Logger } from "#io";
 import { NONE } from "#raft";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
@@ -31,6 +30,7 @@ import {
 import type { CurrentState } from "../store/state-ref.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 import { clusterToRejoin, isOtherOrigin, isRelated } from "./rejoin-choice.ts";
+import type { MemberEnvironment } from "../common/environment.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
 /** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
@@ -38,9 +38,7 @@ const CALLERS_MAX = 32;
 /** Unapplied entries larger than this in total are assumed to include a write. */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 
-export interface IncarnationMonitorOptions {
-  readonly id: bigint;
-  readonly clusterId: bigint;
+export interface IncarnationMonitorOptions extends MemberEnvironment {
   readonly name: string;
   readonly dataDirectory: string;
   readonly own: () => string | undefined;
@@ -57,9 +55,6 @@ export interface IncarnationMonitorOptions {
   readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
   readonly raft: Pick<RaftStatus, "applied" | "lastIndex" | "leader">;
   readonly writes: Pick<OwnWrites, "applied">;
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Asks the owner to close and reopen the member. */
   readonly onReplaced: () => void;
 }
