@@ -5,7 +5,7 @@
 import { assert, AssertionError } from "#base";
 import { Code } from "#errors";
 import type { Timer } from "#io";
-import type { WatchId, WatchResponse } from "#wire";
+import type { WatchId, WatchRequest, WatchResponse } from "#wire";
 import { pause } from "./abort.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
@@ -14,7 +14,6 @@ import { isTransient, needsToken } from "./error-table.ts";
 import type { Backoff } from "./backoff.ts";
 import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX, RETRY_MS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
-import type { WatchRequest } from "#wire";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
 
 /** What all watches of a stream have in common. */

@@ -17,10 +17,9 @@ import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
 import { type BufferBudget, compact, type Gunzip, MessageReader } from "./message-reader.ts";
-import type { RequestHead } from "./request-head.ts";
+import type { MethodEntry, RequestHead } from "./request-head.ts";
 import type { CallEnded } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
-import type { MethodEntry } from "./request-head.ts";
 import type { ServerStream } from "./types.ts";
 
 /** The state that all calls of one connection share. */
