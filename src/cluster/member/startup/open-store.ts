@@ -2,8 +2,7 @@
  * Opens the store at startup. An unusable store is replaced with an empty one if the state can be
  * rebuilt, either from a WAL that goes back to the first entry or from a peer.
  */
-import type { Backend } from "#backend";
-import { isDamage, type EventLog } from "#integrity";
+import { isDamage } from "#integrity";
 import { type DataDirectory, DataDirectoryError, readPeers, setStoreAside } from "#datadir";
 import type { Disk } from "#io";
 import { permitWithoutData } from "#lineage";
@@ -17,30 +16,10 @@ import {
 } from "#wal";
 import type { LocalStore } from "../core/store/local-store.ts";
 import { checkStoreReachesWal, StoreBehindLog } from "./log-recovery.ts";
+import type { MemberOwner } from "../core/inputs.ts";
+import type { Loss, OpenedStore, Opening } from "./options.ts";
 
-export interface OpenStoreOptions {
-  readonly disk: Disk;
-  readonly paths: DataDirectory;
-  readonly openBackend: (directory: string) => Promise<Backend>;
-  readonly openStore: (backend: Backend) => Promise<LocalStore>;
-  readonly eventLog: EventLog;
-  /** Set by --force-new-cluster: the member continues without its peers. */
-  readonly forceNewCluster?: boolean;
-  /** Set by --accept-rollback: the member continues with its data, despite any lost writes. */
-  readonly acceptsRollback?: boolean;
-}
-
-export interface OpenedStore {
-  readonly local: LocalStore;
-  /** Set if the store was lost and `local` is empty. */
-  readonly loss?: Loss;
-}
-
-export interface Loss {
-  readonly cause: Error;
-  /** The snapshot from which the WAL continues; undefined if the WAL is complete. */
-  readonly base: WalSnapshot | undefined;
-}
+type OpenStoreOptions = Opening & Pick<MemberOwner, "openStore">;
 
 /** If the state cannot be rebuilt, rejects with the original error and changes nothing. */
 export async function openStore(options: OpenStoreOptions): Promise<OpenedStore> {
@@ -74,7 +53,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
     const { disk, paths } = options;
     const hasLog = await walExists(disk, paths.wal);
     if (hasLog) await checkStoreReachesWal(disk, paths.wal, backend.applied.index);
-    const isForced = options.forceNewCluster === true || options.acceptsRollback === true;
+    const isForced = options.forceNewCluster || options.acceptsRollback;
     if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);
     return await options.openStore(backend);
   } catch (error) {
@@ -89,10 +68,9 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
  */
 async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): Promise<void> {
   if (await isWalComplete(disk, paths)) return;
-  const [what, way] =
-    forceNewCluster === true
-      ? ["--force-new-cluster", "use the flag on another member"]
-      : ["--accept-rollback", "start without the flag to rejoin the others"];
+  const [what, way] = forceNewCluster
+    ? ["--force-new-cluster", "use the flag on another member"]
+    : ["--accept-rollback", "start without the flag to rejoin the others"];
   throw new DataDirectoryError(
     `${what} needs data, but the store in ${paths.store} is empty and the WAL in ${paths.wal} is ` +
       `incomplete; ${way}, or put back a copy of the whole data directory (files that were moved ` +
@@ -125,7 +103,7 @@ async function earlierLoss(
 
 /** Whether there is another voter, which could lead and send this member its store. */
 async function hasOthers(
-  { disk, paths, forceNewCluster = false }: OpenStoreOptions,
+  { disk, paths, forceNewCluster }: OpenStoreOptions,
   base: WalSnapshot | undefined,
 ): Promise<boolean> {
   if (forceNewCluster) return false;

@@ -4,12 +4,12 @@ import type { DataDirectory, Rejoin, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
 import type { MaintenancePacer } from "#scheduler";
-import type { WalOptions } from "#wal";
+import type { WalOptions, WalSnapshot } from "#wal";
 import type { StartMode } from "../core/cluster/start-mode.ts";
 import type { MemberOwner } from "../core/inputs.ts";
 import type { EmptyStart, EmptySurvey } from "./empty-start.ts";
-import type { OpenedStore } from "./open-store.ts";
 import type { MemberEnvironment } from "../core/common/environment.ts";
+import type { LocalStore } from "../core/store/local-store.ts";
 
 export interface OpenMemberOptions
   extends Omit<MemberEnvironment, "id" | "clusterId">,
@@ -43,6 +43,18 @@ export interface Opening extends OpenMemberOptions {
   readonly rejoin: Rejoin | undefined;
   readonly eventLog: EventLog;
   readonly walOptions: WalOptions;
+}
+
+export interface OpenedStore {
+  readonly local: LocalStore;
+  /** Set if the store was lost and `local` is empty. */
+  readonly loss?: Loss;
+}
+
+export interface Loss {
+  readonly cause: Error;
+  /** The snapshot from which the WAL continues; undefined if the WAL is complete. */
+  readonly base: WalSnapshot | undefined;
 }
 
 /** An `Opening` whose store is open too. */
