@@ -7,6 +7,7 @@ import type { Transform } from "node:stream";
 // Node.js 20, which can embed a member, has no zstd: named imports would fail to load there.
 import zlib from "node:zlib";
 import { errorText, freeBuffer } from "#base";
+import { withChecksum } from "./snapshot-file.ts";
 
 export interface EncodeOptions {
   /** Appends the content's SHA-256 first, as a snapshot needs. */
@@ -58,7 +59,7 @@ const COMPRESSION = {
 export const inlineCodec: Codec = { encode, decode, close: () => Promise.resolve() };
 
 function encode(input: Chunks, { addsChecksum, isCompressed, recipients }: EncodeOptions): Chunks {
-  let chunks = addsChecksum ? withSha256(input) : input;
+  let chunks = addsChecksum ? withChecksum(input, createHash("sha256")) : input;
   if (isCompressed) chunks = through(zlib.createZstdCompress(COMPRESSION), chunks, true);
   return recipients.length > 0 ? encrypt(chunks, recipients) : chunks;
 }
@@ -81,15 +82,6 @@ async function* decode(input: Chunks, { isCompressed, identities }: DecodeOption
     const message = errorText(error);
     throw new Undecodable(message, message.startsWith("no identity matched"));
   }
-}
-
-async function* withSha256(chunks: Chunks): Chunks {
-  const sha256 = createHash("sha256");
-  for await (const chunk of chunks) {
-    sha256.update(chunk);
-    yield chunk;
-  }
-  yield sha256.digest();
 }
 
 /** Frees a large chunk now. The garbage collector would let tens of MiB pile up first. */

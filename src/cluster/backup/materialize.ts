@@ -81,7 +81,9 @@ export async function materialize(options: MaterializeOptions): Promise<Material
     const path = `${scratch}/snapshot.db`;
     const { snapshot } = await openBboltSnapshot({ backend, timers }, "hidden checkpoints");
     try {
-      await writeChunks(disk, path, withChecksum(snapshot, digests), { syncs: false });
+      await writeChunks(disk, path, withChecksum(snapshot.read(0), digests.sha256()), {
+        syncs: false,
+      });
     } finally {
       snapshot.close();
     }

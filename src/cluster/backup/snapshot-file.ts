@@ -10,8 +10,7 @@
  */
 import type { AppliedPoint } from "#backend";
 import type { HashOutcome } from "#mvcc";
-import type { Digests } from "#io";
-import type { SnapshotSource } from "#peer-api";
+import type { Digest } from "#io";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** The snapshot file's content does not match the running member. */
@@ -22,13 +21,12 @@ export class SnapshotMismatch extends Error {
   }
 }
 
-/** Yields the snapshot and then its SHA-256. The caller must close `snapshot`. */
+/** Yields a snapshot's chunks and then their SHA-256. */
 export async function* withChecksum(
-  snapshot: SnapshotSource,
-  digests: Digests,
+  chunks: AsyncIterable<Uint8Array>,
+  sha256: Digest,
 ): AsyncGenerator<Uint8Array> {
-  const sha256 = digests.sha256();
-  for await (const chunk of snapshot.read(0)) {
+  for await (const chunk of chunks) {
     sha256.update(chunk);
     yield chunk;
   }

@@ -77,7 +77,7 @@ export class SnapshotUploader {
     try {
       if (local !== undefined && hashing !== undefined) {
         const chunks = this.#counted(
-          this.#paced(watchdog.guard(withChecksum(snapshot, digests))),
+          this.#paced(watchdog.guard(withChecksum(snapshot.read(0), digests.sha256()))),
           sent,
         );
         await local.writeVerified(path, owned(chunks), async (written) =>
