@@ -8,7 +8,8 @@
  *
  * fixtures/NAME.tar.gz holds the data directories of three members (m1 and m2 stopped cleanly, m3
  * killed, so that its store is behind its WAL), snap.db, and the scheduled backups. From 0.3.0 on
- * it also holds the files of featured-member.ts, whose keys protect nothing else.
+ * it also holds the files of featured-member.ts, and from 0.5.0 on those of replica-pair.ts. Their
+ * keys protect nothing else.
  * fixtures/NAME.json holds what that release served from them.
  */
 import { execFileSync } from "node:child_process";
@@ -18,6 +19,7 @@ import { connect, op } from "#client";
 import { holdfastCommand, poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { NAMES, readContents, startMembers } from "./cluster.ts";
 import { generateFeatured } from "./generate-featured.ts";
+import { generatePair } from "./generate-pair.ts";
 
 const [source, release] = process.argv.slice(2);
 if (source === undefined || release === undefined) {
@@ -76,6 +78,7 @@ await m3.kill();
 await m2.stop();
 await m1.stop();
 const featured = await generateFeatured(directory, checkout);
+const pair = await generatePair(directory, checkout);
 
 const fixtures = join(import.meta.dirname, "fixtures");
 mkdirSync(fixtures, { recursive: true });
@@ -83,5 +86,5 @@ const served = JSON.stringify({ ...contents, features: featured.served }, undefi
 writeFileSync(join(fixtures, `${release}.json`), `${served}\n`);
 const archive = join(fixtures, `${release}.tar.gz`);
 const options = ["--sparse", "--exclude=*.sock", "--owner=0", "--group=0", "--numeric-owner"];
-const files = [...NAMES, "snap.db", "backups", ...featured.files];
+const files = [...NAMES, "snap.db", "backups", ...featured.files, ...pair];
 execFileSync("tar", [...options, "-czf", archive, ...files], { cwd: directory });

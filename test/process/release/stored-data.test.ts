@@ -5,8 +5,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   holdfastCommand,
+  poll,
   run,
   type Server,
   temporaryDirectory,
@@ -14,8 +16,11 @@ import {
 import { RELEASES } from "../../support/harness/release.ts";
 import { identityFlags, NAMES, readContents, startMembers } from "./cluster.ts";
 import { readFeatures, startFeatured } from "./featured-member.ts";
+import { startOfPair } from "./replica-pair.ts";
 
 const FIXTURES = join(import.meta.dirname, "fixtures");
+/** The long suite has those between the first release and the last two. */
+const LONG_ONLY = new Set(Object.keys(RELEASES).slice(1, -2));
 
 function unpack(release: string): string {
   const directory = temporaryDirectory("release");
@@ -51,8 +56,11 @@ async function restore(directory: string, source: readonly string[]): Promise<vo
 for (const [version, release] of Object.entries(RELEASES)) {
   const json = readFileSync(join(FIXTURES, `${release}.json`), "utf8");
   const { features, ...expected } = JSON.parse(json);
+  const skip = LONG_ONLY.has(version) && SKIP_UNLESS_LONG;
 
-  test(`stored data of ${release}: three data directories → the same cluster`, async (t) => {
+  test(`stored data of ${release}: three data directories → the same cluster`, {
+    skip,
+  }, async (t) => {
     const servers = await start(t, unpack(release), NAMES);
     for (const server of servers) assert.deepEqual(await readContents(server), expected);
     await assertWritable(servers, expected.state.revision);
@@ -67,7 +75,7 @@ for (const [version, release] of Object.entries(RELEASES)) {
     ["snapshot", ["snap.db"]],
     ["backups", ["--from=backups", "--bump-revision=0"]],
   ] as const) {
-    test(`stored data of ${release}: ${what} restored → the same state`, async (t) => {
+    test(`stored data of ${release}: ${what} restored → the same state`, { skip }, async (t) => {
       const directory = unpack(release);
       await restore(directory, source);
       const servers = await start(t, directory, ["new"]);
@@ -81,17 +89,45 @@ for (const [version, release] of Object.entries(RELEASES)) {
 
   if (version === "0.1.0" || version === "0.2.0") continue;
 
-  test(`stored data of ${release}: users, quotas, compressed values and a secret → the same answers`, async (t) => {
+  test(`stored data of ${release}: users, quotas, compressed values and a secret → the same answers`, {
+    skip,
+  }, async (t) => {
     const member = await startFeatured(unpack(release));
     t.after(() => member.server.dispose());
     assert.deepEqual(await readFeatures(member), features);
   });
 
-  test(`stored data of ${release}: encrypted backups restored → the same answers`, async (t) => {
+  test(`stored data of ${release}: encrypted backups restored → the same answers`, {
+    skip,
+  }, async (t) => {
     const directory = unpack(release);
     await restore(directory, ["--from=encrypted", "--identity=key.txt", "--bump-revision=0"]);
     const member = await startFeatured(directory, { name: "new" });
     t.after(() => member.server.dispose());
     assert.deepEqual(await readFeatures(member), features);
+  });
+
+  if (version === "0.3.0" || version === "0.4.0") continue;
+
+  test(`stored data of ${release}: a replica and a revocation → both work without the voter`, {
+    skip,
+  }, async () => {
+    const directory = unpack(release);
+    const read = "get key --consistency=s";
+    await using replica = await startOfPair(directory, "replica");
+    assert.equal(await replica.ask(read), "key\nold\n");
+    assert.notEqual((await replica.ctlAs("revoked", `${read} --command-timeout=1s`)).code, 0);
+
+    await using voter = await startOfPair(directory, "voter");
+    assert.notEqual((await voter.ctlAs("revoked", `${read} --command-timeout=1s`)).code, 0);
+    await voter.ask("put key new");
+    await poll(
+      "the replica follows",
+      async () => (await replica.ask(read)) === "key\nnew\n",
+      60_000,
+    );
+    for (const { server } of [voter, replica]) {
+      assert.doesNotMatch(server.log, /quarantin|CORRUPT|TIME_TRAVEL/);
+    }
   });
 }

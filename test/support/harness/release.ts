@@ -11,6 +11,7 @@ export const RELEASES = {
   "0.2.0": "df50c06",
   "0.3.0": "93e09de3",
   "0.4.0": "927305d6",
+  "0.5.0": "ee65f2ab",
 } as const;
 export type Release = keyof typeof RELEASES;
 
