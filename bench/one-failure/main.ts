@@ -1,4 +1,6 @@
 /** What clients notice while one member fails. Exits with 1 if Holdfast misses a limit. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { flagsOf, misused } from "../../test/support/harness/arguments.ts";
 import type { Kind } from "../../test/support/harness/process.ts";
@@ -6,6 +8,7 @@ import { type Noticed, startSteadyClient } from "../../test/support/harness/stea
 import { CLIENTS, type Load } from "./clients.ts";
 import { type Fault, FAULTS } from "./faults.ts";
 import { Lab } from "./lab.ts";
+import { drawPlot, type Panel } from "./plot.ts";
 
 const OPTIONS = [
   "tls",
@@ -20,6 +23,7 @@ const OPTIONS = [
 const USAGE = `npm run build && node bench/one-failure/main.ts [options]
   --rows a,b       each as FAULT:ROLE[:OPTION...] or FAULT:ROLE:CLIENT (default: the whole matrix)
   --targets a,b    etcd, holdfast (default: both)
+  --plot FILE      draws the requests over time as SVG, for one row with Go's client
 Faults: ${Object.keys(FAULTS).join(", ")}
 Roles: leader, follower
 Options: ${OPTIONS.join(", ")}
@@ -46,6 +50,8 @@ interface Row {
   readonly options: readonly string[];
 }
 
+type Measured = Noticed & Pick<Panel, "failureAtMs">;
+
 function parseRow(name: string): Row {
   const [kind = "", role, ...options] = name.split(":");
   const fault = FAULTS[kind];
@@ -65,7 +71,7 @@ async function startLoad(lab: Lab, urls: string[], options: readonly string[]): 
   return { stop: await startSteadyClient([...own, ...lab.clientFlags]) };
 }
 
-async function measure(kind: Kind, { fault, isLeader, options }: Row): Promise<Noticed> {
+async function measure(kind: Kind, { fault, isLeader, options }: Row): Promise<Measured> {
   await using lab = new Lab(kind);
   await lab.start(options.includes("five") ? 5 : 3, options.includes("tls"));
   if (options.includes("auth")) await lab.enableAuth();
@@ -75,6 +81,7 @@ async function measure(kind: Kind, { fault, isLeader, options }: Row): Promise<N
   if (options.includes("one-endpoint")) urls = [lab.otherThan(chosen).url];
   if (options.includes("only-victim")) urls = [chosen.url];
   const load = await startLoad(lab, urls, options);
+  const startMs = performance.now();
   const victim = lab.members.find(({ url }) => url === load.usedUrl) ?? chosen;
   const leader = await lab.leader();
   if ((victim === leader) !== isLeader) {
@@ -82,9 +89,10 @@ async function measure(kind: Kind, { fault, isLeader, options }: Row): Promise<N
     await lab.ctl(leader, `move-leader ${id}`);
   }
   await sleep(LEAD_IN_MS);
+  const failureAtMs = performance.now() - startMs;
   const over = sleep(FAILURE_MS).then(load.stop);
   const [noticed] = await Promise.all([over, fault.cause(victim, lab, over)]);
-  return noticed;
+  return { ...noticed, failureAtMs };
 }
 
 const failedOf = ({ failures }: Noticed): number =>
@@ -109,7 +117,11 @@ function describe(noticed: Noticed): string {
 }
 
 const flags = flagsOf(
-  { rows: { type: "string" }, targets: { type: "string", default: "etcd,holdfast" } },
+  {
+    rows: { type: "string" },
+    targets: { type: "string", default: "etcd,holdfast" },
+    plot: { type: "string" },
+  },
   USAGE,
 );
 const rows = (flags.rows?.split(",") ?? MATRIX.trim().split(/\s+/)).map(parseRow);
@@ -118,13 +130,22 @@ const targets = flags.targets
   .map((name) =>
     name === "etcd" || name === "holdfast" ? name : misused(`there is no target ${name}`, USAGE),
   );
+if (flags.plot !== undefined && (rows.length > 1 || rows[0]!.options.join() in CLIENTS)) {
+  misused("--plot needs --rows with one row that uses Go's client", USAGE);
+}
 const missed: string[] = [];
 for (const row of rows) {
+  const panels: Panel[] = [];
   for (const kind of targets) {
     const noticed = await measure(kind, row);
     console.log(`${row.name} on ${kind}: ${describe(noticed)}`);
     if (kind === "holdfast" && !isWithinLimits(row, noticed)) missed.push(row.name);
+    if (flags.plot === undefined) continue;
+    const { timeline, failureAtMs } = noticed;
+    assert.ok(timeline !== undefined, "Go's client reports a timeline");
+    panels.push({ server: kind === "etcd" ? "etcd" : "Holdfast", timeline, failureAtMs });
   }
+  if (flags.plot !== undefined) writeFileSync(flags.plot, drawPlot(row.name, panels));
 }
 if (missed.length > 0) console.log(`Over the limit: ${missed.join(", ")}`);
 else if (targets.includes("holdfast")) console.log(`Within the limits: ${rows.length} rows`);

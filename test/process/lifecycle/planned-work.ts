@@ -32,7 +32,7 @@ export async function unnoticed(site: Site, work: () => Promise<unknown>): Promi
   site.record(`# test/support/harness/steady-client.go starts, with ${flags.join(" ")}`);
   const stop = await startSteadyClient(flags);
   await work();
-  const noticed = await stop();
+  const noticed = { ...(await stop()), timeline: undefined };
   site.note(`the client noticed ${JSON.stringify(noticed)}`);
   if (Object.keys(noticed.failures).length > 0 || noticed.lostLocks !== 0) {
     throw new Violation(

@@ -25,6 +25,8 @@ const (
 	key        = "/steady/key"
 	streams    = 6
 	ttlSeconds = 10
+	spacing    = 10 * time.Millisecond
+	interval   = 500 * time.Millisecond
 )
 
 var (
@@ -40,12 +42,13 @@ var (
 
 	mutex  sync.Mutex
 	result struct {
-		Requests   int            `json:"requests"`
-		Slow       int            `json:"slow"`
-		Failures   map[string]int `json:"failures"`
-		WatchGapMs int64          `json:"watchGapMs"`
-		LostLocks  *int           `json:"lostLocks,omitempty"`
-		LockErrors []string       `json:"lockErrors,omitempty"`
+		Requests   int              `json:"requests"`
+		Slow       int              `json:"slow"`
+		Failures   map[string]int   `json:"failures"`
+		WatchGapMs int64            `json:"watchGapMs"`
+		LostLocks  *int             `json:"lostLocks,omitempty"`
+		LockErrors []string         `json:"lockErrors,omitempty"`
+		Timeline   []map[string]int `json:"timeline"`
 	}
 	lastEvents [streams]time.Time
 )
@@ -120,7 +123,7 @@ func holdLocks(client *etcd.Client) {
 	}
 }
 
-func request(client *etcd.Client, key string, isPut bool) {
+func request(client *etcd.Client, key string, isPut bool) (outcome string) {
 	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	sent := time.Now()
@@ -135,9 +138,23 @@ func request(client *etcd.Client, key string, isPut bool) {
 	result.Requests++
 	if err != nil {
 		result.Failures[fmt.Sprintf("%.110s", err)]++
-	} else if time.Since(sent) > 500*time.Millisecond {
-		result.Slow++
+		return "failed"
 	}
+	if time.Since(sent) > 500*time.Millisecond {
+		result.Slow++
+		return "slow"
+	}
+	return "prompt"
+}
+
+func addToTimeline(due time.Duration, outcome string) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	at := int(due / interval)
+	for len(result.Timeline) <= at {
+		result.Timeline = append(result.Timeline, map[string]int{"prompt": 0, "slow": 0, "failed": 0})
+	}
+	result.Timeline[at][outcome]++
 }
 
 func main() {
@@ -170,8 +187,9 @@ func main() {
 		})
 	}
 	for number, start := 0, time.Now(); !isStopped.Load(); number++ {
-		time.Sleep(time.Until(start.Add(time.Duration(number) * 10 * time.Millisecond)))
-		calls.Go(func() { request(client, key, number%2 == 0) })
+		due := time.Duration(number) * spacing
+		time.Sleep(time.Until(start.Add(due)))
+		calls.Go(func() { addToTimeline(due, request(client, key, number%2 == 0)) })
 	}
 	for number := range streams {
 		endGap(number)

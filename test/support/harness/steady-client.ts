@@ -3,6 +3,10 @@ import assert from "node:assert/strict";
 import { goProgram } from "./go-program.ts";
 import { Background } from "./process.ts";
 
+/** `interval` in steady-client.go. */
+export const INTERVAL_MS = 500;
+export type Outcomes = Record<"prompt" | "slow" | "failed", number>;
+
 export interface Noticed {
   requests: number;
   /** Requests that succeeded after more than 0.5 s. */
@@ -13,6 +17,8 @@ export interface Noticed {
   watchGapMs?: number;
   lostLocks?: number;
   lockErrors?: string[];
+  /** What became of the requests that were sent in each interval, apart from a flood's. */
+  timeline?: Outcomes[];
 }
 
 /** Resolves once the load runs, with a function that ends it. */
