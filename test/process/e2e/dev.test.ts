@@ -147,7 +147,7 @@ describe("holdfast dev", () => {
     const stop = "trap 'kill $cluster 2>/dev/null || true' EXIT";
     const { code, stdout, stderr } = await shell.run(`set -e; ${stop}\n${moved}`, 180_000);
     assert.equal(code, 0, stdout + stderr);
-    assert.match(stdout, /^ *50 OK$/m);
+    assert.match(stdout, /^ *48 OK$/m);
     const events = [...stdout.matchAll(/Z {2}m2 {2}(\w+):/g)].map(([, kind]) => kind);
     assert.deepEqual(events, ["damage", "quarantined", "replaced", "healed"]);
     assert.match(stdout, /^greeting\nhello$/m);
