@@ -39,7 +39,7 @@ export class CommitNotifier {
 
   /**
    * Followers learn a new commit index at once if their clients wait for it. Otherwise the leader
-   * answers its own clients first, and under load the next append has carried it by then.
+   * answers its own clients first, and an append may have carried it by then.
    */
   share(): void {
     const { node, timers, wake } = this.#options;
@@ -53,7 +53,7 @@ export class CommitNotifier {
       timers.soon(() => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
-        // Under steady writes, appends have already carried the commit index, so there is no Ready.
+        // More may have been committed since.
         this.share();
         if (node.hasReady()) wake();
       });

@@ -97,7 +97,11 @@ export class ReadyLoop {
     this.#options = options;
     this.#driver = driver;
     this.#status = driver.status;
-    this.#commits = new CommitNotifier({ node: driver.node, timers, wake: () => driver.wake() });
+    this.#commits = new CommitNotifier({
+      node: driver.node,
+      timers,
+      wake: () => driver.scheduler.wakeNow(),
+    });
     this.#storageQueue = new StorageQueue({
       log: options.wal,
       hardState: options.hardState,

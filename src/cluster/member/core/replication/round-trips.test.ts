@@ -10,7 +10,7 @@ function seen(times: (number | undefined)[], lead = 1n, learners: bigint[] = [])
   return roundTripsOf({ id: 1n, lead, tracker }, { roundTripMs: (id) => times[Number(id) - 2] });
 }
 
-test("roundTripsOf: a local network, or one that was not measured → no time and nobody distant", () => {
+test("roundTripsOf: a local network, or one that was not measured → no time", () => {
   assert.deepEqual(seen([0.4, 2]), LOCAL_ROUND_TRIPS);
   assert.deepEqual(seen([undefined, undefined]), LOCAL_ROUND_TRIPS);
 });
