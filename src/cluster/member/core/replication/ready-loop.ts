@@ -162,7 +162,7 @@ export class ReadyLoop {
     } else {
       this.#driver.node.step(message);
     }
-    this.#driver.wakeFor(this.#driver.reads.size);
+    this.#driver.wakeFor(Math.max(message.entries.length, this.#driver.reads.size));
     return "taken";
   }
 
