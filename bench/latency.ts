@@ -90,9 +90,12 @@ async function measure(side: Side): Promise<void> {
     const before = sumCpuMicros(home.pids);
     side.samples += await load(home, seconds);
     const loaded = sumCpuMicros(home.pids);
+    // The last commit and garbage collection are no idle work.
+    await pause(IDLE_SECONDS * 1_000);
+    const settled = sumCpuMicros(home.pids);
     await pause(IDLE_SECONDS * 1_000);
     side.loadMicros += loaded - before;
-    side.idleMicros += sumCpuMicros(home.pids) - loaded;
+    side.idleMicros += sumCpuMicros(home.pids) - settled;
   } finally {
     await home.remove();
   }
