@@ -199,10 +199,13 @@ test("writes: a range is deleted → all members apply it at the same time", asy
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
   const { applied } = leader.running.core.raft;
+  const { node } = leader.running.core.driver;
+  const wasUnsent: boolean[] = [];
+  leader.running.onBatchApplied(() => wasUnsent.push(node.hasUnsharedCommit));
   const deleteRange = { key: "a", rangeEnd: "b", prevKv: false };
   const deleted = cluster.propose(leader, { kind: "deleteRange", deleteRange });
   await cluster.until(() => leader.running.core.raft.applied > applied, "the leader to apply it");
-  // Wait one network delay: a delete's commit index is sent at once, a put's only 2 ms later.
+  assert.deepEqual(wasUnsent, [false], "a put's commit index is sent only after it is applied");
   await cluster.run(1);
   for (const { running } of cluster.followers()) assert.ok(running.core.raft.applied > applied);
   await cluster.settled(deleted);
