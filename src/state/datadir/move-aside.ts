@@ -147,7 +147,11 @@ async function isWalInMember(place: DataPlace): Promise<boolean> {
 }
 
 /** The flags may spell one directory in two ways. */
-async function isSame({ disk }: DataPlace, a: string, b: string): Promise<boolean> {
+export async function isSame(
+  { disk }: Pick<DataPlace, "disk">,
+  a: string,
+  b: string,
+): Promise<boolean> {
   return ((await disk.identify?.(a)) ?? a) === ((await disk.identify?.(b)) ?? b);
 }
 

@@ -20,7 +20,7 @@ import {
   timers,
 } from "../../../test/support/fixtures/datadir.ts";
 import { pathsOf } from "./layout.ts";
-import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
+import { checkRestorePlace, restoreSnapshot, type RestoreOptions } from "./restore.ts";
 import { migrateAuthMode, readAuthMode } from "#auth";
 
 const SNAPSHOT = "/s.db";
@@ -220,4 +220,13 @@ test("restoreSnapshot: beside an agent's certificates and the data that it moved
   await restoreSnapshot(options(disk, { walDirectory: "/wal" }));
   assert.ok(await walExists(disk, "/wal"));
   for (const path of own) assert.ok(await disk.exists(path), path);
+});
+
+test("checkRestorePlace: --wal-dir is the data directory → what a restore keeps there is accepted", async () => {
+  const disk = new SimulatedDisk();
+  await disk.makeDirectory("/d/restore.scratch");
+  const place = { disk, dataDirectory: "/d", walDirectory: "/d" };
+  await checkRestorePlace(place);
+  disk.place("/d/0000000000000000-0000000000000000.wal", Buffer.from("old"));
+  await assert.rejects(checkRestorePlace(place), /not empty/);
 });

@@ -28,6 +28,7 @@ import { finishCompaction } from "./finish-compaction.ts";
 import { deriveCluster } from "./ids.ts";
 import { commitImport, importStore, type RowFilter } from "./import-store.ts";
 import { pathsOf, entryAt } from "./layout.ts";
+import { isSame } from "./move-aside.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -193,7 +194,8 @@ export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   if (!(await isFree(dataDirectory, ""))) {
     throw new DataDirectoryError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
-  if (walDirectory !== undefined && !(await isFree(walDirectory, "<wal>/"))) {
+  if (walDirectory === undefined || (await isSame(place, walDirectory, dataDirectory))) return;
+  if (!(await isFree(walDirectory, "<wal>/"))) {
     throw new DataDirectoryError(`wal-dir "${walDirectory}" exists`);
   }
 }
