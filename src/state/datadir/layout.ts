@@ -9,7 +9,7 @@ import { DATA_NAMES } from "#io";
 
 /** "moves" sets it aside under another name. "refuses" does not run while it exists. */
 type Fate = "keeps" | "moves" | "removes" | "refuses";
-/** "agent" keeps it in the directory of a running agent, and refuses elsewhere. */
+/** "agent" keeps it in the directory of a running agent or a starting member, and else refuses. */
 type RestoreFate = "keeps" | "agent" | "refuses";
 /** `owner` is the module that writes it. Moving aside takes along all that is in `member`. */
 type Row = readonly [path: string, owner: string, restore: RestoreFate, toEtcd: Fate, aside: Fate];

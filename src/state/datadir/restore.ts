@@ -51,6 +51,8 @@ export interface RestoreOptions {
   readonly snapshotPath: string;
   /** The directory must be missing or empty. */
   readonly dataDirectory: string;
+  /** The member restores at its own start, which may have left files in the directory. */
+  readonly isAtStart?: boolean;
   /** Must be missing or empty. If undefined, the WAL is inside the data directory. */
   readonly walDirectory: string | undefined;
   readonly name: string;
@@ -126,7 +128,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   }
 }
 
-type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirectory">;
+type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirectory" | "isAtStart">;
 
 /** Removes what an unfinished restore created. Its marker goes last. */
 export async function discardRestore(place: RestorePlace): Promise<void> {
@@ -181,13 +183,13 @@ function identify(options: RestoreOptions): {
 export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
   // `holdfast agent` restores into its own directory, which holds its files and quarantined data.
-  const hasAgent = await disk.exists(pathsOf(dataDirectory).agentSocket);
+  const isOwn = place.isAtStart || (await disk.exists(pathsOf(dataDirectory).agentSocket));
   const isFree = async (directory: string, prefix: "" | "<wal>/"): Promise<boolean> => {
     const names = (await disk.list(directory).catch(ignoring("ENOENT", "ENOTDIR"))) ?? [];
     const kept = names.filter((name) => {
       // Names such as agent.json.tmp, or an operator's agent.json.old, count as the agent's too.
       const fate = name.startsWith("agent.") ? "agent" : entryAt(prefix + name)?.restore;
-      return fate === "keeps" || (fate === "agent" && hasAgent);
+      return fate === "keeps" || (fate === "agent" && isOwn);
     });
     return isVacant(disk, directory, kept);
   };

@@ -1,14 +1,16 @@
 /** Lost disks and misplaced recovery flags, with real processes and the commands they suggest. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
+import { ctl } from "../../support/harness/ctl.ts";
 import { advice, health, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
-import { poll } from "../../support/harness/process.ts";
+import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
@@ -173,6 +175,27 @@ test("wiped members with an outdated --initial-cluster rejoin, even the one that
   }
   const { members } = await grown.member(0).client.must(METHODS.memberList, {});
   assert.deepEqual(members.map(({ name }) => name).sort(), ["m1", "m2", "m3"]);
+});
+
+test("a wiped member that once restored its cluster: rejoins it, and does not restore again", async (t) => {
+  const grown = await cluster(t, 1);
+  const first = grown.member(0);
+  const file = join(temporaryDirectory("restored-first"), "snap.db");
+  assert.equal((await ctl([`--endpoints=${first.clientUrl}`, "snapshot", "save", file])).code, 0);
+  const startEmpty = async (key: string): Promise<void> => {
+    await first.stop();
+    first.wipe();
+    first.launch([`--initial-restore-from=${file}`]);
+    await poll("the data is back", async () => (await keysOf(first)).includes(key), WAIT_MS);
+  };
+  await startEmpty("old");
+  await grown.add();
+  await grown.add();
+  await untilVoters(grown, 3);
+  await put(first, "new");
+  await startEmpty("new");
+  await untilVoters(grown, 3);
+  assert.match(first.server.log, /ignoring --initial-restore-from/);
 });
 
 function isAside(name: string): boolean {

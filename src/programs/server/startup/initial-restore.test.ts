@@ -17,7 +17,7 @@ import { deriveMemberId, openDataDirectory, openBboltSnapshot } from "#datadir";
 import { hostDisk, systemDigests, systemTimers } from "#host";
 import { readWal } from "#wal";
 import { resolveConfig } from "../config/server-config.ts";
-import { restoreInitially } from "./initial-restore.ts";
+import { isRestoreDue, restoreInitially } from "./initial-restore.ts";
 
 const PEER_URL = "http://10.0.0.1:2380";
 const TOKEN = "etcd-cluster";
@@ -57,7 +57,8 @@ async function start(dataDirectory: string, location: string): Promise<string[]>
     "initial-cluster-token": TOKEN,
   };
   const { config } = resolveConfig(new Map(Object.entries(flags)));
-  await restoreInitially(config, fakeLogger({ debug: say, info: say, warn: say, error: say }));
+  const logger = fakeLogger({ debug: say, info: say, warn: say, error: say });
+  if (await isRestoreDue(config)) await restoreInitially(config, logger);
   return lines;
 }
 
@@ -120,6 +121,15 @@ test("restoreInitially: a snapshot file → it is restored once, and a damaged o
   assert.deepEqual(await start(`${root}/data`, file), []);
   truncateSync(file, statSync(file).size - 32);
   await assert.rejects(start(`${root}/other`, file), /checksum|hash/);
+});
+
+test("restoreInitially: self-signed certificates from the question to the peers → it restores", async (t) => {
+  const [data, location] = [temporary(t), temporary(t)];
+  await backUp(location);
+  mkdirSync(join(data, "fixtures", "peer"), { recursive: true });
+  writeFileSync(join(data, "fixtures", "peer", "cert.pem"), "");
+  await start(data, location);
+  await idsOf(data);
 });
 
 test("restoreInitially: a member that crashed after moving its data aside → rejoins, and restores nothing", async (t) => {

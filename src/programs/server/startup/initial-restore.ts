@@ -16,7 +16,7 @@ import {
   restoreBackups,
   withLocation,
 } from "#backup";
-import { errorText, ignoring } from "#base";
+import { closing, errorText, ignoring } from "#base";
 import {
   discardRestore,
   isRestoreUnfinished,
@@ -31,12 +31,39 @@ import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isBootstrapped } from "../config/bootstrap-checks.ts";
 import { backupAccess } from "../config/backup-access.ts";
+import { systemResolve } from "../config/same-urls.ts";
+import { bindPeerPorts } from "../listeners/peer-ports.ts";
+import { recordEarlyCallers } from "./early-callers.ts";
+import { findsLiveCluster } from "./start-mode.ts";
 
 /** The backups in --initial-restore-from are damaged, or cannot be decrypted. */
 export class RestoreFailed extends BackupRefused {}
 
+/** Whether the member has no data, and its flags ask it to create a cluster. */
+export async function isRestoreDue(config: ServerConfig): Promise<boolean> {
+  if (config.initialClusterState === "existing") return false;
+  const { dataDirectory } = config;
+  return !isBootstrapped(dataDirectory) || isRestoreUnfinished(hostDisk, dataDirectory);
+}
+
+/** A member that has lost only its own disk must rejoin: a restore would make a second cluster. */
+export async function hasClusterToRejoin(config: ServerConfig, logger: Logger): Promise<boolean> {
+  if (await isRestoreUnfinished(hostDisk, config.dataDirectory)) return false;
+  const isFound = await closing(bindPeerPorts(config, logger), (ports) => {
+    const system = { digests: systemDigests, resolve: systemResolve };
+    const callers = recordEarlyCallers(ports);
+    return findsLiveCluster({ config, http: ports.http, callers, logger, ...system });
+  });
+  if (isFound) {
+    logger.warn("ignoring --initial-restore-from: this member's cluster is running", {
+      remedy: "to restore instead, stop all members and move their data directories aside",
+    });
+  }
+  return isFound;
+}
+
 /**
- * Does nothing if the member already has data, joins an existing cluster, or finds no backups.
+ * Does nothing if it finds no backups.
  * Fails if backups exist but cannot be restored: an empty cluster in place of the lost one would be
  * worse than none.
  * Only a single-member cluster may restore, because members that restored separately could reach
@@ -45,9 +72,7 @@ export class RestoreFailed extends BackupRefused {}
 export async function restoreInitially(config: ServerConfig, logger: Logger): Promise<void> {
   const { dataDirectory } = config;
   const from = config.flags["initial-restore-from"];
-  if (from === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
-  if (isBootstrapped(dataDirectory) && !isUnfinished) return;
   if (await isSnapshotFile(from)) {
     const own = await ownBackups(config, logger);
     const permit: RestoreOptions["permit"] = (restored) =>
@@ -135,6 +160,7 @@ async function restoreWith(
   }
   const restored = await restore({
     ...place,
+    isAtStart: true,
     acceptsOpenAccess: false,
     members: initialCluster,
     // A random token gives new IDs, so that returning members of the lost cluster are rejected.

@@ -115,13 +115,15 @@ async function attempt(
   const auth = await openAuthSettings(given, logger);
   const isAgent = supervisor !== undefined;
   const starting = { config: given, logger, threads: new ThreadMonitor(logger), isAgent };
-  const startFeatures = await prepareFeatures(starting, parts, () =>
-    prepareDirectories(starting, parts),
-  );
+  let prepared = given;
+  const startFeatures = await prepareFeatures(starting, parts, async () => {
+    await prepareDirectories(starting, parts);
+    prepared = await restoreIfDue(starting);
+  });
   const peerPorts = supervisor?.sharePeerPorts() ?? (await bindPeerPorts(given, logger));
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
-  const config = await adoptEtcdData(given, peerPorts, logger);
+  const config = await adoptEtcdData(prepared, peerPorts, logger);
   await refuseClone(config, peerPorts);
   await refuseEarlySwitch(config, peerPorts.http);
   const { promise: revocationsKnown, resolve: admitClients } = Promise.withResolvers<void>();
@@ -228,7 +230,7 @@ async function refuseClone(
 }
 
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {
-  const { config, logger, isAgent } = starting;
+  const { config, isAgent } = starting;
   const isFresh = !isBootstrapped(config.dataDirectory);
   if (isFresh) {
     refuseDiscoveryService(config);
@@ -239,6 +241,16 @@ async function prepareDirectories(starting: Starting, parts: Parts): Promise<voi
   parts.atClose("last", () => lock?.release());
   checkMemberAccess(config);
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
-  if (config.flags["initial-restore-from"] === "") return;
-  await (await import("./initial-restore.ts")).restoreInitially(config, logger);
+}
+
+/** Returns the configuration to go on with. An agent has looked for a running cluster already. */
+async function restoreIfDue({ config, logger, isAgent }: Starting): Promise<ServerConfig> {
+  if (config.flags["initial-restore-from"] === "") return config;
+  const restore = await import("./initial-restore.ts");
+  if (!(await restore.isRestoreDue(config))) return config;
+  if (!isAgent && (await restore.hasClusterToRejoin(config, logger))) {
+    return { ...config, initialClusterState: "existing" };
+  }
+  await restore.restoreInitially(config, logger);
+  return config;
 }

@@ -6,6 +6,7 @@ import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
+  decideEmptyStart,
   discover,
   type Discovery,
   type EmptyStart,
@@ -82,19 +83,34 @@ export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
-    await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, config.flags["election-timeout"]));
+    await waitForCallers(config);
     reports = await discover({ ...discovery, hints: parts.callers });
   }
   // The address may be reused, so keep only clusters that match by ID, peer URL or member name.
   const listed = otherUrls(config);
+  // A restored or recovered cluster has other IDs than a lone member's flags give.
+  const isOwnRow = (row: PeerMember): boolean =>
+    row.name === config.name && (!isNew || row.peerUrls.some((url) => peerUrls.includes(url)));
   const related = reports.filter(
     ({ clusterId, members }) =>
       clusterId === bootstrap?.clusterId ||
       members.some(({ id }) => id === bootstrap?.id) ||
       members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
-      (!isNew && members.some(({ name }) => name === config.name)),
+      members.some(isOwnRow),
   );
   return { related, bootstrap };
+}
+
+/** Whether a cluster with a leader keeps this empty member from creating one. */
+export async function findsLiveCluster(parts: StartModeParts): Promise<boolean> {
+  await waitForCallers(parts.config);
+  const { related, bootstrap } = await surveyEmpty(parts);
+  const live = related.filter(({ leader }) => leader !== 0n);
+  return decideEmptyStart(live, { ...discoveryOf(parts), bootstrap }).kind !== "configured";
+}
+
+async function waitForCallers({ flags }: StartModeParts["config"]): Promise<void> {
+  await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, flags["election-timeout"]));
 }
 
 /** Carries out the decision for an empty member. Rejects with ConfigError. */
