@@ -141,8 +141,9 @@ test("readRaftLog: a torn tail is logged and truncated, and appends continue (WL
   await file.sync();
   const found = await recover(disk, { index: 2, term: 1 });
   assert.deepEqual(found.entries, run(3, 9));
-  assert.match(found.warnings[0]?.text ?? "", /truncated a torn write at the end of the WAL/);
+  assert.equal(found.warnings.length, 0, "a start can still be refused");
   const again = await found.resume(walOptions);
+  assert.match(found.warnings[0]?.text ?? "", /truncated a torn write at the end of the WAL/);
   await again.append(run(9, 12), state(8));
   await again.close();
   const after = await recover(disk, { index: 2, term: 1 });

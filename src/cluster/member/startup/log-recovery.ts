@@ -61,13 +61,6 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
     throw new DataDirectoryError(`the WAL in ${walDirectory} has no member metadata`);
   }
   checkWalReachesStore(reader, walDirectory);
-  const torn = tail?.torn;
-  if (torn !== undefined) {
-    logger.warn("truncated a torn write at the end of the WAL; it was never acknowledged", {
-      path: tail?.segments.at(-1)?.path,
-      ...torn,
-    });
-  }
   return {
     metadata,
     hardState: { ...hardState, commit: Math.max(hardState.commit, applied.index) },
@@ -76,8 +69,13 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
     entries,
     resume: async (walOptions) => {
       const wal = await resumeWal(reader, walOptions);
-      const cut = torn === undefined ? undefined : tail?.segments.at(-1);
-      if (cut !== undefined && !(await disk.exists(brokenPath(cut.path)))) {
+      const cut = tail?.segments.at(-1);
+      if (tail?.torn === undefined || cut === undefined) return wal;
+      logger.warn("truncated a torn write at the end of the WAL; it was never acknowledged", {
+        path: cut.path,
+        ...tail.torn,
+      });
+      if (!(await disk.exists(brokenPath(cut.path)))) {
         logger.warn("no space to keep a copy of the torn WAL tail", { path: cut.path });
       }
       return wal;
