@@ -34,7 +34,9 @@ export function serverObstacle({ platform, arch, node, hasGlibc }) {
 
 /** Returns why the machine cannot build the client, or undefined. `packages` is the lock file's. */
 export function clientObstacle({ platform, arch, node }, packages) {
-  const oldest = packages[""].engines.node.replace(">=", "");
+  // The releases in between lack `process.getBuiltinModule`.
+  const [first, next] = packages[""].engines.node.match(/[\d.]+/g);
+  const oldest = Number.parseInt(node, 10) > Number.parseInt(first, 10) ? next : first;
   if (isOlder(node, oldest)) return `Node.js ${node} is too old: install ${oldest} or newer`;
   const hasBinary = (tool) =>
     Object.keys(packages[`node_modules/${tool}`].optionalDependencies)

@@ -32,11 +32,12 @@ test("serverObstacle: Node.js 20 is enough only where the bundled one runs", () 
 test("clientObstacle: the lock file has the compilers for Linux, macOS and Windows", () => {
   for (const platform of ["linux", "darwin", "win32"]) {
     assert.equal(client(`${platform}-x64`, "20.18.0"), undefined);
-    assert.equal(client(`${platform}-arm64`, "22.0.0"), undefined);
+    assert.equal(client(`${platform}-arm64`, "22.3.0"), undefined);
   }
 });
 
 test("clientObstacle: an old Node.js, or a system without a compiler → refused", () => {
   assert.match(client("darwin-arm64", "20.9.0"), /install 20\.18 or newer/);
-  assert.match(client("win32-ia32", "22.0.0"), /typescript, which has no binary for win32-ia32/);
+  assert.match(client("linux-x64", "21.7.0"), /install 22\.3 or newer/);
+  assert.match(client("win32-ia32", "24.0.0"), /typescript, which has no binary for win32-ia32/);
 });
