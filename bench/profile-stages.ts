@@ -3,7 +3,7 @@ import { type CpuProfile, fileOf } from "./profile-summary.ts";
 
 /** A function belongs to the first stage that matches its file. */
 const STAGE_FILES = [
-  ["WAL", /^src\/storage\/wal\/|\/host\/disk\.ts|\/storage-queue\.ts|^node:(internal\/)?fs/],
+  ["WAL", /^src\/storage\/wal\/|\/files\/disk\.ts|\/storage-queue\.ts|^node:(internal\/)?fs/],
   ["watch delivery", /^src\/state\/watch\/|^src\/api\/rpc\/watch|\/watch-pump\.ts/],
   [
     "apply and MVCC",
