@@ -50,7 +50,7 @@ export async function setLogAside(
   const { wal } = paths;
   if (!(await disk.exists(wal))) return;
   const names = await walFilesToMove({ disk, paths });
-  const numberOf = (name: string): number => Number(name.slice(name.indexOf(LOG_MARK) + 9));
+  const numberOf = (name: string): number => Number(name.split(LOG_MARK)[1]);
   const asides = names.filter((name) => name.includes(LOG_MARK));
   const next = Math.max(0, ...asides.map(numberOf)) + 1;
   for (const name of asides) {

@@ -41,7 +41,7 @@ export function permitToGiveUp(
   return shown !== undefined && coverage(shown, own) === "holds" ? new Permit(true) : undefined;
 }
 
-/** For a member that has never stored anything, or whose data cannot be read. */
+/** For a member that has never stored anything, or whose store or WAL cannot be read. */
 export function permitWithoutData(): Permit {
   return new Permit(false);
 }

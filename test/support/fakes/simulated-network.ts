@@ -1,5 +1,5 @@
 /**
- * A seeded, in-process peer network (io/peers.ts) on simulated time, with delay, loss, duplication,
+ * A seeded, in-process peer network (peer-api) on simulated time, with delay, loss, duplication,
  * reordering, one-way and two-way cuts, and dead members.
  * Every pair of hosts has one link per direction. Messages are encoded when sent and decoded on
  * arrival, so members share no objects. Links are keyed by host, so they outlive crashes. Snapshots

@@ -64,7 +64,7 @@ function stepOf(...[self, others, propose]: Parameters<typeof nextStep>): HostSt
     return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(self.replacedBy));
   }
   const own = others.filter(isOwn);
-  // No host knows of a removal that was rolled back.
+  // If the removal was rolled back, no host reports it, and the leader takes its place.
   if (self.isRemoved === true) return leaveFor(removerOf(self, own) ?? leader, self, "removed");
   if (decision.kind === "give-up-copy") {
     const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);

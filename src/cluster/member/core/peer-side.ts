@@ -1,4 +1,4 @@
-/** Handles requests from peers (io/peers.ts) by routing each to the component that serves it. */
+/** Handles requests from peers (peer-api) by routing each to the component that serves it. */
 import { EtcdError, errors } from "#errors";
 import { abridged } from "#lineage";
 import type {

@@ -106,7 +106,7 @@ export class ProcessHost implements MemberHost {
     const config = await this.#configFor(start);
     const running = await startMember(config, logger, {
       sharePeerPorts: () => this.#sharePeerPorts(),
-      startMode: () => startModeOf(start, config),
+      startMode: () => chosenMode(start, config),
       feature: {
         service: {
           routes: (next) => clientRoutes(agent, publicHostId, next),
@@ -269,7 +269,7 @@ function guardedClient(http: HttpClient, agent: Agent): HttpClient {
   };
 }
 
-function startModeOf(start: Start, { initialCluster }: ServerConfig): StartMode {
+function chosenMode(start: Start, { initialCluster }: ServerConfig): StartMode {
   if (start.kind === "resume") throw new NothingToResume();
   return start.kind === "join" ? start : { kind: "bootstrap", members: initialCluster };
 }
