@@ -7,6 +7,7 @@ import {
   FEATURES,
   has,
   type Program,
+  PROGRAMS,
   type Setup,
   switchFeatures,
 } from "./features.ts";
@@ -128,9 +129,10 @@ export async function changeProgram(
   program: Program,
   beforeLastHost?: () => Promise<void>,
 ): Promise<void> {
-  // upgrade.md: only a single member may go between 0.2 and this release in one step.
+  // upgrade.md: only a single member may go more than two releases in one step.
   const ends = [site.program, program];
-  if (ends.includes("0.2.0") && ends.includes("current") && site.machines.length > 1) {
+  const skew = Math.abs(PROGRAMS.indexOf(site.program) - PROGRAMS.indexOf(program));
+  if (skew > 2 && !ends.includes("etcd") && site.machines.length > 1) {
     await changeProgram(site, "0.4.0");
   }
   const { features, program: old } = site;

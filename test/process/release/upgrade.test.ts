@@ -21,7 +21,7 @@ import {
 } from "../../support/harness/release.ts";
 
 const NAMES = ["a", "b", "c"] as const;
-const TOO_OLD: readonly Release[] = ["0.1.0", "0.2.0"];
+const TOO_OLD: readonly Release[] = ["0.1.0", "0.2.0", "0.3.0"];
 const VALUE = "compressible ".repeat(20);
 
 for (const release of Object.keys(RELEASES) as Release[]) {
