@@ -6,7 +6,7 @@ import type { Prng } from "#base";
 import type { Site } from "./site.ts";
 
 /** What the members run, oldest first. `current` is the program under test. */
-export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "0.4.0", "current"] as const;
+export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "current"] as const;
 export type Program = (typeof PROGRAMS)[number];
 
 export interface Setup {
@@ -50,13 +50,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   names: { since: "etcd", isBasic: true, chance: 0.25 },
   zones: { since: "0.3.0", chance: 0.3, flags: (host) => `--zone=rack-${host}` },
   // site.ts has its flags, which depend on the host's role. A fleet's two sites replace the racks.
-  replicas: { since: "current", chance: 0.3, flags: () => "" },
+  replicas: { since: "0.5.0", chance: 0.3, flags: () => "" },
   "wal-disk": { since: "etcd", isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
   witness: { since: "0.2.0", chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
   "log-file": { since: "etcd", chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },
-  // Before this release, it hid a member from `health` and the fleet's commands.
+  // Before 0.5.0, it hid a member from `health` and the fleet's commands.
   "http-port": {
-    since: "current",
+    since: "0.5.0",
     chance: 0.25,
     flags: (host, setup) => `--listen-client-http-urls=${schemeOf(setup)}://10.0.0.${host}:2382`,
   },

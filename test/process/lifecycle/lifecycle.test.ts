@@ -65,6 +65,11 @@ const LONG_PLANS: readonly Plan[] = [
     ],
   },
   {
+    seed: 11,
+    setup: { program: "0.5.0", members: 3, features: ["fleet", "replicas", "secret"] },
+    steps: ["upgrade", "revoke", "downgrade=0.5.0", "upgrade", "switchover"],
+  },
+  {
     seed: 7,
     setup: { program: "current", members: 2, features: ["replicas"] },
     steps: ["switchover", "lose-site=dead", "fail-replica=wiped", "clone", "go-back"],

@@ -62,7 +62,8 @@ export function whatIsMissing(): string | false {
     (missing !== undefined && `${missing} is not installed`) ||
     skipWithoutRelease("0.2.0") ||
     skipWithoutRelease("0.3.0") ||
-    skipWithoutRelease("0.4.0")
+    skipWithoutRelease("0.4.0") ||
+    skipWithoutRelease("0.5.0")
   );
 }
 
