@@ -19,7 +19,7 @@ const EXTENSIONS: Record<string, readonly number[]> = {
   "etcdserverpb.AlarmMember": [2001],
   "membershippb.ClusterVersionSetRequest": [100],
   "membershippb.ClusterMemberAttrSetRequest": [101, 102, 103, 110],
-  "raftpb.Message": [2002, 2003, 2004, 2005, 2006],
+  "raftpb.Message": [2002, 2003, 2005, 2006],
 };
 
 export type Decoded = Record<string, unknown>;
