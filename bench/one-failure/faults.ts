@@ -8,6 +8,8 @@ import type { Lab, LabMember } from "./lab.ts";
 export interface Fault {
   /** Undefined if the result is only reported. */
   readonly failedMax: number | undefined;
+  /** The member is only slow, and so keeps its watches. */
+  readonly delaysWatches?: true;
   /** Runs before the load starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;
   /** `over` resolves when the load has ended. */
@@ -68,6 +70,19 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   // Heartbeats fit, and the load's puts do not.
   mtu: { failedMax: 25, cause: (victim, lab) => sever(victim, lab.members, "meta length > 450") },
+  // Each large value takes 4 s to arrive.
+  narrow: {
+    failedMax: 25,
+    delaysWatches: true,
+    async cause(victim, lab) {
+      const leader = await lab.leader();
+      victim.network.throttle(victim.peerHost, "2mbit");
+      for (let count = 0; count < 4; count += 1) {
+        await lab.ctl(leader, `put large${count}`, randomBytes(750_000).toString("base64"));
+        await sleep(500);
+      }
+    },
+  },
   freeze: {
     failedMax: 25,
     cause: (victim, _, over) => victim.disk.whileFrozen(async () => void (await over)),

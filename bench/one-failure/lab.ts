@@ -21,6 +21,7 @@ export interface LabMember extends Place {
   readonly url: string;
   readonly disk: FrozenDisk;
   readonly process: Background;
+  readonly network: NamespaceNetwork;
 }
 
 export class Lab {
@@ -63,7 +64,7 @@ export class Lab {
       ];
       const process = new Background(program, args);
       this.after(() => process.end("SIGKILL"));
-      this.members.push({ ...place, url, disk, process });
+      this.members.push({ ...place, url, disk, process, network });
     }
     for (const member of this.members) {
       const isHealthy = async () => (await pageOf(member, "/health")).includes('"true"');

@@ -32,7 +32,7 @@ Clients other than Go's: ${Object.keys(CLIENTS).join(", ")}`;
 const MATRIX = `
   none:leader none:leader:flood stop:leader remove:leader remove:follower kill:leader kill:follower
   cut:leader cut:follower link:follower firewall:follower egress:follower loss:follower mtu:follower
-  freeze:leader freeze:follower stutter:leader corrupt:follower silent:leader
+  narrow:follower freeze:leader freeze:follower stutter:leader corrupt:follower silent:leader
   cut:leader:tls:auth:locks freeze:follower:tls:auth:locks cut:leader:five freeze:follower:five
   kill:leader:one-endpoint hiccup:follower:only-victim silent:leader:keepalive
   silent:follower:own-client cut:follower:own-client
@@ -103,7 +103,8 @@ function isWithinLimits({ fault, options }: Row, noticed: Noticed): boolean {
   const failedMax =
     fault.failedMax ?? (options.includes("own-client") ? OWN_CLIENT_FAILED_MAX : undefined);
   if (failedMax === undefined) return true;
-  const isWatched = watchGapMs <= WATCH_GAP_MS_MAX || options.includes("only-victim");
+  const mayBeLate = fault.delaysWatches ?? options.includes("only-victim");
+  const isWatched = watchGapMs <= WATCH_GAP_MS_MAX || mayBeLate;
   return failedOf(noticed) <= failedMax && lostLocks === 0 && isWatched;
 }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { EtcdError } from "#errors";
+import { sleep } from "#io";
 import {
   decodeKeyValue,
   decodeLeaseKeepAliveResponse,
@@ -207,6 +208,19 @@ for (const [what, slowDown] of Object.entries(SLOWDOWNS)) {
     assert.deepEqual(await world.failuresOf(calls), []);
   });
 }
+
+test("failover: a follower whose results come seconds apart → the others serve most of its share", async (t) => {
+  const { cluster, clientOf, follower, load, failuresOf } = await setUp(t);
+  const { disk } = follower;
+  const { delay } = disk;
+  const slowly = { value: () => sleep(cluster.time, 3_500).then(delay), configurable: true };
+  Object.defineProperty(disk, "delay", slowly);
+  const calls = await load(clientOf(...cluster.nodes), 20_000, 5_000);
+  const failures = await failuresOf(calls);
+  assert.ok(failures.length <= 25, `${failures.length} of ${calls.length} calls failed`);
+  Object.defineProperty(disk, "delay", { value: delay });
+  await cluster.until(() => !follower.running.serving.isUnsteady, "recovery", 10_000);
+});
 
 test("failover: a flood of a healthy cluster → nothing is sent on", async (t) => {
   const { cluster, clientOf, failuresOf } = await setUp(t);

@@ -142,6 +142,13 @@ export class NamespaceNetwork implements Network {
     ip("-n", this.#switch, "link", "set", this.#plug(numberOf(peerHost)), "nomaster");
   }
 
+  /** Limits what the member's peers can send it, to a rate such as "2mbit". */
+  throttle(peerHost: string, rate: string): void {
+    const queue = `root tbf rate ${rate} burst 10k latency 50ms`.split(" ");
+    const plug = this.#plug(numberOf(peerHost));
+    ip("netns", "exec", this.#switch, "tc", "qdisc", "add", "dev", plug, ...queue);
+  }
+
   heal(peerHost: string): void {
     ip("-n", this.#switch, "link", "set", this.#plug(numberOf(peerHost)), "master", "br0");
   }

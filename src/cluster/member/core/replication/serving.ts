@@ -23,7 +23,7 @@ export interface MemberServing {
   readonly lastingObstacle: Obstacle | undefined;
   /** The obstacle is a stall. Every other obstacle has its own error for clients. */
   readonly isStalled: boolean;
-  /** Its link to the leader keeps losing packets, so another member may serve better. */
+  /** This follower loses packets or gets its results late, so another member may serve better. */
   readonly isUnsteady: boolean;
   /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
   readonly patienceTicks: number;
@@ -70,7 +70,6 @@ class Results {
 }
 
 export class Serving implements MemberServing {
-  isUnsteady = false;
   readonly #options: ServingOptions;
   readonly #checker: StallChecker;
   readonly #electionTicks: number;
@@ -81,6 +80,9 @@ export class Serving implements MemberServing {
   readonly #writes = new Results();
   /** On the leader: who has responded since a quorum last did. */
   readonly #answered = new Set<bigint>();
+  #isLossy = false;
+  /** A result has been late, and no linearizable read has completed in time since. */
+  #isSlow = false;
   #isProbing = false;
   #wasObstructed = false;
   #hasWarned = false;
@@ -102,6 +104,10 @@ export class Serving implements MemberServing {
 
   get isStalled(): boolean {
     return this.#condition === undefined && this.#checker.stall !== undefined;
+  }
+
+  get isUnsteady(): boolean {
+    return this.#isLossy || (this.#isSlow && !this.#options.raft.isLeader);
   }
 
   get #condition(): Obstacle | undefined {
@@ -143,16 +149,17 @@ export class Serving implements MemberServing {
 
   heartbeat(): void {
     const { driver, raft, network } = this.#options;
-    this.isUnsteady = network.isLossy?.(raft.leader) === true;
+    this.#isLossy = network.isLossy?.(raft.leader) === true;
     // The clients of an only member have nowhere else to go.
     if (driver.node.raft.tracker.ids.length === 1) return this.#recovered();
     const waits = this.#waits();
     this.#checker.tick(waits, this.patienceTicks);
-    const { stall } = this.#checker;
+    const { stall, waitedTicks } = this.#checker;
+    this.#isSlow = !raft.isLeader && (this.#isSlow || waitedTicks >= this.patienceTicks);
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
-    if (stall !== undefined || (lacksWrites && !raft.isLeader)) this.#probe();
+    if (stall !== undefined || this.#isSlow || (lacksWrites && !raft.isLeader)) this.#probe();
     this.#announce();
   }
 
@@ -190,12 +197,14 @@ export class Serving implements MemberServing {
   }
 
   #probe(): void {
-    const { driver, raft, lifecycle } = this.#options;
+    const { driver, raft, lifecycle, settings } = this.#options;
     if (this.#isProbing || raft.leader === NONE || lifecycle.isStopped) return;
     this.#isProbing = true;
     const refused = (): void => void (this.#isProbing = false);
+    const lateMs = driver.nowMs + this.patienceTicks * settings.heartbeatMs;
     const done = (): void => {
       this.#isProbing = false;
+      this.#isSlow &&= driver.nowMs >= lateMs;
       this.#recovered();
     };
     driver.reads.add({ done, refused }, driver.nowMs, true, PROBE);

@@ -51,6 +51,11 @@ export class StallChecker {
     assert((this.stall === undefined) === (this.stalledTicks === 0), "only a stall has a length");
   }
 
+  /** The longest of the current waits, in heartbeats. */
+  get waitedTicks(): number {
+    return Math.max(...Object.values(this.#waited));
+  }
+
   /** A linearizable read has completed, which takes every kind of result. */
   recovered(): void {
     for (const kind of STALLS) this.#endWait(kind);
