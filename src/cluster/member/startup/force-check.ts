@@ -4,44 +4,17 @@
  */
 import { assert } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
-import { type Clock, type Logger, sleep, type Timers } from "#io";
+import type { Logger } from "#io";
 import { isMissingWrites, type Lineage, type Permit, permitToBegin } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
-import {
-  bestReport,
-  discover,
-  type Discovery,
-  peerUrlsOf,
-  progressOf,
-} from "../core/cluster/discovery.ts";
+import { bestReport, peerUrlsOf, progressOf } from "../core/cluster/discovery.ts";
 
-/** Peers that could elect a leader get this many election timeouts to do so. */
-const ELECTION_TIMEOUTS = 3;
-const POLL_MS = 200;
-
-interface SurveyOptions {
-  /** Undefined if the data directory does not record the cluster ID. */
-  readonly clusterId: bigint | undefined;
-  readonly knownMembers: readonly PeerMember[];
-  readonly discovery: Discovery;
-  readonly electionTimeoutMs: number;
-  readonly clock: Clock;
-  readonly timers: Timers;
-}
-
-/** Asks the peers until they have a leader, or it is clear that they will get none. */
-export async function surveyBeforeForce(options: SurveyOptions): Promise<PeerReport[]> {
-  const { clusterId, knownMembers, discovery, electionTimeoutMs, clock, timers } = options;
-  const deadlineMs = clock.monotonicMs() + ELECTION_TIMEOUTS * electionTimeoutMs;
-  for (;;) {
-    const all = await discover(discovery, peerUrlsOf(knownMembers));
-    const reports = ofCluster(all, clusterId);
-    // A follower still reports its leader for a while after the leader has stopped.
-    const isSettled = reports.some(({ isLeader }) => isLeader) || !mayGetLeader(reports);
-    if (isSettled || clock.monotonicMs() >= deadlineMs) return all;
-    await sleep(timers, POLL_MS);
-  }
+/** Whether the peers have a leader, or it is clear that they will get none. */
+export function isElectionSettled(all: readonly PeerReport[], id: bigint | undefined): boolean {
+  const reports = ofCluster(all, id);
+  // A follower still reports its leader for a while after the leader has stopped.
+  return reports.some(({ isLeader }) => isLeader) || !mayGetLeader(reports);
 }
 
 function ofCluster(reports: readonly PeerReport[], id: bigint | undefined): PeerReport[] {

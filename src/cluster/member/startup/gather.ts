@@ -18,21 +18,23 @@ import { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
 import { MaintenancePacer } from "#scheduler";
 import { WalCorrupt, walExists } from "#wal";
-import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { knownLoss } from "./abandon-log.ts";
 import type { EmptySurvey } from "./empty-start.ts";
-import { surveyBeforeForce } from "./force-check.ts";
+import { isElectionSettled } from "./force-check.ts";
 import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
 import {
   type DiskFacts,
+  haveOthersQuorum,
   incarnationToJoin,
   type LostWalFacts,
   type ReadableFacts,
+  worksWithout,
 } from "./start-decision.ts";
+import { surveyUntil } from "./survey.ts";
 
 const NO_SURVEY: EmptySurvey = { related: [], bootstrap: undefined };
 
@@ -106,7 +108,14 @@ export async function gather(
     // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
     // rollback must keep the data that it has.
     const mayReplace = !opening.forceNewCluster && !opening.acceptsRollback && !isWalNew;
-    return { kind: "wal-lost", cause, known: await readPeers(disk, paths), mayReplace };
+    const known = await readPeers(disk, paths);
+    const isAccepted = recordedLoss !== undefined || opening.joinIncarnation !== undefined;
+    const mayReturn = cause instanceof LogLost && !isAccepted;
+    const reports =
+      mayReplace && mayReturn && known !== undefined && haveOthersQuorum(known)
+        ? await surveyUntil(opening, known.members, (all) => worksWithout(known, all))
+        : [];
+    return { kind: "wal-lost", cause, known, mayReplace, mayReturn, reports };
   }
 }
 
@@ -180,11 +189,9 @@ export function readLog(recovery: Recovery): Promise<RaftLogFound> {
   return readRaftLog({ disk, walDirectory: paths.wal, applied, catchUpEntries, logger });
 }
 
-async function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
-  const { discovery, settings } = recovery;
+function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
   const { knownMembers, known, isForced } = found;
-  if (discovery === undefined) return [];
-  if (!isForced) return discover(discovery, peerUrlsOf(knownMembers));
-  const cluster = { clusterId: known?.clusterId, knownMembers };
-  return surveyBeforeForce({ ...recovery, ...settings, ...cluster, discovery });
+  const isEnough = (all: readonly PeerReport[]): boolean =>
+    !isForced || isElectionSettled(all, known?.clusterId);
+  return surveyUntil(recovery, knownMembers, isEnough);
 }

@@ -36,6 +36,8 @@ const WANTS = { wanted: "b", reports: [leader] };
 const REPLACED = { ...WANTS, rejoin: { recovery: "replace" } };
 const FORCED = { ...RAN, isForced: true };
 const LOST = { kind: "wal-lost", cause: new Error("corrupt"), known, mayReplace: true };
+const follower = { ...leader, id: 3n, isLeader: false };
+const MISSING = { ...LOST, mayReturn: true };
 const CHANGE = "change-incarnation incarnation-a";
 
 const CASES: [string, object, string][] = [
@@ -50,6 +52,19 @@ const CASES: [string, object, string][] = [
   [
     "a lost WAL, one of two voters",
     { ...LOST, known: { ...known, members: members.slice(0, 2) } },
+    "exit",
+  ],
+  ["a missing WAL beside a quorum", { ...MISSING, reports: [leader, follower] }, "replace-wal"],
+  ["a missing WAL, no peer runs", MISSING, "exit"],
+  ["a missing WAL, only the leader still runs", { ...MISSING, reports: [leader] }, "exit"],
+  [
+    "a missing WAL, the other follower has left Raft",
+    { ...MISSING, reports: [leader, { ...follower, leader: 0n }] },
+    "exit",
+  ],
+  [
+    "a missing WAL beside another cluster",
+    { ...MISSING, reports: [leader, follower].map((one) => ({ ...one, clusterId: 8n })) },
     "exit",
   ],
   ["forced, alone", FORCED, "resume forced"],

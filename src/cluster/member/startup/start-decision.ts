@@ -20,6 +20,13 @@ export interface LostWalFacts {
    * False with --force-new-cluster or --accept-rollback, and if this start has replaced it once.
    */
   readonly mayReplace: boolean;
+  /**
+   * The WAL is not corrupt, so a wrong --wal-dir or a missing mount may only hide it. False once
+   * the loss is recorded, or --join-incarnation accepts it.
+   */
+  readonly mayReturn: boolean;
+  /** Peers are asked only if it may return. */
+  readonly reports: readonly PeerReport[];
 }
 
 export interface DiskFacts {
@@ -64,11 +71,7 @@ export type StartDecision =
   | { readonly kind: "empty"; readonly force: Permit | undefined; readonly how: EmptyStart };
 
 export function decideStart(facts: LostWalFacts | ReadableFacts): StartDecision {
-  if (facts.kind === "wal-lost") {
-    const { cause, known, mayReplace } = facts;
-    const isReplaceable = mayReplace && known !== undefined && haveOthersQuorum(known);
-    return isReplaceable ? { kind: "replace-wal", cause, known } : { kind: "exit", error: cause };
-  }
+  if (facts.kind === "wal-lost") return decideLostWal(facts);
   const { reports, rejoin, own, lineage } = facts;
   const cluster = { clusterId: facts.known?.clusterId, incarnation: own };
   const force = facts.isForced ? permitToForce(cluster, lineage, reports) : undefined;
@@ -86,6 +89,31 @@ export function decideStart(facts: LostWalFacts | ReadableFacts): StartDecision 
   return { kind: "empty", force, how: decideEmptyStart(facts.related, facts) };
 }
 
+/** Replacing a WAL cannot be undone, and one wrong setting can hide those of all members. */
+function decideLostWal(facts: LostWalFacts): StartDecision {
+  const { cause, known, mayReplace, mayReturn, reports } = facts;
+  if (!mayReplace || known === undefined || !haveOthersQuorum(known)) {
+    return { kind: "exit", error: cause };
+  }
+  if (!mayReturn || worksWithout(known, reports)) return { kind: "replace-wal", cause, known };
+  const advice =
+    "nothing was changed, because the other members have no leader that could replace this one; " +
+    "if the WAL is lost for good, start them first, or see docs/operating/quorum-loss.md";
+  return { kind: "exit", error: new DataDirectoryError(`${cause.message}; ${advice}`) };
+}
+
+/** Whether a quorum of the member's cluster follows a leader, without this member. */
+export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerReport[]): boolean {
+  const reports = all.filter((report) => report.clusterId === clusterId && report.id !== id);
+  return reports.some(({ isLeader, id: leaderId, members }) => {
+    const voters = members.filter(({ isLearner }) => !isLearner);
+    const following = voters.filter((voter) =>
+      reports.some((report) => report.id === voter.id && report.leader === leaderId),
+    );
+    return isLeader && following.length >= quorumSize(voters.length);
+  });
+}
+
 /** The value of --join-incarnation, unless the member has that incarnation or is joining it. */
 export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): string | undefined {
   // A member that awaits replacement polls its peers again: they may have lost their quorum.
@@ -94,7 +122,7 @@ export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): st
   return wanted === own || isUnderway ? undefined : wanted;
 }
 
-function haveOthersQuorum({ id, members }: KnownPeers): boolean {
+export function haveOthersQuorum({ id, members }: KnownPeers): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
   return voters.filter((voter) => voter.id !== id).length >= quorumSize(voters.length);
 }
