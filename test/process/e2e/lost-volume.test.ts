@@ -1,11 +1,12 @@
 /** A cluster with --wal-dir, of which one of the two volumes is missing. */
 import assert from "node:assert/strict";
-import { renameSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
-import { keysOf, put } from "../../support/harness/diagnosis.ts";
-import { temporaryDirectory } from "../../support/harness/process.ts";
+import { ctl } from "../../support/harness/ctl.ts";
+import { keysOf, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 
 async function setUp(t: TestContext, members: number) {
   const wals = temporaryDirectory("wal-volumes");
@@ -29,4 +30,23 @@ test("a missing WAL volume on all members → they exit, and serve when it is ba
   for (const { name } of members) renameSync(join(`${wals}-away`, name), join(wals, name));
   await Promise.all(members.map((member) => member.start()));
   for (const member of members) assert.deepEqual(await keysOf(member), ["old"]);
+});
+
+test("a lost data volume beside a WAL that begins at a snapshot → the member rejoins", async (t) => {
+  const { cluster, wals } = await setUp(t, 1);
+  const first = cluster.member(0);
+  const file = join(wals, "snap.db");
+  assert.equal((await ctl([`--endpoints=${first.clientUrl}`, "snapshot", "save", file])).code, 0);
+  await first.stop();
+  first.wipe();
+  rmSync(join(wals, first.name), { recursive: true });
+  await first.launch([`--initial-restore-from=${file}`]).ready();
+  await cluster.add();
+  const last = await cluster.add();
+  await untilVoters(cluster, 3);
+  await last.kill();
+  last.wipe();
+  last.launch();
+  await poll("the data is back", async () => (await keysOf(last)).includes("old"), 60_000);
+  await untilVoters(cluster, 3);
 });

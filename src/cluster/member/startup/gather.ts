@@ -3,8 +3,10 @@ import { migrateAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import {
   type DataDirectory,
+  DataDirectoryError,
   finishInstall,
   isForceLeftOver,
+  type KnownPeers,
   openDataDirectory,
   readHoldings,
   readPeers,
@@ -18,6 +20,7 @@ import { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
 import { MaintenancePacer } from "#scheduler";
 import { WalCorrupt, walExists } from "#wal";
+import { bestReport } from "../core/cluster/discovery.ts";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { knownLoss } from "./abandon-log.ts";
@@ -98,8 +101,9 @@ export async function gather(
     const reports = isChanging || found.isForced ? await askPeers(recovery, found) : [];
     const isEmpty = !isChanging && !found.hasWal && found.rejoin === undefined;
     const survey = isEmpty && surveyEmpty ? await surveyEmpty() : NO_SURVEY;
+    const known = found.known ?? (log && (await peersInPlaceOfFile(recovery, log)));
     const self = { name, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
-    return { kind: "readable", ...found, ...survey, ...self, reports, recovery, log };
+    return { kind: "readable", ...found, ...survey, ...self, known, reports, recovery, log };
   } catch (cause) {
     await recovery?.local.close(true);
     // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
@@ -187,6 +191,23 @@ export function readLog(recovery: Recovery): Promise<RaftLogFound> {
   const applied = loss?.base ?? local.backend.applied;
   const catchUpEntries = settings.snapshotCatchUpEntries;
   return readRaftLog({ disk, walDirectory: paths.wal, applied, catchUpEntries, logger });
+}
+
+/** If only the WAL is left, and cannot rebuild the store, nothing on disk has the peers' URLs. */
+async function peersInPlaceOfFile(
+  recovery: Recovery,
+  { metadata: { clusterId, nodeId: id } }: RaftLogFound,
+): Promise<KnownPeers | undefined> {
+  if (recovery.loss?.base === undefined) return undefined;
+  const isOwn = (report: PeerReport): boolean =>
+    report.clusterId === clusterId && report.members.length > 0;
+  const reports = await surveyUntil(recovery, [], (all) => all.some(isOwn));
+  const report = bestReport(reports.filter(isOwn));
+  if (report !== undefined) return { clusterId, id, members: report.members };
+  throw new DataDirectoryError(
+    `${recovery.loss.cause.message}, and no other member responds; check --data-dir and its ` +
+      "mount, or, if that data is lost for good, start the other members first",
+  );
 }
 
 function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
