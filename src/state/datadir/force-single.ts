@@ -43,6 +43,8 @@ export interface ForcedLog {
   readonly appended: readonly Entry[];
   /** The hard state to write. Its commit index covers all of `appended`. */
   readonly hardState: HardState;
+  /** `kept` removes this member, whose ID can then never be added again. */
+  readonly removesSelf: boolean;
 }
 
 export function forceSingle(options: ForceSingleOptions): ForcedLog {
@@ -70,7 +72,8 @@ export function forceSingle(options: ForceSingleOptions): ForcedLog {
     const removal = change(ConfChangeType.REMOVE_NODE, other, "");
     append(EntryType.CONF_CHANGE, marshal(encodeConfChange, removal));
   }
-  return { kept, appended, hardState: { term, vote: hardState.vote, commit: index } };
+  const removesSelf = members.removed.has(id);
+  return { kept, appended, hardState: { term, vote: hardState.vote, commit: index }, removesSelf };
 }
 
 function keptOf(entries: readonly Entry[], commit: number): readonly Entry[] {
@@ -96,6 +99,7 @@ function change(type: number, nodeId: bigint, context: string): ConfChange {
 class Configuration {
   readonly voters: Set<bigint>;
   readonly ids: Set<bigint>;
+  readonly removed = new Set<bigint>();
   isJoint: boolean;
 
   constructor(confState: ConfState, memberIds: readonly bigint[]) {
@@ -125,6 +129,7 @@ class Configuration {
     if (type === ConfChangeType.REMOVE_NODE) {
       this.voters.delete(nodeId);
       this.ids.delete(nodeId);
+      this.removed.add(nodeId);
     } else if (type === ConfChangeType.ADD_NODE) {
       this.voters.add(nodeId);
       this.ids.add(nodeId);

@@ -79,3 +79,14 @@ test("--force-new-cluster: another running member has a longer log → refused, 
   assert.equal(await cluster.get("a"), "19");
   await cluster.close();
 });
+
+test("--force-new-cluster: on a member that has applied its removal → refused", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 65, size: 3 });
+  await cluster.untilLeader();
+  const [removed] = cluster.followers();
+  await cluster.remove(removed.id);
+  await cluster.run(1_000);
+  for (const node of [...cluster.nodes, removed]) node.crash();
+  await assert.rejects(cluster.settled(removed.start(FORCED)), /refused: this member was removed/);
+  cluster.abandon();
+});

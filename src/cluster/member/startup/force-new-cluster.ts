@@ -2,7 +2,7 @@
  * `--force-new-cluster`: before Raft starts, appends entries to the WAL that remove all other
  * members. The member keeps its data.
  */
-import { forceSingle, formatId } from "#datadir";
+import { DataDirectoryError, forceSingle, formatId } from "#datadir";
 import type { Logger } from "#io";
 import type { Permit } from "#lineage";
 import type { Wal } from "#wal";
@@ -26,7 +26,7 @@ export async function forceNewCluster(
   const { found, local, confState, wal, logger } = options;
   const id = found.metadata.nodeId;
   const members = local.machine.members();
-  const { kept, appended, hardState } = forceSingle({
+  const { kept, appended, hardState, removesSelf } = forceSingle({
     id,
     peerUrls: members.find((member) => member.id === id)?.peerUrls ?? [],
     applied: local.backend.applied,
@@ -35,6 +35,13 @@ export async function forceNewCluster(
     hardState: found.hardState,
     entries: found.entries,
   });
+  if (removesSelf || local.machine.isRemovedMember(id)) {
+    await wal.close();
+    throw new DataDirectoryError(
+      "--force-new-cluster is refused: this member was removed from its cluster; use the flag " +
+        "on another member, or run holdfast disaster on this data directory",
+    );
+  }
   await wal.append(appended, hardState);
   const { terms } = found;
   for (const { index, term } of appended) terms.append(index, term);
