@@ -420,6 +420,7 @@ export class Agent {
     let hosted: HostedMember;
     this.#isOpening = true;
     try {
+      if (start.kind === "join") await this.#storage.setOrphanedWalAside();
       hosted = await host.startMember(start);
     } catch (error) {
       if (error instanceof RestoreWithdrawn) return this.#readDirectory();

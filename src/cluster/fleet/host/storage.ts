@@ -19,10 +19,11 @@ import {
   pathsOf,
   readPeers,
   readWhole,
+  setLogAside,
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
-import type { Permit } from "#lineage";
+import { type Permit, permitWithoutData } from "#lineage";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
 import { CLUSTER_REF, isSameCluster } from "../record.ts";
 import type { StoredMember } from "../report.ts";
@@ -121,6 +122,14 @@ export class HostStorage {
   ): Promise<string> {
     const label = asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
     return moveMemberAside(this.#place, { kind: "move", label }, permit);
+  }
+
+  /** Moves aside the WAL that a lost data directory has left, which a new member would resume. */
+  async setOrphanedWalAside(): Promise<void> {
+    const { disk, paths } = this.#place;
+    const names = (await disk.exists(paths.wal)) ? await disk.list(paths.wal) : [];
+    if (!names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment")) return;
+    await setLogAside(disk, paths, permitWithoutData());
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */
