@@ -27,7 +27,8 @@ test("a missing WAL volume on all members → they exit, and serve when it is ba
     assert.equal((await server.exited).code, 1);
     assert.match(server.log, /there is no WAL in .* nothing was changed/);
   }
-  for (const { name } of members) renameSync(join(`${wals}-away`, name), join(wals, name));
+  rmSync(wals, { recursive: true });
+  renameSync(`${wals}-away`, wals);
   await Promise.all(members.map((member) => member.start()));
   for (const member of members) assert.deepEqual(await keysOf(member), ["old"]);
 });
