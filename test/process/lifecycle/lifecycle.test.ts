@@ -69,6 +69,13 @@ const LONG_PLANS: readonly Plan[] = [
     setup: { program: "0.5.0", members: 3, features: ["fleet", "replicas", "secret"] },
     steps: ["upgrade", "revoke", "downgrade=0.5.0", "upgrade", "switchover"],
   },
+  ...[[], ["fleet"]].map(
+    (fleet): Plan => ({
+      seed: 12,
+      setup: { program: "current", members: 3, features: [...fleet, "wal-disk"] },
+      steps: ["hide-wals", "restore-snapshot", "wipe-but-wal"],
+    }),
+  ),
   {
     seed: 7,
     setup: { program: "current", members: 2, features: ["replicas"] },

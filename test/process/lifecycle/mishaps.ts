@@ -221,6 +221,26 @@ export const MISHAPS: Steps = {
       return REPAIRS_ITSELF;
     },
   },
+  "wipe-but-wal": {
+    applies: (setup) => toleratesLoss(setup) && has(setup, "wal-disk"),
+    async take(site, { host }) {
+      await site.sh(`host kill h${host}`, `rm -rf h${host}/disk/data`, `host start h${host}`);
+      return { ...REPAIRS_ITSELF, codes: [...REPAIRS_ITSELF.codes, "store-repair"] };
+    },
+  },
+  // All hosts start once before their WAL volumes are mounted.
+  "hide-wals": {
+    applies: uses("wal-disk"),
+    async take(site) {
+      const onAll = (line: (name: string, wal: string) => string) =>
+        site.sh(...site.hosts.map((host) => line(`h${host}`, `h${host}/wal-disk/wal`)));
+      await onAll((name, wal) => `host stop ${name}; mv ${wal} ${wal}-hidden`);
+      await onAll((name) => `host start ${name} may-exit`);
+      for (const host of site.hosts) await site.until(`! test -e h${host}/running`);
+      await onAll((_, wal) => `rm -rf ${wal}; mv ${wal}-hidden ${wal}`);
+      await site.start(site.hosts);
+    },
+  },
   // A clean-up script removes the files of a member that keeps running.
   "delete-data": {
     applies: toleratesLoss,
