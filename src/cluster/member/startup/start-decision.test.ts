@@ -55,10 +55,15 @@ const CASES: [string, object, string][] = [
     "exit",
   ],
   ["a missing WAL beside a quorum", { ...MISSING, reports: [leader, follower] }, "replace-wal"],
+  [
+    "a missing WAL beside a quorum that waits for this member",
+    { ...MISSING, reports: [2n, 3n].map((id) => ({ ...follower, id, leader: 0n, holdsData: true })) },
+    "replace-wal",
+  ],
   ["a missing WAL, no peer runs", MISSING, "exit"],
   ["a missing WAL, only the leader still runs", { ...MISSING, reports: [leader] }, "exit"],
   [
-    "a missing WAL, the other follower has left Raft",
+    "a missing WAL, the other follower has lost its data too",
     { ...MISSING, reports: [leader, { ...follower, leader: 0n }] },
     "exit",
   ],

@@ -6,6 +6,7 @@ import { DataDirectoryError, type KnownPeers, type Rejoin } from "#datadir";
 import type { Lineage, Permit } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
+import { areQuorum, holdsData } from "../core/cluster/discovery.ts";
 import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
@@ -97,21 +98,18 @@ function decideLostWal(facts: LostWalFacts): StartDecision {
   }
   if (!mayReturn || worksWithout(known, reports)) return { kind: "replace-wal", cause, known };
   const advice =
-    "nothing was changed, because the other members have no leader that could replace this one; " +
+    "nothing was changed, because too few other members are running to replace this one; " +
     "if the WAL is lost for good, start them first, or see docs/operating/quorum-loss.md";
   return { kind: "exit", error: new DataDirectoryError(`${cause.message}; ${advice}`) };
 }
 
-/** Whether a quorum of the member's cluster follows a leader, without this member. */
+/**
+ * Whether a quorum of the member's cluster runs without it, and has not lost its data too. They may
+ * still lack a leader: with --rollback-protection=strict, they first wait for this member.
+ */
 export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerReport[]): boolean {
-  const reports = all.filter((report) => report.clusterId === clusterId && report.id !== id);
-  return reports.some(({ isLeader, id: leaderId, members }) => {
-    const voters = members.filter(({ isLearner }) => !isLearner);
-    const following = voters.filter((voter) =>
-      reports.some((report) => report.id === voter.id && report.leader === leaderId),
-    );
-    return isLeader && following.length >= quorumSize(voters.length);
-  });
+  const others = all.filter((report) => report.clusterId === clusterId && report.id !== id);
+  return areQuorum(others.filter((report) => report.leader !== 0n || holdsData(report)));
 }
 
 /** The value of --join-incarnation, unless the member has that incarnation or is joining it. */

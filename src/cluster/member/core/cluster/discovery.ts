@@ -2,6 +2,7 @@
 import type { Rejoin } from "#datadir";
 import { parseLineage, type Progress } from "#lineage";
 import type { PeerMember, PeerReport, PeerSurvey } from "#peer-api";
+import { quorumSize } from "#quorum";
 import type { JoinMode } from "./start-mode.ts";
 
 export interface Discovery {
@@ -41,6 +42,13 @@ export function bestReport(reports: readonly PeerReport[]): PeerReport | undefin
       Number(b.incarnation !== undefined) - Number(a.incarnation !== undefined) ||
       revision(b) - revision(a),
   )[0];
+}
+
+/** Whether the reporting members, all of one cluster, are a quorum of its voters. */
+export function areQuorum(reports: readonly PeerReport[]): boolean {
+  const voters = bestReport(reports)?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const running = voters.filter((voter) => reports.some(({ id }) => id === voter.id));
+  return voters.length > 0 && running.length >= quorumSize(voters.length);
 }
 
 export function progressOf({ lineage, data }: PeerReport): Progress {
