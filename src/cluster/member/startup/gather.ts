@@ -113,7 +113,8 @@ export async function gather(
     // rollback must keep the data that it has.
     const mayReplace = !opening.forceNewCluster && !opening.acceptsRollback && !isWalNew;
     const known = await readPeers(disk, paths);
-    const isAccepted = recordedLoss !== undefined || opening.joinIncarnation !== undefined;
+    const wanted = opening.joinIncarnation ?? known?.incarnation;
+    const isAccepted = recordedLoss !== undefined || wanted !== known?.incarnation;
     const mayReturn = cause instanceof LogLost && !isAccepted;
     const reports =
       mayReplace && mayReturn && known !== undefined && haveOthersQuorum(known)

@@ -23,7 +23,7 @@ export interface LostWalFacts {
   readonly mayReplace: boolean;
   /**
    * The WAL is not corrupt, so a wrong --wal-dir or a missing mount may only hide it. False once
-   * the loss is recorded, or --join-incarnation accepts it.
+   * the loss is recorded, or if --join-incarnation names another incarnation.
    */
   readonly mayReturn: boolean;
   /** Peers are asked only if it may return. */
