@@ -23,7 +23,7 @@ export { systemCaller } from "./features/leases/leader-leases.ts";
 export type { MemberMemory } from "./features/memory/memory-guard.ts";
 export type { MemberPriority } from "./features/priority/priorities.ts";
 export type { QuotaStatus } from "./features/quotas/quota-service.ts";
-export { bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
+export { areQuorum, bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
 export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./startup/empty-start.ts";
 export { takeNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";

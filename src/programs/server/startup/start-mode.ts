@@ -5,6 +5,7 @@
 import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import {
+  areQuorum,
   bestReport,
   decideEmptyStart,
   discover,
@@ -101,11 +102,14 @@ export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
   return { related, bootstrap };
 }
 
-/** Whether a cluster with a leader keeps this empty member from creating one. */
+/** Whether a cluster with a leader or a quorum keeps this empty member from creating one. */
 export async function findsLiveCluster(parts: StartModeParts): Promise<boolean> {
   await waitForCallers(parts.config);
   const { related, bootstrap } = await surveyEmpty(parts);
-  const live = related.filter(({ leader }) => leader !== 0n);
+  const live = related.filter(
+    ({ leader, clusterId }) =>
+      leader !== 0n || areQuorum(related.filter((other) => other.clusterId === clusterId)),
+  );
   return decideEmptyStart(live, { ...discoveryOf(parts), bootstrap }).kind !== "configured";
 }
 
