@@ -57,7 +57,10 @@ const CASES: [string, object, string][] = [
   ["a missing WAL beside a quorum", { ...MISSING, reports: [leader, follower] }, "replace-wal"],
   [
     "a missing WAL beside a quorum that waits for this member",
-    { ...MISSING, reports: [2n, 3n].map((id) => ({ ...follower, id, leader: 0n, holdsData: true })) },
+    {
+      ...MISSING,
+      reports: [2n, 3n].map((id) => ({ ...follower, id, leader: 0n, holdsData: true })),
+    },
     "replace-wal",
   ],
   ["a missing WAL, no peer runs", MISSING, "exit"],
