@@ -159,7 +159,9 @@ export class Serving implements MemberServing {
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
-    if (stall !== undefined || this.#isSlow || (lacksWrites && !raft.isLeader)) this.#probe();
+    // A read makes the leader send heartbeats, which would keep a silent one from being replaced.
+    const mayBeFastAgain = this.#isSlow && !waits["cut off"];
+    if (stall !== undefined || mayBeFastAgain || (lacksWrites && !raft.isLeader)) this.#probe();
     this.#announce();
   }
 
