@@ -30,6 +30,7 @@ test("rejoinText: adds each lost member in turn, with the --initial-cluster of t
     "export ETCD_CLUSTER_SECRET_FILE=FILE ETCDCTL_CLUSTER_SECRET_FILE=FILE",
     `${ctl} endpoint health`,
     `${ctl} member add m1 --learner --peer-urls=https://h1:2380`,
+    "If it had a --wal-dir, move that aside too",
     "--initial-cluster m2=https://h2:2380,m1=https://h1:2380 --initial-cluster-state existing",
     `${ctl} member promote $(${ctl} member list | awk -F', ' '$4=="https://h1:2380"{print $1}')`,
     `${ctl} member add m3 --learner --peer-urls=https://h3:2380`,
