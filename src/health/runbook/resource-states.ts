@@ -18,8 +18,8 @@ const SIZING_PAGE = "docs/operating/large-stores.md";
 function fasterDisk(place: Place | undefined): string {
   return place?.runner === "pod" || place?.runner === "kubeadm"
     ? "stop other heavy users of that disk, or move the member to a faster one"
-    : "stop other heavy users of that disk; or stop it, move its member/wal to a faster or " +
-        "dedicated disk, and start it with --wal-dir";
+    : "stop other heavy users of that disk; or stop it, move its WAL (member/wal by default) " +
+        "to a faster or dedicated disk, and start it with that path as --wal-dir";
 }
 
 /** What slow syncs have waited for. */

@@ -133,7 +133,7 @@ test("health: a follower's disk hangs → its /health and /readyz fail, and afte
   });
   await Promise.all([stall, proof.finally(() => thawed.resolve())]);
   await prove(operator, "m3 slow-disk", {
-    says: /WAL fsync latency is (\d+\.\d s|very long).*move its member\/wal/,
+    says: /WAL fsync latency is (\d+\.\d s|very long).*move its WAL \(member\/wal/,
     async remedy() {
       await m3.stop();
       const faster = `${memoryDisk("size=4G").path}/wal`;
