@@ -1,6 +1,8 @@
 /** What the two builds need of a machine. It is checked before anything is installed. */
 
 export const NODE_MAJOR_WANTED = 24;
+/** The oldest of `engines` in package.json. */
+const NODE_OLDEST = "20.18";
 /** Each of these comes with a prebuilt binary, in an optional package for each system. */
 const COMPILERS = ["typescript", "rollup", "esbuild"];
 export const CLIENT_TOOLS = [...COMPILERS, "@types/node"];
@@ -18,13 +20,17 @@ function isOlder(version, wanted) {
   return major < majorWanted || (major === majorWanted && minor < minorWanted);
 }
 
+function tooOld(node, wanted) {
+  return `Node.js ${node} is too old: install ${wanted} or newer`;
+}
+
 /** Returns why the machine cannot build the server, or undefined. */
 export function serverObstacle({ platform, arch, node, hasGlibc }) {
   const clientOnly = 'to build only the client library, run "npm run package:client"';
   if (platform === "win32") return `the server does not run on Windows: use WSL 2; ${clientOnly}`;
   if (!isOlder(node, NODE_MAJOR_WANTED)) return undefined;
   if (platform === "linux" && ["x64", "arm64"].includes(arch) && hasGlibc()) {
-    return isOlder(node, 20) ? `Node.js ${node} is too old: install 20 or newer` : undefined;
+    return isOlder(node, NODE_OLDEST) ? tooOld(node, NODE_OLDEST) : undefined;
   }
   return (
     `Node.js ${node} is too old, and the bundled one needs Linux with glibc on x64 or arm64: ` +
@@ -37,7 +43,7 @@ export function clientObstacle({ platform, arch, node }, packages) {
   // The releases in between lack `process.getBuiltinModule`.
   const [first, next] = packages[""].engines.node.match(/[\d.]+/g);
   const oldest = Number.parseInt(node, 10) > Number.parseInt(first, 10) ? next : first;
-  if (isOlder(node, oldest)) return `Node.js ${node} is too old: install ${oldest} or newer`;
+  if (isOlder(node, oldest)) return tooOld(node, oldest);
   const hasBinary = (tool) =>
     Object.keys(packages[`node_modules/${tool}`].optionalDependencies)
       .map((name) => packages[`node_modules/${name}`])

@@ -20,8 +20,9 @@ test("serverObstacle: Windows → refused, naming the client's command", () => {
 
 test("serverObstacle: Node.js 20 is enough only where the bundled one runs", () => {
   for (const system of ["linux-x64-glibc", "linux-arm64-glibc"]) {
-    assert.equal(server(system, "20.0.0"), undefined);
-    assert.match(server(system, "18.20.0"), /install 20 or newer/);
+    assert.equal(server(system, "20.18.0"), undefined);
+    assert.match(server(system, "20.9.0"), /install 20\.18 or newer/);
+    assert.match(server(system, "18.20.0"), /install 20\.18 or newer/);
   }
   for (const system of ["darwin-arm64", "linux-x64-musl", "linux-s390x-glibc"]) {
     assert.equal(server(system, "24.0.0"), undefined);
