@@ -44,13 +44,21 @@ function buildClient() {
   return compile("tsconfig.client.json", directory, copy) && writeClient(directory, copy);
 }
 
+/** Windows cannot delete esbuild's binary until its process has ended. */
+function removeCopy() {
+  try {
+    rmSync(copy, { recursive: true, force: true, maxRetries: 10 });
+  } catch (error) {
+    say(`cannot remove ${copy} (${error.code}); it is no longer needed, so you can delete it`);
+  }
+}
+
 const manifest = readJson("package.json");
 const lock = readJson("package-lock.json");
 const obstacle = clientObstacle(THIS_MACHINE, lock.packages);
 if (obstacle !== undefined) fail(obstacle);
 
-// Windows cannot delete esbuild's binary until its process has ended, hence the retries.
-process.on("exit", () => rmSync(copy, { recursive: true, force: true, maxRetries: 10 }));
+process.on("exit", removeCopy);
 copySources();
 installTools(manifest, lock);
 if (!buildClient()) fail("the build failed; see the compiler's output above");
