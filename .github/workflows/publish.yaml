@@ -56,9 +56,9 @@ jobs:
             exit 1
           fi
           mkdir "$RUNNER_TEMP/out"
-          awk -v version="$version" '/^## / { found = $2 == version; next } found' CHANGELOG.md >"$RUNNER_TEMP/out/notes.md"
+          awk -v version="$version" '/^## / { found = $2 == version && $3 ~ /^\([0-9]/; next } found' CHANGELOG.md >"$RUNNER_TEMP/out/notes.md"
           if ! [ -s "$RUNNER_TEMP/out/notes.md" ]; then
-            echo "::error::CHANGELOG.md has no section $version"
+            echo "::error::CHANGELOG.md has no section $version with a date"
             exit 1
           fi
       - name: Build the release files
