@@ -88,7 +88,7 @@ export const UNSAFE_FLAGS = {
     kind: "bool",
     agreement: "none",
     default: "false",
-    help: "Start although the data directory was rolled back to an older state. The writes that it lost stay lost.",
+    help: "Start although the data directory was rolled back to an older state. The writes that it lost stay lost. On an intact member, give up the writes that a rolled-back cluster lacks.",
   },
   "unsafe-no-fsync": {
     kind: "bool",
