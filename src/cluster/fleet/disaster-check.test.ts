@@ -66,3 +66,10 @@ test("checkDisaster: a rolled-back voter responds → says why it counts as lost
   const { text } = checkDisaster([voter("c", LATE), voter("a", EARLY, { hasLostData: true })], 0);
   assert.match(text, /^a is running, but cannot vote/m);
 });
+
+test("checkDisaster: on a host that has lost its disk → names the survivor, not a restore", () => {
+  const lost = { hasData: false, cluster: undefined, lineage: undefined, stored: undefined };
+  const empty = stopped(voter("a", EARLY), lost);
+  assert.equal(checkDisaster([empty, voter("c", LATE)], 0).refusal, "a has no data; run this on c");
+  assert.match(checkDisaster([empty], 0).refusal ?? "", /start a host that has the data/);
+});

@@ -170,8 +170,13 @@ function refusalOf(hosts: Hosts): string | undefined {
     isHeld(host) ? host === self || !isTakenForCopy(host) : !isIncomplete(host.member),
   );
   if (!able.includes(self) || own?.applied === 0) {
-    const others = able.filter((host) => host !== self);
-    const advice = others.length > 0 ? `run this on one of ${namesOf(others)}` : "restore a backup";
+    // A host that has lost its disk has also forgotten which cluster its peers are in.
+    const holders = self.cluster === undefined ? hosts.filter(({ hasData }) => hasData) : able;
+    const others = holders.filter((host) => host !== self);
+    const advice =
+      others.length > 0
+        ? `run this on ${others.length > 1 ? "one of " : ""}${namesOf(others)}`
+        : "start a host that has the data, and run this there; if none is left, restore a backup";
     const lack =
       (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
     return `${self.name} ${lack}; ${advice}`;

@@ -53,8 +53,12 @@ export function decideBootstrap(
   const creating = settled.filter((host) => host.isOpening && !host.cluster && !host.stored);
   if (isRestore && creating.length > 0)
     return wait(`waiting for ${namesOf(creating)} to finish restoring the cluster from a backup`);
-  if (settled.some(({ hasData }) => hasData))
-    return wait(`waiting for the cluster of ${namesOf(settled)} to have a leader`);
+  if (settled.some(({ hasData }) => hasData)) {
+    return wait(
+      `waiting for the cluster of ${namesOf(settled)} to have a leader; if this lasts, run ` +
+        '"holdfast health" there',
+    );
+  }
   if (settled.length > 0) {
     return wait(
       `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all its ` +
