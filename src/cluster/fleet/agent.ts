@@ -67,6 +67,7 @@ export class Agent {
   /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
+  #orphanedWal: string | undefined;
   /** The writes of the stopped member. Undefined until they have been read. */
   #holdings: Holdings | undefined;
   #isRemoved = false;
@@ -150,6 +151,7 @@ export class Agent {
       hasData: this.#hasData,
       stored: local === undefined ? this.#stored : undefined,
       ...(this.#isOpening && { isOpening: true }),
+      ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),
       member: local?.report(others),
       ...(this.#hasData &&
         lineageFields(withLineage ? (local?.holdings ?? this.#holdings) : undefined)),
@@ -420,7 +422,11 @@ export class Agent {
     let hosted: HostedMember;
     this.#isOpening = true;
     try {
-      if (start.kind === "join") await this.#storage.setOrphanedWalAside();
+      const directory = start.kind === "join" ? await this.#storage.findWal() : undefined;
+      if (directory !== undefined) {
+        await this.#storage.setOrphanedWalAside();
+        logger.warn("moved aside a WAL whose data directory was lost", { directory });
+      }
       hosted = await host.startMember(start);
     } catch (error) {
       if (error instanceof RestoreWithdrawn) return this.#readDirectory();
@@ -472,7 +478,9 @@ export class Agent {
   async #readDirectory(): Promise<void> {
     this.#setAside = (await this.#storage.listAside()).slice(-ASIDE_REPORTED_MAX);
     this.#stored = await this.#storage.storedMember();
-    this.#hasData = await this.#storage.hasData();
+    const hasData = await this.#storage.hasData();
+    this.#orphanedWal = hasData ? undefined : await this.#storage.findWal();
+    this.#hasData = hasData;
   }
 
   #setNote(note: string | undefined): void {

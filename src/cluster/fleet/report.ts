@@ -106,6 +106,8 @@ export const HOST_REPORT = object({
   stored: STORED_MEMBER.optional(),
   /** The member in `stored` is being started. Absent up to 0.3.0. */
   isOpening: boolean.optional(),
+  /** The directory of a WAL whose data directory is empty. Since 0.6.0. */
+  orphanedWal: string.optional(),
   /** The state of the host's member. Undefined unless that member is running. */
   member: MEMBER_REPORT.optional(),
   /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */

@@ -241,6 +241,19 @@ export const MISHAPS: Steps = {
       await site.start(site.hosts);
     },
   },
+  // All hosts start once before their data volumes are mounted.
+  "hide-data": {
+    applies: (setup) => toleratesLoss(setup) && has(setup, "fleet") && has(setup, "wal-disk"),
+    async take(site) {
+      const onAll = (line: (name: string, data: string) => string) =>
+        site.sh(...site.hosts.map((host) => line(`h${host}`, `h${host}/disk/data`)));
+      await onAll((name, data) => `host stop ${name}; mv ${data} ${data}-hidden`);
+      await onAll((name) => `host start ${name}`);
+      for (const host of site.hosts) await site.until(`grep -q 'a WAL is left' h${host}/log`);
+      await onAll((name, data) => `host stop ${name}; rm -rf ${data}; mv ${data}-hidden ${data}`);
+      await site.start(site.hosts);
+    },
+  },
   // A clean-up script removes the files of a member that keeps running.
   "delete-data": {
     applies: toleratesLoss,

@@ -66,6 +66,17 @@ export function decideBootstrap(
         "its data directory and start it again",
     );
   }
+  const orphans = [self, ...others].flatMap(({ name, orphanedWal }) =>
+    orphanedWal === undefined ? [] : [`${orphanedWal} on ${name}`],
+  );
+  // The member of a lone host rebuilds its store from that WAL, or exits.
+  if (orphans.length > 0 && (isRestore || others.length > 0)) {
+    return wait(
+      `not creating a cluster, because a WAL is left without its data (${orphans.sort().join(", ")}); ` +
+        "check --data-dir and its mount there, or, to give up that WAL's writes, stop the agent, " +
+        "move the WAL aside and start the agent again",
+    );
+  }
   if (!mayVoteIn(self.zone, self)) {
     return wait(
       `no cluster found at --join; zone ${self.zone} is not in --voter-zones, so this host does not create one`,

@@ -21,3 +21,14 @@ test("decideHost: another host restores the cluster → the wait names the resto
   assert.match(waitOf("none"), /to have a leader/);
   assert.match(waitOf("restorable", { cluster: CLUSTER }), /to have a leader/);
 });
+
+test("decideHost: a WAL is left without its data → no host creates or restores a cluster", () => {
+  const orphan = host("b", { bootstrapExpect: 1, orphanedWal: "/wal" });
+  const waits = /a WAL is left without its data \(\/wal on b\)/;
+  const empty = host("a", { bootstrapExpect: 1 });
+  assert.match(JSON.stringify(decideHost(empty, [orphan], undefined)), waits);
+  assert.match(JSON.stringify(decideHost(orphan, [empty], undefined)), waits);
+  const restoring = { ...orphan, backups: "restorable" } as const;
+  assert.match(JSON.stringify(decideHost(restoring, [], undefined)), waits);
+  assert.equal(decideHost(orphan, [], undefined).kind, "bootstrap");
+});

@@ -124,12 +124,16 @@ export class HostStorage {
     return moveMemberAside(this.#place, { kind: "move", label }, permit);
   }
 
+  /** The WAL's directory, if it holds a WAL. */
+  async findWal(): Promise<string | undefined> {
+    const { wal } = this.#place.paths;
+    const names = (await this.#disk.exists(wal)) ? await this.#disk.list(wal) : [];
+    return names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment") ? wal : undefined;
+  }
+
   /** Moves aside the WAL that a lost data directory has left, which a new member would resume. */
-  async setOrphanedWalAside(): Promise<void> {
-    const { disk, paths } = this.#place;
-    const names = (await disk.exists(paths.wal)) ? await disk.list(paths.wal) : [];
-    if (!names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment")) return;
-    await setLogAside(disk, paths, permitWithoutData());
+  setOrphanedWalAside(): Promise<void> {
+    return setLogAside(this.#disk, this.#place.paths, permitWithoutData());
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */
