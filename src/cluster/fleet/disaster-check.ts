@@ -162,8 +162,12 @@ function refusalOf(hosts: Hosts): string | undefined {
   const recovered = hosts.filter(
     (host) => succeeds(host, self.cluster) && coverage(host.lineage, stakeOf(self)) !== "lacks",
   );
-  if (recovered.length > 0)
-    return `the cluster is already recovered on ${namesOf(recovered)}; this host will join it`;
+  if (recovered.length > 0) {
+    const next = recovered.some(isLeader)
+      ? "this host will join it"
+      : "start its other voters, or run this there";
+    return `the cluster is already recovered on ${namesOf(recovered)}; ${next}`;
+  }
   if (self.originalAt !== undefined)
     return self.hasData ? undefined : `${self.name} has no data; run this on a copy that has`;
   const able = peers.filter((host) =>

@@ -34,6 +34,15 @@ test("nextStep: the cluster was replaced → stops, and leaves only once its who
   assert.equal(step(held, waiving), "leave");
 });
 
+test("nextStep: the successor has no leader → stops all the same, and keeps its data", () => {
+  const leader = successor("c", chosenOver(EARLY));
+  const alone = { ...leader, member: { ...leader.member!, leader: undefined } };
+  assert.equal(step(stopped(voter("a", EARLY)), alone), "set-replaced");
+  const held = stopped(voter("a", EARLY), { replacedBy: alone.cluster });
+  assert.equal(step(held, alone, voter("b", EARLY, { leader: "b" })), "wait");
+  assert.equal(step(held, leader), "leave");
+});
+
 test("nextStep: a removal → counts only from a side that has the member's writes", () => {
   const removal = { leader: "a", members: rows("abd"), removed: ["c"] };
   const steps = [EARLY, FORKED, LATE].map((one) =>

@@ -16,7 +16,7 @@ import {
 import { writesText } from "#runbook";
 import { type ClusterRef, isSameCluster } from "../record.ts";
 import { type HostReport, isLeader, leaderAmong } from "../report.ts";
-import type { HostDecision } from "./decide.ts";
+import { type HostDecision, succeeds } from "./decide.ts";
 import { stakeOf, withoutForks } from "./forks.ts";
 
 type LeaveReason = "copy" | "disaster" | "removed";
@@ -59,8 +59,13 @@ function stepOf(...[self, others, propose]: Parameters<typeof nextStep>): HostSt
       return { kind: "set-replaced", by: winner.cluster };
     return leaveFor(winner, self, "disaster");
   }
+  const by = leaderlessSuccessor(self, others);
+  if (by !== undefined && self.replacedBy === undefined) return { kind: "set-replaced", by };
   if (self.replacedBy !== undefined) {
-    const isBack = leader !== undefined && coverage(leader.lineage, self.lineage) === "holds";
+    const isBack =
+      by === undefined &&
+      leader !== undefined &&
+      coverage(leader.lineage, self.lineage) === "holds";
     return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(self.replacedBy));
   }
   const own = others.filter(isOwn);
@@ -91,6 +96,17 @@ function successorOf(
     ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
   ];
   return found.find(({ lineage }) => coverage(lineage, stakeOf(self)) !== "lacks") ?? found[0];
+}
+
+/** A successor lacks a leader if, for example, its other voters are back on their old disks. */
+function leaderlessSuccessor(
+  self: HostReport,
+  others: readonly HostReport[],
+): ClusterRef | undefined {
+  if (!self.hasData) return undefined;
+  const isLast = ({ cluster }: HostReport): boolean =>
+    ![self, ...others].some((host) => succeeds(host, cluster));
+  return others.find((other) => succeeds(other, self.cluster) && isLast(other))?.cluster;
 }
 
 /**
@@ -137,7 +153,7 @@ function leaveFor(heir: HostReport | undefined, self: HostReport, reason: LeaveR
 function replacedText({ id }: ClusterRef): string {
   return (
     `an operator has replaced this host's data with that of cluster ${id}, whose leader does not ` +
-    'respond; start its hosts or, to go on with this data instead, run "holdfast disaster" here'
+    'respond; start its hosts, or run "holdfast disaster" on the host whose data is to be kept'
   );
 }
 
