@@ -1,6 +1,6 @@
 /** Checks single steps by the truth in the logs, and never by a lineage. */
 import { covers, holds, isPrefix, type Log } from "./log.ts";
-import { lists, quorumOf, type Sight, sightOf } from "./raft.ts";
+import { isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { changed, hasData, type Holder, type Host, replaced } from "./world.ts";
 
 /**
@@ -70,4 +70,17 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
   const { quorums } = sightOf(replaced(sight.hosts, [next, ...resumed]));
   if (quorums.some(([{ data }]) => holds(data.log, log))) return undefined;
   return "a working cluster is taken out of service";
+}
+
+/** For hosts that reach each other, and have nothing left to do. */
+export function checkReplaced({ hosts, quorums }: Sight): string | undefined {
+  const isAgent = ({ hasAgent, release }: Host): boolean => hasAgent && release === "current";
+  const agents = hosts.filter(isRunning).filter(isAgent);
+  const successorsOf = ({ data: { log } }: Holder): Holder[] =>
+    agents.filter(({ data }) => data.log.replaced.includes(log.cluster.incarnation));
+  const serves = quorums.some(
+    (quorum) =>
+      quorum.every(isAgent) && successorsOf(quorum[0]).some((one) => !successorsOf(one).length),
+  );
+  return serves ? "a replaced cluster serves beside its successor" : undefined;
 }

@@ -48,6 +48,14 @@ export const HISTORY_SCOPES: readonly Scope[] = [
     large: upTo(2, 2, 0),
   },
   {
+    name: "successor",
+    voters: "abc",
+    empty: "d",
+    mishaps: ["disaster", "wipe"],
+    small: upTo(1, 1, 1),
+    large: upTo(2, 1, 1),
+  },
+  {
     name: "copies",
     voters: "ab",
     empty: "de",

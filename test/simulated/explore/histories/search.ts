@@ -3,6 +3,7 @@ import { restartMoves, staleMoves } from "./agents.ts";
 import { automaticMoves, type Breach, checkRest } from "./healing.ts";
 import { cached } from "./log.ts";
 import { MISHAPS, seenIn } from "./mishaps.ts";
+import { checkReplaced } from "./promises.ts";
 import { leaderMoves, type Sight, sightOf } from "./raft.ts";
 import { firstWorld, type Scope } from "./scopes.ts";
 import {
@@ -50,6 +51,8 @@ function meetingOf(hosts: readonly Host[], { hasStaleReports }: Scope): Meeting 
     ...agents.flatMap((host) => restartMoves(sight, host)),
     ...(hasStaleReports ? agents.flatMap((host) => staleMoves(sight, host)) : []),
   ].filter((move) => move.breach !== undefined || keyOfHosts(replaced(hosts, move.hosts)) !== key);
+  const breach = automatic.length === 0 ? checkReplaced(sight) : undefined;
+  if (breach !== undefined) moves.push({ text: "nobody stops", hosts: [], breach });
   return {
     sight,
     moves: moves.map((move) => seenIn(sight, move)),
