@@ -66,6 +66,8 @@ export interface RollbackDetectorOptions {
   readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
+  /** The other voters as the peers listed them, for a member whose log is empty. */
+  readonly listedVoters?: readonly bigint[];
   /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
   readonly send: (message: Message) => void;
@@ -105,6 +107,8 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
 /** Ticks between handshake retries, after the first HANDSHAKES_EAGER ticks, which all retry. */
 const HANDSHAKE_TICKS = 10;
 const HANDSHAKES_EAGER = 10;
+/** How long a member without a log waits for the best survivor, which may be unable to campaign. */
+const SURVIVOR_TICKS = 200;
 
 interface Heard {
   readonly note: Buffer;
@@ -119,6 +123,10 @@ interface Position {
   readonly term: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
+}
+
+function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
+  return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
 
 export class RollbackDetector {
@@ -258,24 +266,37 @@ export class RollbackDetector {
    * lagging member would wait for a peer that has since been removed, while the others wait for its
    * vote.
    */
-  #isCovered({ term, lastTerm, lastIndex }: Position): boolean {
+  #isCovered(candidate: Position): boolean {
     const voters = this.#options.others().filter(({ isVoter }) => isVoter);
     const compared = voters.flatMap(({ id }) => this.#compared.get(id) ?? []);
     const quorum = quorumSize(voters.length + 1);
     if (compared.length < voters.length + 1 - quorum + 1) return false;
-    return compared.every((theirs) => {
-      if (theirs.term >= term) return false;
-      return (
-        lastTerm > theirs.lastTerm ||
-        (lastTerm === theirs.lastTerm && lastIndex >= theirs.lastIndex)
-      );
+    return compared.every(
+      (theirs) => theirs.term < candidate.term && isUpToDate(candidate, theirs),
+    );
+  }
+
+  /** The voters whose logs stand in for this member's, after an operator has accepted its loss. */
+  #survivors(): readonly bigint[] {
+    const { bootEpoch, view, listedVoters = [] } = this.#options;
+    const isEmptied = this.#ticks <= SURVIVOR_TICKS && bootEpoch.base > 0 && view().lastIndex === 0;
+    return isEmptied ? listedVoters : [];
+  }
+
+  /** Raft lets an empty log vote for anyone, so several can outvote the survivor that is ahead. */
+  #isBestSurvivor(candidate: Position): boolean {
+    const { nowMs, waitMs } = this.#options;
+    return this.#survivors().every((id) => {
+      const theirs = this.#compared.get(id);
+      return theirs ? isUpToDate(candidate, theirs) : this.#nowMs - nowMs >= waitMs(id);
     });
   }
 
   /** Whether to accept a vote request or a MsgTimeoutNow. */
   #mayHelpElect({ type, term, logTerm, index }: Message): boolean {
     if (type === TIMEOUT_NOW) return this.mayCampaign;
-    return this.mayVote || this.#mayVoteAt({ term, lastTerm: logTerm, lastIndex: index });
+    const candidate = { term, lastTerm: logTerm, lastIndex: index };
+    return this.#isBestSurvivor(candidate) && (this.mayVote || this.#mayVoteAt(candidate));
   }
 
   /** Whether `strict` protection allows a vote for a candidate at this term and log position. */
@@ -438,7 +459,7 @@ export class RollbackDetector {
     if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
     // A joining member hears from peers before it knows the membership.
-    const ids = new Set(this.#holdfastPeers);
+    const ids = new Set([...this.#holdfastPeers, ...this.#survivors()]);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
     for (const id of ids) if (!this.#compared.has(id)) this.#sendHandshake(HELLO, id);
   }

@@ -206,3 +206,29 @@ test("lost log: --join-incarnation applies only once the store is set aside → 
   await cluster.until(() => isVoter(cluster, victim) && victim.id !== before, "the member back");
   await cluster.close();
 });
+
+test("lost log: three of five rejoin with --join-incarnation → they elect the survivor that is ahead", async () => {
+  for (let seed = 920; seed < 923; seed += 1) {
+    const cluster = await SimulatedCluster.start({ seed, size: 5 });
+    await cluster.untilLeader();
+    await cluster.run(1_000);
+    const [behind, ahead] = cluster.followers() as [ClusterNode, ClusterNode];
+    const { incarnation = "" } = ahead.running;
+    await cluster.settled(behind.stop());
+    await cluster.put("last", "v");
+    await cluster.run(1_000);
+    const lost = cluster.nodes.filter((node) => node !== behind && node !== ahead);
+    for (const node of lost) {
+      node.wipe();
+      node.wasRolledBack = true;
+      node.listedUrls = cluster.nodes.flatMap((one) => one.peerUrls);
+    }
+    await cluster.settled(behind.start());
+    await cluster.run(3_000);
+    const starts = lost.map((node) => node.start({ joinIncarnation: incarnation }));
+    await cluster.settled(Promise.all(starts));
+    await cluster.untilLeader();
+    assert.equal(cluster.leader()?.host, ahead.host, `seed ${seed}`);
+    await cluster.close();
+  }
+});

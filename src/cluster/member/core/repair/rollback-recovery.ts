@@ -118,6 +118,9 @@ export class RollbackRecovery {
       waitMs: (other) => this.#handshakeWaitMs(other),
       view,
       others: () => this.#others(),
+      listedVoters: options.knownPeers.flatMap((row) =>
+        row.isLearner || row.id === id ? [] : row.id,
+      ),
       isRemoved: (other) => options.state.current.machine.isRemovedMember(other),
       send: (message) => this.#send(message),
       save: () => this.#watermarks.save(),
