@@ -69,7 +69,7 @@ function noneText(survivors: readonly Survivor[]): string {
   }
   return (
     "none of the directories can be used, see FAULT; if they cannot be repaired, keep them and restore a backup elsewhere " +
-    "(holdfast utl snapshot restore)"
+    "(holdfast utl snapshot restore); if only the WAL is at fault, that also takes the store's .mdb file"
   );
 }
 

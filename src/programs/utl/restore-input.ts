@@ -1,4 +1,4 @@
-/** What `snapshot restore` accepts besides a plain snapshot: compressed files and directories. */
+/** What `snapshot restore` accepts besides a plain snapshot: compressed files and store files. */
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Readable, Transform } from "node:stream";
@@ -11,9 +11,11 @@ import { isEtcdGuard, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
 import { isS3Url } from "#s3/location";
 import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
+import { writeStoreAsSnapshot } from "./store-file.ts";
 import { zstdFrames } from "./zstd-frames.ts";
 
 type Consume = (chunks: AsyncIterable<Buffer>) => Promise<void>;
+type Convert = (from: string, to: string) => Promise<void>;
 type Decompress = (from: string) => AsyncIterable<Buffer>;
 
 const DECOMPRESSORS: Readonly<Record<string, Decompress>> = {
@@ -74,23 +76,21 @@ export async function refuseNonFile(path: string): Promise<void> {
 }
 
 /**
- * Calls `restore` with the path of the plain snapshot. A gzip or zstd file is decompressed into the
- * data directory, since the service's user may be unable to write anywhere else.
+ * Calls `restore` with the path of the plain snapshot. A gzip, zstd or store file is converted in
+ * the data directory, since the service's user may be unable to write anywhere else.
  */
 export async function withPlainSnapshot<T>(
   path: string,
   dataDirectory: string,
   restore: (plainPath: string) => Promise<T>,
 ): Promise<T> {
-  const decompressor = await decompressorOf(path);
-  if (decompressor === undefined) return restore(path);
+  const convert = await converterOf(path);
+  if (convert === undefined) return restore(path);
   const scratch = pathsOf(dataDirectory).restoreScratch;
   const plainPath = `${scratch}/snapshot.db`;
   try {
     await hostDisk.makeDirectory(scratch, 0o700);
-    await decompress(path, decompressor, (chunks) =>
-      pipeline(chunks, createWriteStream(plainPath, { mode: 0o600 })),
-    );
+    await convert(path, plainPath);
     return await restore(plainPath);
   } catch (error) {
     if (!(error instanceof SnapshotCorrupt)) throw error;
@@ -102,7 +102,7 @@ export async function withPlainSnapshot<T>(
 
 /** The size of a gzip or zstd file once decompressed, or undefined for another file. */
 export async function decompressedBytes(path: string): Promise<number | undefined> {
-  const decompressor = await decompressorOf(path);
+  const decompressor = DECOMPRESSORS[(await formatOf(path))?.compression ?? ""];
   if (decompressor === undefined) return undefined;
   let bytes = 0;
   await decompress(path, decompressor, async (chunks) => {
@@ -111,9 +111,19 @@ export async function decompressedBytes(path: string): Promise<number | undefine
   return bytes;
 }
 
-async function decompressorOf(path: string): Promise<Decompress | undefined> {
-  const format = await closing(hostDisk.open(path, "read"), otherFormatOf);
-  return DECOMPRESSORS[format?.compression ?? ""];
+function formatOf(path: string): ReturnType<typeof otherFormatOf> {
+  return closing(hostDisk.open(path, "read"), otherFormatOf);
+}
+
+async function converterOf(path: string): Promise<Convert | undefined> {
+  const format = await formatOf(path);
+  if (format?.isStore === true) return writeStoreAsSnapshot;
+  const decompressor = DECOMPRESSORS[format?.compression ?? ""];
+  if (decompressor === undefined) return undefined;
+  return (from, to) =>
+    decompress(from, decompressor, (chunks) =>
+      pipeline(chunks, createWriteStream(to, { mode: 0o600 })),
+    );
 }
 
 async function decompress(from: string, decompressor: Decompress, consume: Consume): Promise<void> {

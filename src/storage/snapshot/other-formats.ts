@@ -8,6 +8,8 @@ export interface OtherFormat {
   readonly advice: string;
   /** Set for a compressed stream. */
   readonly compression?: string;
+  /** Set for the store file of a member. */
+  readonly isStore?: boolean;
 }
 
 /** Bytes read from the start of the file: enough to include every format signature. */
@@ -48,6 +50,7 @@ const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
     {
       description: "the LMDB store of a Holdfast data directory",
       advice: "start a member on the whole directory, or run `holdfast disaster` on it",
+      isStore: true,
     },
   ],
 ];

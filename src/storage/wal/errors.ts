@@ -7,6 +7,10 @@ export interface WalFault {
   readonly wanted: string;
 }
 
+const MEMBER_REMEDY =
+  "restore the whole data directory from a copy or a backup, or restore the store alone " +
+  "(docs/operating/recovery.md)";
+
 /**
  * The WAL has damage that a crash cannot explain. The member must not start from it, because
  * entries that it acknowledged may be missing.
@@ -17,11 +21,10 @@ export class WalCorrupt extends Error {
   readonly found: string;
   readonly wanted: string;
 
-  constructor(fault: WalFault) {
+  constructor(fault: WalFault, remedy = MEMBER_REMEDY) {
     super(
       `write-ahead log ${fault.path} is corrupt at offset ${fault.offset}: ` +
-        `found ${fault.found}, wanted ${fault.wanted}; ` +
-        "restore the whole data directory from a copy or a backup",
+        `found ${fault.found}, wanted ${fault.wanted}; ${remedy}`,
     );
     this.name = "WalCorrupt";
     this.path = fault.path;

@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { runUtl } from "#utl";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keysOf, put, untilVoters } from "../../support/harness/diagnosis.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
+import { flipEach, storeFileIn } from "../../support/harness/store-file.ts";
 
 async function setUp(t: TestContext, members: number) {
   const wals = temporaryDirectory("wal-volumes");
@@ -50,4 +52,33 @@ test("a lost data volume beside a WAL that begins at a snapshot → the member r
   last.launch();
   await poll("the data is back", async () => (await keysOf(last)).includes("old"), 60_000);
   await untilVoters(cluster, 3);
+});
+
+test("a corrupt WAL, and no peer left → the tools name the intact store, and restore it", async (t) => {
+  const { cluster, wals } = await setUp(t, 3);
+  const first = cluster.member(0);
+  const [wal, old] = [join(wals, first.name), join(wals, "old-data")];
+  await first.restart(["--value-compression"]);
+  for (const key of ["to-corrupt", "ultimate"]) await put(first, key);
+  for (const member of cluster.members) await member.stop();
+  flipEach(join(wal, "0000000000000000-0000000000000000.wal"), "to-corrupt");
+  await first.launch().says(/moving store and WAL aside[^]*"recovered"/);
+  await first.stop();
+  renameSync(first.dataDirectory, old);
+
+  let output = "";
+  const collect = (text: string): void => void (output += text);
+  const utl = (...args: string[]) => runUtl(args, { stdout: collect, stderr: collect });
+  assert.equal(await utl("dump", old, `--wal-dir=${wal}`), 1, output);
+  assert.match(output, /give the \.mdb file in its store\.damaged-1/);
+  rmSync(wal, { recursive: true });
+  const code = await utl(
+    ...["snapshot", "restore", storeFileIn(join(old, "member/store.damaged-1"))],
+    ...["--skip-hash-check", `--data-dir=${first.dataDirectory}`, `--wal-dir=${wal}`],
+    ...[`--name=${first.name}`, `--initial-cluster=${first.name}=${first.peerUrl}`],
+    `--initial-advertise-peer-urls=${first.peerUrl}`,
+  );
+  assert.equal(code, 0, output);
+  await first.start();
+  assert.deepEqual(await keysOf(first), ["old", "to-corrupt", "ultimate"]);
 });

@@ -47,3 +47,13 @@ test("local state: while the files are read → another reader may join, and no 
   });
   await (await lockDirectory(path)).release();
 });
+
+test("local state: a store file → read without the WAL, unless a member runs on it", async (t) => {
+  const path = temporary(t);
+  await makeMember(path, { puts: 20, unapplied: 5, uncommitted: 2 });
+  const file = `${path}/member/store/data-000001.mdb`;
+  assert.deepEqual(await revisionsIn(file), [16, 16]);
+  const lock = await lockDirectory(path);
+  t.after(() => lock.release());
+  await assert.rejects(revisionsIn(file), /is in use/);
+});

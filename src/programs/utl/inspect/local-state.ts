@@ -2,14 +2,14 @@
  * The keys of a snapshot or a stopped member, as a member that started on it would have them. The
  * WAL is applied to a temporary copy of the store: even opening the original would write to it.
  */
-import { chmodSync, constants, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
-import { copyFile } from "node:fs/promises";
+import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Backend, newestSequence, openLmdbBackend, storeFileOf } from "#backend";
 import { assert } from "#base";
 import { CliError } from "#cli";
 import {
   type DataDirectory,
+  entryName,
   finishInstall,
   importEtcd,
   importStore,
@@ -26,6 +26,7 @@ import { readWal } from "#wal";
 import { decodeKeyValue, type KeyValue } from "#wire";
 import { refusePipe, withPlainSnapshot } from "../restore-input.ts";
 import { withScratch } from "../scratch.ts";
+import { copyStoreFile } from "../store-file.ts";
 import { hasValidChecksum } from "../stored-state.ts";
 import { type MemberFiles, type Source, withMemberFiles } from "./member-files.ts";
 
@@ -62,7 +63,10 @@ export function withLocalState<T>(
       if (statSync(source.path).isDirectory()) {
         const state = await withMemberFiles(source, scratch, async (files) => {
           const wal = await copyMember(files, copy);
-          return await applyWal(await open(), wal);
+          const replay = await open();
+          const applied = await applyWal(replay, wal);
+          if (replay.backend.applied.index === 0) refuseEmptied(files.paths);
+          return applied;
         });
         return await use(state);
       }
@@ -73,6 +77,16 @@ export function withLocalState<T>(
       await backend?.close();
     }
   });
+}
+
+/** A member that has lost its WAL goes on with an empty store, beside the one with its data. */
+function refuseEmptied({ member }: DataDirectory): void {
+  const aside = readdirSync(member).filter((name) => name.startsWith(entryName("damagedStore")));
+  if (aside.length === 0) return;
+  throw new CliError(
+    `the store of ${member} is empty, because a repair moved its data aside; give the .mdb file ` +
+      `in its ${aside.join(" or ")} instead`,
+  );
 }
 
 /** A file without a checksum is accepted, because etcd's member/snap/db has none. */
@@ -95,10 +109,7 @@ async function copyMember({ paths, isEtcd }: MemberFiles, copy: DataDirectory): 
   for (const name of ["store", "incoming", "replaced"] as const) {
     const sequence = existsSync(paths[name]) ? newestSequence(readdirSync(paths[name])) : undefined;
     if (sequence === undefined) continue;
-    const file = storeFileOf(copy[name], sequence);
-    mkdirSync(copy[name], { recursive: true });
-    await copyFile(storeFileOf(paths[name], sequence), file, constants.COPYFILE_FICLONE);
-    chmodSync(file, 0o600);
+    await copyStoreFile(storeFileOf(paths[name], sequence), storeFileOf(copy[name], sequence));
   }
   // An interrupted snapshot install leaves two stores. The WAL determines which is valid.
   await finishInstall({ disk, paths: { ...copy, wal: paths.wal }, openBackend });

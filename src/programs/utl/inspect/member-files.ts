@@ -50,7 +50,7 @@ export async function withMemberFiles<T>(
     if (!isEtcd && !existsSync(pathsOf(root).format)) {
       throw new CliError(
         `${path} holds no member's data; give a data directory, a member.quarantine-* or ` +
-          "before-disaster-* in one, or a snapshot file",
+          "before-disaster-* in one, a snapshot file, or the .mdb file of a store",
       );
     }
     const wal = walDirectory && findWal(member, resolve(walDirectory), link);
