@@ -30,6 +30,8 @@ test("historyAtStart: continues the history with the best evidence, and never gu
     [["diverged", "plausible"], 2],
     [["unknown", "unknown"], 1],
     [["diverged", "unknown"], 3],
+    [["held", "diverged"], 1],
+    [["unknown", "diverged", "held"], 3],
   ];
   for (const [matches, number] of rows) {
     assert.equal(historyAtStart(found(...matches)), number, matches.join());

@@ -11,7 +11,9 @@ export type Match =
   | "same"
   /** Nothing to compare: the files end in the retained log, but show no entry. */
   | "plausible"
-  /** The files end before the retained log. */
+  /** The files end before the retained log, and the member's lineage has all their writes. */
+  | "held"
+  /** The files end before the retained log, and the lineages cannot be compared. */
   | "unknown"
   | "diverged";
 
@@ -54,9 +56,10 @@ export function choose(
 export function historyAtStart(found: readonly FoundHistory[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
-  // A copy of the cluster exists, so a history that cannot be compared may be a copy's too.
-  if (found.some(({ match }) => match === "diverged")) return highest(found) + 1;
-  return found.toSorted((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? 1;
+  // If a copy of the cluster exists, a history that cannot be compared may be a copy's too.
+  const hasCopy = found.some(({ match }) => match === "diverged");
+  const possible = found.filter(({ match }) => !hasCopy || match === "held");
+  return possible.sort((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? highest(found) + 1;
 }
 
 /**

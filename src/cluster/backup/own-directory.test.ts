@@ -115,6 +115,22 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
 });
 
+test("OwnDirectory: a member joins by a snapshot, beside a copy's backups → continues its cluster's history", async () => {
+  const kept = new Fixture(await grown(1, 0), SETTINGS);
+  await kept.pass(12_000);
+  kept.killService();
+  await kept.disk.makeDirectory(SECOND);
+  const { name } = nameSnapshotFile({ timeMs: 100, revision: 900, index: 900 });
+  await (await kept.disk.open(`${SECOND}/${name}`, "create")).close();
+  await kept.member.write(5);
+  const firstIndex = kept.member.position.applied.index + 1;
+  const source = Object.assign(await kept.member.clone(1), { id: 0x4n, firstIndex });
+  const [{ location, time: clock }, logger] = [kept, recordingLogger([])];
+  const parts = { source, location, clock, logger, entropy: new Prng(1), settings: {} };
+  const directory = await new OwnDirectory(parts, { divergence: undefined }).update();
+  assert.equal(directory, `${INCARNATION}-4`);
+});
+
 test("OwnDirectory: a copy's directory gets its first file late → the next check reports it", async () => {
   for (const emptyChecks of [1, 6]) {
     const [disk, clock] = [new SimulatedDisk(), new ManualTime(0)];

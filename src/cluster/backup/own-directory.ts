@@ -8,7 +8,7 @@
  * continues in a new history (directory-names.ts), and a restore asks which history to use.
  */
 import { formatId } from "#datadir";
-import { isWithout } from "#lineage";
+import { coverage, isWithout } from "#lineage";
 import { type Chain, readChain } from "./chain.ts";
 import { historyOf, memberIdOf, nameHistory, readHistoryName } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
@@ -185,7 +185,7 @@ export class OwnDirectory {
     return isChanged || found.some((one) => one.number !== number) ? "unsettled" : "settled";
   }
 
-  /** Where the log no longer shows it, the lineage tells that files are another history's. */
+  /** Where the log no longer shows it, the lineage tells whose history the files are. */
   async #match(found: readonly MemberChain[]): Promise<Match | undefined> {
     const { source, location } = this.#parts;
     const match = await this.#matcher.match(found);
@@ -194,7 +194,9 @@ export class OwnDirectory {
       location.store,
       found.map(({ chain }) => chain),
     );
-    return isWithout(source.lineageRecorder.current, lineage) ? "diverged" : match;
+    const own = source.lineageRecorder.current;
+    if (isWithout(own, lineage)) return "diverged";
+    return match === "unknown" && coverage(own, lineage) === "holds" ? "held" : match;
   }
 
   /** The histories of `incarnation` that have files. Undefined if one cannot be compared yet. */
