@@ -15,7 +15,7 @@ import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
 import { importStore, openBboltSnapshot, Replay, requestOf, writeChunks } from "#datadir";
 import { type Digests, type Disk, type ReadableFile, type Timers, yieldToLoop } from "#io";
-import { type LogPoint, ArchiveReader } from "#wal";
+import { type LogPoint, ArchiveReader, WalCorrupt } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
@@ -162,7 +162,16 @@ class Rebuild {
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
     let revision = plan.snapshot.revision;
     for await (const { segment, file } of fetchSegments(this.#options, plan.segments)) {
-      await this.#apply(replay, segment, file, revision);
+      try {
+        await this.#apply(replay, segment, file, revision);
+      } catch (error) {
+        if (!(error instanceof WalCorrupt)) throw error;
+        throw new WalCorrupt(
+          error,
+          "if other members have backups there, move this file out of the location and try again; " +
+            `otherwise use another copy of it, or give up its writes with --to-revision ${revision}`,
+        );
+      }
       revision = segment.revision;
     }
     if (target.revision !== undefined) {
