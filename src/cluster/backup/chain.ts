@@ -69,7 +69,7 @@ export interface RestorePlan {
   readonly newestRevision: number;
   /** Set by `locatePlan` if the newest state was asked for, and later writes cannot be restored. */
   readonly lost?: string;
-  /** Set by `locatePlan` if a time was asked for, and writes from well before it may be missing. */
+  /** Set by `locatePlan` if writes may be missing from well before the time, or from the end. */
   readonly shortfall?: string;
 }
 

@@ -30,7 +30,7 @@ import type { BackupLocation } from "./location.ts";
 import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
 import { historiesOf } from "./read-histories.ts";
-import { shortfallOf } from "./shortfall.ts";
+import { missingEndOf, shortfallOf } from "./shortfall.ts";
 import {
   type BackupHistory,
   chooseHistory,
@@ -139,8 +139,12 @@ function missingFrom(
     const shortfall = shortfallOf(lastFileOf(chosen.plan), chosen.chain, timeMs);
     return shortfall === undefined ? {} : { shortfall };
   }
+  if (revision !== undefined) return {};
+  if (later === undefined || later.snapshots.length > 0) {
+    const shortfall = missingEndOf(lastFileOf(chosen.plan), chosen.chain);
+    return shortfall === undefined ? {} : { shortfall };
+  }
   // Not an error: a cluster that is lost again before its first snapshot must still come back.
-  if (revision !== undefined || later === undefined || later.snapshots.length > 0) return {};
   const lost =
     `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
     "snapshot, so they cannot be restored";

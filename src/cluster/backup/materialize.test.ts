@@ -4,6 +4,7 @@ import { Prng } from "#base";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/support/fixtures/backup.ts";
 import { type ArchiveHead, ArchiveReader, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
+import { locatePlan } from "./locate.ts";
 import type { SegmentFileName } from "./names.ts";
 
 async function backedUp(member?: FakeMember): Promise<Fixture> {
@@ -54,6 +55,19 @@ test("materialize: any truncated or bit-flipped file is refused by name", async 
     await overwrite(fixture, path, bytes);
   }
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
+});
+
+test("materialize: the last WAL file is corrupt → the advice works, and its absence is reported", async () => {
+  const fixture = await backedUp();
+  const path = (await pathsOf(fixture)).at(-1) as string;
+  const revision = (await fixture.chain()).segments.at(-2)?.revision;
+  await overwrite(fixture, path, (await fixture.disk.readFile(path)).subarray(0, -20));
+  await assert.rejects(fixture.restore({}), new RegExp(`--to-revision ${revision}$`));
+  assert.equal((await fixture.restore({ revision })).revision, revision);
+  assert.equal((await locatePlan(fixture.location, {})).shortfall, undefined);
+  await fixture.disk.remove(path);
+  const { shortfall = "" } = await locatePlan(fixture.location, {});
+  assert.match(shortfall, new RegExp(`end at revision ${revision}, but .*_lineage_`));
 });
 
 test("materialize: a file with the content of another is refused by name", async () => {

@@ -1,4 +1,4 @@
-/** Tells when a restore to a time stops well before that time. Pure. */
+/** Tells when a restore stops before the state that was asked for. Pure. */
 import { type BackupFile, type Chain, endOf } from "./chain.ts";
 import { formatTime } from "./names.ts";
 
@@ -21,5 +21,15 @@ export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): 
   return (
     `${state}. The next backup is of ${formatTime(next.timeMs)} (revision ${next.revision}), and ` +
     "does not tell which of its writes came before that time"
+  );
+}
+
+/** Lineage files are written first, so one beyond `reached` tells of a backup that is not there. */
+export function missingEndOf(reached: BackupFile, { lineages = [] }: Chain): string | undefined {
+  const later = lineages.findLast(({ index }) => index > endOf(reached));
+  if (later === undefined) return undefined;
+  return (
+    `the backups end at revision ${reached.revision}, but ${later.path} describes a later file ` +
+    "that is missing; its upload has not finished, or this copy of the backups is incomplete"
   );
 }
