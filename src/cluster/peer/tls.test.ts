@@ -125,6 +125,20 @@ test("peer TLS: a snapshot arrives intact (PE-04)", async (t) => {
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
+test("peer TLS: a revoked certificate → its member is refused as a server too", async (t) => {
+  writeFileSync(path("index"), "");
+  writeFileSync(path("ca.cnf"), "[ca]\ndefault_ca=c\n[c]\ndatabase=index\ndefault_md=sha256\n");
+  const ca = ["ca", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "ca.key"];
+  openssl(...ca, "-revoke", "two.pem");
+  openssl(...ca, "-gencrl", "-crldays", "9", "-out", "ca.crl");
+  const a = await secure(t, 0xan, files("one", { crlFile: path("ca.crl") }));
+  const b = await secure(t, 0xbn, files("two"));
+  join2(a, b);
+  await a.log.line("cannot open a stream");
+  assert.match(a.log.lines.join("\n"), /cannot open a stream.*is revoked/);
+  assert.deepEqual([streamsOf(a, b.id), streamsOf(b, a.id)], [0, 0]);
+});
+
 test("peer TLS: members with different CAs reject each other", async (t) => {
   const a = await secure(t, 0xan, files("one"));
   const b = await secure(t, 0xbn, files("foreign", { trustedCaFile: path("ca2.pem") }));

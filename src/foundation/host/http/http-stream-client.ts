@@ -17,7 +17,7 @@ import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
 import { type ListenAddress, parseListenUrl, serverNameOf } from "../net/listen-url.ts";
 import { NameLookup } from "../net/name-lookup.ts";
 import { Agent, request as openRequest } from "./node-http.ts";
-import type { TlsMaterial } from "../tls/tls-material.ts";
+import { presentedChain, revocationBy, type TlsMaterial } from "../tls/tls-material.ts";
 import { SECRET_PROTOCOL } from "../tls/tls-transition.ts";
 import { systemTimers } from "../system/timers.ts";
 import { nodeTls } from "../tls/node-tls.ts";
@@ -177,10 +177,13 @@ class PeerAgent extends Agent {
     await connected(socket, "secureConnect", timeoutMs);
     if (tls === undefined || isUnverified === true) return socket;
     const host = address.kind === "tcp" ? (serverName ?? address.host) : undefined;
-    const leaf = socket.getPeerX509Certificate();
+    const chain = presentedChain(socket);
+    const [leaf] = chain;
     const mismatch = leaf && tls.secret?.peerMismatchOf(leaf);
     if (mismatch !== undefined) mismatches.set(socket, mismatch);
-    const refusal = refusalOfServer(socket, leaf, tls, host);
+    // Other hosts' lists do not apply here, since only asking those hosts can lift them.
+    const refusal =
+      refusalOfServer(socket, leaf, tls, host) ?? revocationBy(tls.revokedSerials, chain);
     if (refusal === undefined) return socket;
     // Send the end of the handshake first, so that the other side can log its own reason.
     socket.on("error", () => socket.destroy()).destroySoon();

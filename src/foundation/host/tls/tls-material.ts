@@ -280,11 +280,7 @@ export class TlsMaterial {
 
   /** Says which of the presented certificates is revoked, or returns undefined. */
   revocationIn(chain: readonly X509Certificate[]): string | undefined {
-    const lists = [this.#loaded.revokedSerials, this.#alsoRevoked];
-    const revoked = chain.find(({ serialNumber }) =>
-      lists.some((serials) => serials.has(serialKey(serialNumber))),
-    );
-    return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
+    return revocationBy(this.revokedSerials, chain) ?? revocationBy(this.#alsoRevoked, chain);
   }
 
   /** Says why the allowed names exclude the other side's certificate, or returns undefined. */
@@ -298,6 +294,14 @@ export class TlsMaterial {
     }
     return undefined;
   }
+}
+
+export function revocationBy(
+  serials: ReadonlySet<string>,
+  chain: readonly X509Certificate[],
+): string | undefined {
+  const revoked = chain.find(({ serialNumber }) => serials.has(serialKey(serialNumber)));
+  return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
 }
 
 /** The certificates that the other side sent, leaf first. Node yields the chain only once. */
