@@ -148,8 +148,8 @@ export const MEMBER_STATES = {
       "they do not replicate to each other, and each side may hold the only copy of acknowledged writes",
       choose(
         facts,
-        "stop the members of the side to give up, and move their data directories aside; if the " +
-          "side to keep has no leader, run `holdfast disaster` on it; then add them back empty",
+        "stop the members of the side to give up, and move their data directories aside, with any " +
+          "--wal-dir; if the side to keep has no leader, run `holdfast disaster` on it; then add them back empty",
       ),
     ),
   ),
