@@ -112,3 +112,16 @@ test("diagnose: a pod is lost → no kubectl command can act on another namespac
   ]);
   assert.equal(commandsFor("--all")?.[1], "kubectl delete pod POD --namespace=NAMESPACE");
 });
+
+test("diagnosis: an old host beside its restored fleet → one command, which a pod can run too", () => {
+  const ours = { incarnation: "aa", members: ["m1"], keys: 5, revision: 6, writes: 0 };
+  const theirs = { ...ours, incarnation: "bb", members: ["m2"], parent: "aa", writes: 3 };
+  const place = { runner: "pod", isFleet: true } as Place;
+  const { action } = diagnose("incarnation-conflict", { name: "", place, ours, theirs });
+  assert.match(action, /^run `holdfast disaster` on a host of the side to keep/);
+});
+
+test("diagnosis: backups with other writes → a copy is first told to leave the location", () => {
+  const facts = { name: "m1", own: "a-1", others: ["b-*"], reason: "missing-writes" } as const;
+  assert.match(diagnose("backup-diverged", facts).action, /^if this cluster is a copy, give it a/);
+});

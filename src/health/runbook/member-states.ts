@@ -105,6 +105,12 @@ function choose({ place }: Facts, withoutAgents: string): string {
   return place?.isFleet === true ? CHOOSE_IN_FLEET : withoutAgents;
 }
 
+function choicesInFleet(a: IncarnationSide, b: IncarnationSide): string {
+  // Writes are counted only between sides with a common past, which that command can compare.
+  if (a.writes !== undefined && b.writes !== undefined) return CHOOSE_IN_FLEET;
+  return `${choices([a, b], true)}. Then restart the clients, since revisions may be issued again`;
+}
+
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
 const FORK: Relations = {
@@ -137,7 +143,7 @@ export const MEMBER_STATES = {
         `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}${descent(a, b)}`,
         "they do not replicate to each other, and each side may hold the only copy of its data",
         facts.place?.isFleet === true
-          ? `${choices([a, b], true)}. Then restart the clients, since revisions may be issued again`
+          ? choicesInFleet(a, b)
           : `${choices([a, b], false)} (their data is moved aside, not deleted)${flagsAt(facts.place)}`,
       );
     },
