@@ -98,8 +98,8 @@ export const AGREEMENT_STATES = {
         ? "this file has others that they lack, which a copy would lift; revoke the missing " +
             "ones in this file, and then copy it to every host"
         : `copy the file from ${list(hosts)} to this host, which needs no restart. If that file is ` +
-            "lost, or `holdfast pki status` shows that it has a secret that you have dropped, " +
-            "revoke them again in this one instead",
+            "lost or not usable, or `holdfast pki status` shows that it has a secret that you " +
+            "have dropped, revoke them again in this one instead",
     );
   },
   "backup-unencrypted": ({ cause, place }: Facts<{ cause: string }>) =>
