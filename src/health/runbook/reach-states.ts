@@ -162,7 +162,12 @@ export const REACH_STATES = {
       ].join("; ");
       const risk = "nothing can be written through the members that respond";
       if (emptied.length > 0 && hosts.length === 0) {
-        return error(problem, risk, `recover from a host that has data: ${recovery(facts.place)}`);
+        const recover = `recover from a host that has data: ${recovery(facts.place)}`;
+        return error(
+          problem,
+          risk,
+          `if a volume is only not mounted, mount it; otherwise ${recover}`,
+        );
       }
       return error(
         problem,
