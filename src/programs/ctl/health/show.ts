@@ -67,11 +67,13 @@ function priorityLines({ rows }: Assessment): string[] {
   return [`leader priorities: ${priorities.join(", ")}`];
 }
 
+const UNDRAIN = "(unused until `holdfast ctl fleet drain --undo HOST`)";
+
 function standbyLines({ standbys, drained }: Assessment): string[] {
   const names = standbys.map(({ name, responds }) => (responds ? name : `${name} (unreachable)`));
   return [
     ...(names.length === 0 ? [] : [`standbys: ${names.sort().join(", ")}`]),
-    ...(drained === undefined ? [] : [`drained: ${drained.toSorted().join(", ")}`]),
+    ...(drained === undefined ? [] : [`drained: ${drained.toSorted().join(", ")} ${UNDRAIN}`]),
   ];
 }
 
