@@ -12,6 +12,10 @@ const SERVICE_IS_BACK =
   "The service is back. New hosts join by themselves. So do returning ones, which keep their old data\n" +
   "aside, unless they have writes that this host lacks, or this host has another address than before.\n" +
   '"holdfast health" shows them.\n';
+const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
+const HALF_DONE =
+  "Your first answer stays in effect. The hosts with those later writes keep their data, and stay\n" +
+  "stopped until you run this command again.\n";
 
 export interface Dialog {
   stdout(text: string): void;
@@ -27,13 +31,13 @@ export async function recoverThroughAgent(
   const check = await askAgent(directory, "check");
   if (check === undefined) return undefined;
   if (check.refusal !== undefined) throw new Error(check.refusal);
-  if (!(await confirm(directory, check, dialog))) return false;
+  if (!(await confirm(directory, check, dialog, UNCHANGED))) return false;
   if (check.offer?.isContested !== true) return true;
   // The other side has stopped now. The first answer does not cover its writes until then.
   const rest = await askAgent(directory, "check");
   if (rest?.offer?.kind !== "keep") return true;
   dialog.stdout("\nThe other side took more writes before it stopped.\n");
-  return confirm(directory, rest, dialog);
+  return confirm(directory, rest, dialog, HALF_DONE);
 }
 
 /** Shows the offer, and has the agent carry it out if the operator agrees. */
@@ -41,6 +45,7 @@ async function confirm(
   directory: string,
   { text, offer }: AgentReply,
   dialog: Dialog,
+  declined: string,
 ): Promise<boolean> {
   const isKept = offer?.kind === "keep";
   dialog.stdout(`${text}\n`);
@@ -48,7 +53,7 @@ async function confirm(
     ? "Keep this host's data, and give up those writes?"
     : "Rebuild the cluster from this host's data?";
   if (!(await dialog.confirm(question))) {
-    dialog.stdout("Nothing was changed. To recover without being asked, add --yes.\n");
+    dialog.stdout(declined);
     return false;
   }
   const result = await askAgent(directory, offer === undefined ? "recover" : `recover ${offer.id}`);
