@@ -6,6 +6,7 @@
 import { FlagError } from "#cli";
 import { errorText } from "#base";
 import {
+  explainFileError,
   holdingTimers,
   type HostLogger,
   openLog,
@@ -79,7 +80,9 @@ async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger):
   const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
   // Ping first: after a restart by exec, systemd's watchdog timer is already running.
   startWatchdogPings(process.env, process.pid, systemTimers);
-  const agent = await startAgent(config, logger, isAddressDerived);
+  const agent = await startAgent(config, logger, isAddressDerived).catch((error: unknown) =>
+    Promise.reject(explainFileError(error, config.dataDirectory)),
+  );
   let isStopping = false;
   stopAtSignal((signal) => {
     isStopping = true;

@@ -145,13 +145,18 @@ test(
     const { data: original } = await sampleMember(t);
     const firstIn = (directory: string, suffix: string): string =>
       `${directory}/${readdirSync(join(original, directory)).find((name) => name.endsWith(suffix))}`;
-    const failWith = async (name: string, spoil: (path: string) => void, remedy: string) => {
+    const failWith = async (
+      name: string,
+      spoil: (path: string) => void,
+      remedy: string,
+      verb: string[] = [],
+    ) => {
       const data = join(temporaryDirectory("permissions"), "data");
       copyData(original, data);
       const path = join(data, name);
       spoil(path);
       // As an ordinary user who owns the test's files.
-      const user = ["-U", "--map-user=1000", "--map-group=1000", program, ...mainArgs];
+      const user = ["-U", "--map-user=1000", "--map-group=1000", program, ...mainArgs, ...verb];
       const result = await run("unshare", [...user, "--data-dir", data, ...(await serverFlags())]);
       chmodSync(path, 0o700);
       assertExplained(
@@ -159,6 +164,8 @@ test(
         new RegExp(`permission denied; ${path} has owner .* mode .*${remedy}`),
       );
     };
+    const agent = ["agent", "--bootstrap-expect=1", "--advertise-address=127.0.0.1"];
+    await failWith("member", (path) => chmodSync(path, 0), "chmod", agent);
     for (const name of [
       "lock",
       "member",
