@@ -176,6 +176,21 @@ export async function recoverStopped(site: Site, survivor: number): Promise<void
   await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
 }
 
+/** The lost volumes were only not mounted. Their return costs the new cluster its quorum. */
+async function returnOldDisks(site: Site, survivor: number, lost: readonly number[]) {
+  await takeBack(site, survivor, lost);
+  const names = lost.map((host) => `h${host}`);
+  await site.sh(
+    ...names.map((name) => `host wipe ${name}`),
+    ...names.map((name) => `for v in disks-${name}/*; do mv $v/* ${name}/\${v##*/}; done`),
+  );
+  await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
+  await site.sh(...names.map((name) => `host start ${name}`));
+  for (const name of names) await site.until(`grep -q 'an operator has replaced' ${name}/log`);
+  await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
+  await takeBack(site, survivor, lost);
+}
+
 /** All hosts but one are lost. If they return, they have their old disks. */
 export async function recover(
   site: Site,
@@ -184,6 +199,8 @@ export async function recover(
 ): Promise<Mishap | void> {
   const isReturn = variant === "hosts-return";
   const lost = site.servers.filter((host) => host !== survivor);
+  const keepsDisks = variant === "old-disks-return";
+  if (keepsDisks) await site.sh(...lost.map((host) => `host copy h${host} disks-h${host}`));
   await site.sh(...lost.map((host) => `host ${isReturn ? "kill" : "wipe"} h${host}`));
   await site.application.pause();
   site.application.mayHaveLost(site.safeWrites);
@@ -193,6 +210,7 @@ export async function recover(
     for (const host of lost) await site.configure(host);
     await site.sh(...lost.map((host) => `host start h${host}`));
     if (isReturn) await takeBack(site, survivor, lost);
+    if (keepsDisks) await returnOldDisks(site, survivor, lost);
     for (const host of lost) await site.ready(host);
     return await site.reconnectApplication();
   }

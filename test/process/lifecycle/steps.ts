@@ -162,6 +162,9 @@ const PROCEDURES: Steps = {
       "plain",
       ...(toleratesLoss(setup) ? ["hosts-return"] : []),
       ...(has(setup, "fleet") ? [] : ["empty-hosts-return"]),
+      ...(toleratesLoss(setup) && has(setup, "fleet") && !has(setup, "standby", "replicas")
+        ? ["old-disks-return"]
+        : []),
     ],
     take: (site, { host, variant }) => recover(site, host, variant),
   },
