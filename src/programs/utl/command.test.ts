@@ -314,7 +314,7 @@ test("utl snapshot restore: says what an input is if it is not a snapshot, and c
     ],
     [[at("cut.zst", zstdCompressSync(plain).subarray(0, 99))], /cannot decompress .*cut\.zst/],
     [[at("0.wal", "\x04 and a record")], /it is a WAL segment/],
-    [[join(directory, "own/member/store/data-000001.mdb")], /--skip-hash-check=false/],
+    [[join(directory, "own/member/store/data-000001.mdb"), "--skip-hash-check"], /store is empty/],
     [[join(directory, "own")], /it is a Holdfast data directory/],
     [[join(directory, "etcd")], /it is an etcd data directory/],
     [[join(directory, "backups")], /directory of scheduled backups; .*--from/],

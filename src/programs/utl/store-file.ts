@@ -4,6 +4,7 @@ import { copyFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { openLmdbBackend, storeFileOf } from "#backend";
 import { closing } from "#base";
+import { CliError } from "#cli";
 import { openBboltSnapshot, pathsOf, writeChunks } from "#datadir";
 import { hostDisk, shareDirectory, systemTimers } from "#host";
 
@@ -23,12 +24,29 @@ export async function writeStoreAsSnapshot(path: string, snapshotPath: string): 
   const root = resolve(source, "../..");
   const lock = pathsOf(root).store === source ? shareDirectory(root) : undefined;
   const directory = `${snapshotPath}.store`;
+  const copy = storeFileOf(directory, 1);
   try {
-    await copyStoreFile(path, storeFileOf(directory, 1));
+    await copyStoreFile(path, copy);
   } finally {
     await lock?.release();
   }
-  await closing(openLmdbBackend({ directory }), async (backend) => {
+  try {
+    await writeSnapshot(directory, snapshotPath);
+  } catch (error) {
+    if (error instanceof Error) error.message = error.message.replaceAll(copy, () => path);
+    throw error;
+  }
+  await hostDisk.remove(directory);
+}
+
+function writeSnapshot(directory: string, snapshotPath: string): Promise<void> {
+  return closing(openLmdbBackend({ directory }), async (backend) => {
+    if (backend.applied.index === 0) {
+      throw new CliError(
+        "that store is empty; if a repair has moved its data aside, give the .mdb file in the " +
+          "newest member/store.damaged-* instead",
+      );
+    }
     const options = { backend, timers: systemTimers };
     const { snapshot } = await openBboltSnapshot(options, "without checkpoints");
     try {
@@ -37,5 +55,4 @@ export async function writeStoreAsSnapshot(path: string, snapshotPath: string): 
       snapshot.close();
     }
   });
-  await hostDisk.remove(directory);
 }
