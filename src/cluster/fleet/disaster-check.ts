@@ -159,9 +159,12 @@ function refusalOf(hosts: Hosts): string | undefined {
   const own = self.member;
   const peers = peersOf(hosts);
   if (peers.some(isLeader)) return HAS_LEADER;
-  const recovered = hosts.filter(
-    (host) => succeeds(host, self.cluster) && coverage(host.lineage, stakeOf(self)) !== "lacks",
-  );
+  const recovered = hosts.filter((host) => {
+    const found = coverage(host.lineage, stakeOf(self));
+    // Until a successor leads, data that cannot be compared with it can still be kept.
+    const isHeir = found === "unknown" ? isLeader(host) : found !== "lacks";
+    return isHeir && succeeds(host, self.cluster);
+  });
   if (recovered.length > 0) {
     const next = recovered.some(isLeader)
       ? "this host will join it"
