@@ -422,9 +422,9 @@ export class Agent {
     let hosted: HostedMember;
     this.#isOpening = true;
     try {
-      const directory = start.kind === "join" ? await this.#storage.findWal() : undefined;
+      const directory =
+        start.kind === "join" ? await this.#storage.setOrphanedWalAside() : undefined;
       if (directory !== undefined) {
-        await this.#storage.setOrphanedWalAside();
         logger.warn("moved aside a WAL whose data directory was lost", { directory });
       }
       hosted = await host.startMember(start);

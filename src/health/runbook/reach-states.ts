@@ -166,7 +166,7 @@ export const REACH_STATES = {
         return error(
           problem,
           risk,
-          `if a volume is only not mounted, mount it; otherwise ${recover}`,
+          `if a volume is only not mounted, mount it and restart the host's service; otherwise ${recover}`,
         );
       }
       return error(

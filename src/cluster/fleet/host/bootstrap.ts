@@ -73,8 +73,8 @@ export function decideBootstrap(
   if (orphans.length > 0 && (isRestore || others.length > 0)) {
     return wait(
       `not creating a cluster, because a WAL is left without its data (${orphans.sort().join(", ")}); ` +
-        "check --data-dir and its mount there, or, to give up that WAL's writes, stop the agent, " +
-        "move the WAL aside and start the agent again",
+        "stop the agent there, correct --data-dir or its mount, and start it again; to give up " +
+        "that WAL's writes, move it aside instead",
     );
   }
   if (!mayVoteIn(self.zone, self)) {

@@ -131,9 +131,20 @@ export class HostStorage {
     return names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment") ? wal : undefined;
   }
 
-  /** Moves aside the WAL that a lost data directory has left, which a new member would resume. */
-  setOrphanedWalAside(): Promise<void> {
-    return setLogAside(this.#disk, this.#place.paths, permitWithoutData());
+  /**
+   * Moves aside the WAL that a lost data directory has left, which a new member would resume.
+   * Returns its directory, if there was one. Throws DataDirectoryError.
+   */
+  async setOrphanedWalAside(): Promise<string | undefined> {
+    if (await this.hasData()) {
+      throw new DataDirectoryError(
+        `data has appeared in ${this.#root}, as after a late mount; start the agent again to use it`,
+      );
+    }
+    const directory = await this.findWal();
+    if (directory !== undefined)
+      await setLogAside(this.#disk, this.#place.paths, permitWithoutData());
+    return directory;
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */
