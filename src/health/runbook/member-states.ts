@@ -107,7 +107,9 @@ function choose({ place }: Facts, withoutAgents: string): string {
 
 function choicesInFleet(a: IncarnationSide, b: IncarnationSide): string {
   // Writes are counted only between sides with a common past, which that command can compare.
-  if (a.writes !== undefined && b.writes !== undefined) return CHOOSE_IN_FLEET;
+  if (a.writes !== undefined && b.writes !== undefined) {
+    return `${CHOOSE_IN_FLEET}; if that finds nothing to recover, stop the other side and move its data aside`;
+  }
   return `${choices([a, b], true)}. Then restart the clients, since revisions may be issued again`;
 }
 
