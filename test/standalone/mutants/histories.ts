@@ -75,6 +75,14 @@ export const HISTORIES: readonly Mutant[] = [
     trial: { kind: "histories", scope: "stale" },
   },
   {
+    name: "history-replaced-cluster-serves",
+    story: "Holdfast 0.5: the old majority served again while the recovered cluster had no leader.",
+    patches: [
+      { file: NEXT_STEP, search: "= leaderlessSuccessor(self, others)", replace: "= undefined" },
+    ],
+    trial: { kind: "histories", scope: "successor" },
+  },
+  {
     name: "history-fork-unreported",
     story: "`health` passes while a stopped host holds the only copy of a write.",
     patches: [

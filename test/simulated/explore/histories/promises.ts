@@ -76,8 +76,11 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
 export function checkReplaced({ hosts, quorums }: Sight): string | undefined {
   const isAgent = ({ hasAgent, release }: Host): boolean => hasAgent && release === "current";
   const agents = hosts.filter(isRunning).filter(isAgent);
+  // `replaced` also counts a cluster of which only backups were given up, with no stop promised.
   const successorsOf = ({ data: { log } }: Holder): Holder[] =>
-    agents.filter(({ data }) => data.log.replaced.includes(log.cluster.incarnation));
+    agents.filter(({ data }) =>
+      data.log.record.predecessors.some(({ id }) => id === log.cluster.id),
+    );
   const serves = quorums.some(
     (quorum) =>
       quorum.every(isAgent) && successorsOf(quorum[0]).some((one) => !successorsOf(one).length),
