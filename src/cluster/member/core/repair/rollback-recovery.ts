@@ -160,7 +160,8 @@ export class RollbackRecovery {
   }
 
   get isBeingReplaced(): boolean {
-    return this.#state.name !== "healthy" && this.#state.name !== "unknown-to-leader";
+    const { name } = this.#state;
+    return name !== "healthy" && name !== "unknown-to-leader" && name !== "awaiting-operator";
   }
 
   /** This member has replaced a voter, and is still a learner. */
