@@ -8,7 +8,14 @@ import { type Finding, findingText, type StateName } from "#runbook";
 import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, ClusterMember } from "../../support/harness/cluster.ts";
-import { keysOf, page, put, reported, untilVoters } from "../../support/harness/diagnosis.ts";
+import {
+  advice,
+  keysOf,
+  page,
+  put,
+  reported,
+  untilVoters,
+} from "../../support/harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { LoopbackNetwork } from "../../support/harness/network.ts";
 import { Operator } from "../../support/harness/operator.ts";
@@ -171,7 +178,7 @@ test("diagnosis: a wiped member took writes in a new cluster that has no incarna
   assert.deepEqual(await keysOf(m3), ["old"]);
 });
 
-test("diagnosis: two rolled-back members wrote without the third → diverged-no-quorum, and the third's data can be kept", {
+test("diagnosis: two rolled-back members wrote without the third → they serve, it reports diverged, and the third's data can be kept", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -194,13 +201,12 @@ test("diagnosis: two rolled-back members wrote without the third → diverged-no
   }
   await put(m2, "new");
   m1.launch();
-  for (const member of [m2, m3]) await reported(member, "rolled-back-no-quorum");
-  await m2.stop();
-  m2.launch(["--accept-rollback"]);
-
-  const text = await reported(m1, "diverged-no-quorum");
+  const text = await reported(m1, "diverged");
+  await advice(m2, "history-fork");
+  assert.equal((await page(m2, "/readyz")).status, 200);
+  assert.deepEqual(await keysOf(m2), ["new", "old"]);
   assert.match(text, /stop the others and restart m1 once with --force-new-cluster/);
-  assert.equal(await shown(three.members, m1, "diverged-no-quorum"), text);
+  assert.equal(await shown(three.members, m1, "diverged"), text);
   for (const member of three.members) await member.stop();
   await m1.launch(["--force-new-cluster"]).ready();
   assert.deepEqual(await keysOf(m1), ["later", "old"]);
