@@ -23,8 +23,9 @@ export function isOtherSideRunning([self, ...others]: readonly [
   const side = withoutForks(self, others);
   return others.some((other) => {
     const isOwn = side.includes(other) && isSameCluster(other.cluster, self.cluster);
-    const isStopped = other.member === undefined && other.omitsLineage !== true;
-    return !isOwn && !isStopped && areRelated(self, other) && !isUnreplaced(other, self);
+    // While its member stops, a host reports no lineage, so its side is unknown.
+    const mayWrite = other.member === undefined ? other.omitsLineage === true : !isOwn;
+    return mayWrite && areRelated(self, other) && !isUnreplaced(other, self);
   });
 }
 

@@ -8,7 +8,7 @@ import {
   voter,
 } from "../../../test/support/fixtures/fleet-reports.ts";
 import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
-import { hasGivenWay } from "./choice.ts";
+import { hasGivenWay, isOtherSideRunning } from "./choice.ts";
 import { checkDisaster } from "./disaster-check.ts";
 
 const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
@@ -48,6 +48,14 @@ test("checkDisaster: newer backups, or a member without an agent → names them"
   assert.match(text, /backups in 1-a reach revision 10[^]*without an agent runs at http:\/\/b:/);
   assert.doesNotMatch(text, /newest data/);
   assert.deepEqual([plan?.shown, plan?.revisionSeen], [[LATE], 10]);
+});
+
+test("isOtherSideRunning: a forked member → counts until its host has read its last writes", () => {
+  const other = voter("c", LATE);
+  const stopping = stopped(other, { lineage: undefined, omitsLineage: true });
+  const hosts = [other, stopping, stopped(other), voter("b", FORKED)];
+  const results = hosts.map((host) => isOtherSideRunning([LEADER, host]));
+  assert.deepEqual(results, [true, true, false, false]);
 });
 
 test("hasGivenWay: the chosen host is replaced, emptied or has the other side's data → true", () => {
