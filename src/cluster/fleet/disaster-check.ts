@@ -161,9 +161,9 @@ function refusalOf(hosts: Hosts): string | undefined {
   if (peers.some(isLeader)) return HAS_LEADER;
   const recovered = hosts.filter((host) => {
     const found = coverage(host.lineage, stakeOf(self));
-    // Until a successor leads, data that cannot be compared with it can still be kept.
-    const isHeir = found === "unknown" ? isLeader(host) : found !== "lacks";
-    return isHeir && succeeds(host, self.cluster);
+    // A host that has stopped for a leaderless successor may have writes that cannot be compared.
+    const mayLack = found === "unknown" && self.replacedBy !== undefined && !isLeader(host);
+    return found !== "lacks" && !mayLack && succeeds(host, self.cluster);
   });
   if (recovered.length > 0) {
     const next = recovered.some(isLeader)
