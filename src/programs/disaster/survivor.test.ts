@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { pathsOf, writeWatermarks, writeBootEpoch } from "#datadir";
+import { pathsOf, writePeers, writeWatermarks, writeBootEpoch } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { AlarmAction, AlarmType, type RaftOperation } from "#wire";
 import { CLUSTER_ID, makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
@@ -52,6 +52,17 @@ test("inspectSurvivor: reports the store and WAL of a killed member without chan
     [1, 2, 3].map((id) => [`m${id}`, `http://10.0.0.${id}:2380`]),
   );
   assert.deepEqual(filesOf(directory), before);
+});
+
+test("inspectSurvivor: the WAL of another member is a fault", async (t) => {
+  const [own, other] = [temporary(t), temporary(t)];
+  await makeMember(own);
+  await makeMember(other, { id: 2n });
+  const { members } = await inspect(own);
+  await writePeers(hostDisk, pathsOf(own), { clusterId: CLUSTER_ID, id: 1n, members });
+  assert.deepEqual((await inspect(own, pathsOf(own).wal)).faults, []);
+  const { faults } = await inspect(own, pathsOf(other).wal);
+  assert.match(faults.join(), /is that of member 2, but the store is that of 1; give each/);
 });
 
 test("inspectSurvivor: finds members that are only in the WAL", async (t) => {

@@ -15,6 +15,7 @@ import {
   findDataDirectory,
   formatId,
   holdingsOf,
+  readPeers,
   readWatermarks,
   readBootEpoch,
   readCurrentAt,
@@ -317,6 +318,7 @@ class Inspection {
     const files = segments.map(({ path }) => statSync(path));
     const { lastIndex, lastTerm, hardState } = reader;
     const { nodeId, clusterId } = reader.metadata;
+    await this.#checkWalOwner(nodeId);
     this.#log = {
       memberId: nodeId,
       clusterId,
@@ -333,6 +335,17 @@ class Inspection {
     throw new Error(
       `the WAL in ${wal} ends at index ${lastIndex}, the store holds index ${applied}: the WAL ` +
         "was truncated or rolled back",
+    );
+  }
+
+  /** Members have the same entries, so only its member ID shows that a WAL is that of a peer. */
+  async #checkWalOwner(ownerId: bigint): Promise<void> {
+    const known = await readPeers(hostDisk, this.#paths);
+    if (known === undefined || known.id === ownerId) return;
+    if (!known.members.some(({ id }) => id === ownerId)) return;
+    throw new Error(
+      `the WAL in ${this.#paths.wal} is that of member ${formatId(ownerId)}, but the store is that ` +
+        `of ${formatId(known.id)}; give each --wal-dir in the order of the data directories`,
     );
   }
 
