@@ -162,7 +162,9 @@ test("holdfast disaster: two survivors have forked → it shows that, and its co
   const { stdout } = await disaster(first, second);
   assert.ok(stdout.includes(`${first} has 18 writes that this member lacks`), stdout);
   const words = /holdfast disaster (recover .*)\n$/.exec(stdout)?.[1]?.split(" ") ?? [];
-  assert.equal((await disaster(...words)).code, 0);
+  const recovery = await disaster(...words);
+  assert.equal(recovery.code, 0);
+  assert.match(recovery.stdout, /utl diff DATA-OF-A-LOST-HOST$/m, "they parted before any --since");
   assert.equal(coverage(await committedIn(second), await committedIn(first)), "waived");
 });
 

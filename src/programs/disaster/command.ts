@@ -20,7 +20,7 @@ import {
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
 import { type DirectoryLock, explainFileError, hostDisk } from "#host";
-import { permitByConsent } from "#lineage";
+import { isWithout, permitByConsent } from "#lineage";
 import { compareHashes } from "./compare-hashes.ts";
 import { readBackups } from "./read-backups.ts";
 import { recover } from "./recover.ts";
@@ -275,7 +275,8 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   const shown = [...others, ...backups].flatMap(({ lineage }) => lineage ?? []);
   const permit = permitByConsent(chosen.holdings.logged, shown);
   await recover(chosen, { disk: hostDisk, permit, revisionSeen, onStep: progressPrinter(io) });
-  return printRecovered(await readSurvivor(chosen), io);
+  const isForked = shown.some((other) => isWithout(other, chosen.holdings.logged));
+  return printRecovered(await readSurvivor(chosen), io, isForked);
 }
 
 function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
@@ -293,7 +294,7 @@ function refuse(
   return Exit.REFUSED;
 }
 
-function printRecovered(survivor: Survivor, io: DisasterIo): number {
+function printRecovered(survivor: Survivor, io: DisasterIo, isForked = false): number {
   const own = survivor.members[0];
   if (!isRecovered(survivor) || own === undefined) {
     throw new Error(
@@ -305,7 +306,7 @@ function printRecovered(survivor: Survivor, io: DisasterIo): number {
   const steps = existsSync(pathsOf(survivor.directory).agentState)
     ? restartAgentText(own)
     : rejoinText({ ...survivor, own, former, replicas });
-  io.stdout(`${recoveredText(survivor)}\n${steps}`);
+  io.stdout(`${recoveredText(survivor, isForked)}\n${steps}`);
   return Exit.SUCCESS;
 }
 
