@@ -111,6 +111,10 @@ export async function decompressedBytes(path: string): Promise<number | undefine
   return bytes;
 }
 
+export async function isStoreFile(path: string): Promise<boolean> {
+  return (await formatOf(path))?.isStore === true;
+}
+
 function formatOf(path: string): ReturnType<typeof otherFormatOf> {
   return closing(hostDisk.open(path, "read"), otherFormatOf);
 }

@@ -127,6 +127,13 @@ test("utl defrag: a corrupt record leaves the store as it was, and the error say
   assert.ok(readFileSync(file).equals(bytes));
 });
 
+test("utl rehearse: a store file of Holdfast is refused", async (t) => {
+  const file = join((await makeStore(t)).data, "member/store/data-000001.mdb");
+  const { code, stderr } = await utl("rehearse", "--data-dir", file);
+  assert.equal(code, 1);
+  assert.match(stderr, /is a Holdfast store already, so there is nothing to migrate/);
+});
+
 test("utl: a snapshot in a pipe is refused with advice (UT-02, UT-05)", async (t) => {
   const { data, snapshot } = await makeStore(t);
   const pipe = `${snapshot}.pipe`;

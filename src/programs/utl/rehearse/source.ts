@@ -19,6 +19,7 @@ import { CliError } from "#cli";
 import { type DataDirectory, isEtcdDirectory, pathsOf } from "#datadir";
 import { holdingTimers, hostDisk } from "#host";
 import { sleep } from "#io";
+import { isStoreFile } from "../restore-input.ts";
 
 /** Longer than a tick of the clock that dates files, so that any later write has another date. */
 const TICK_MS = 20;
@@ -45,7 +46,12 @@ export interface Source {
 
 /** Throws CliError unless `path` is a file or etcd's data directory. */
 export async function findSource(path: string, walDirectory: string | undefined): Promise<Source> {
-  if (statSync(path).isFile()) return { path, paths: undefined, files: filesOf(path, undefined) };
+  if (statSync(path).isFile()) {
+    if (await isStoreFile(path)) {
+      throw new CliError(`${path} is a Holdfast store already, so there is nothing to migrate`);
+    }
+    return { path, paths: undefined, files: filesOf(path, undefined) };
+  }
   const paths = pathsOf(path, walDirectory);
   if (!(await isEtcdDirectory(hostDisk, path))) {
     throw new CliError(
