@@ -1,6 +1,6 @@
 /**
  * A reporter for `node --test` that prints each failure when it happens; Node's own print the
- * details only at the end. Every line begins with "! ".
+ * details only at the end. Every line begins with "!! ", since one "!" marks a finding of `health`.
  *
  * If PASSED_FILE is set, each test file that passes with no skip is added to that file.
  */
@@ -19,7 +19,7 @@ const FAILURE_LINES_MAX = 80;
 function failureText({ file, name, details: { error } }) {
   const text = `${relative(".", file)}: ${name}\n${inspect(error.cause ?? error)}`;
   const lines = text.split("\n").slice(0, FAILURE_LINES_MAX);
-  return lines.map((line) => `! ${line}\n`).join("");
+  return lines.map((line) => `!! ${line}\n`).join("");
 }
 
 async function* report(events) {

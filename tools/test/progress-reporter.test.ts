@@ -26,7 +26,7 @@ test("progress reporter: prints a failure while the run goes on, and records onl
   const args = ["--test", "--test-concurrency=2", reporter, ...files];
   const runner = new Background(process.execPath, args, { PASSED_FILE: passed });
   t.after(() => runner.end());
-  await runner.until((text) => /^! .*b\.test\.mjs: breaks\n! Error: the cause$/m.test(text));
+  await runner.until((text) => /^!! .*b\.test\.mjs: breaks\n!! Error: the cause$/m.test(text));
   assert.ok(!existsSync(passed) || !readFileSync(passed, "utf8").includes("a.test.mjs"));
   writeFileSync(release, "");
   assert.equal(await runner.exited, 1);

@@ -70,7 +70,7 @@ interface Stage {
 
 const TESTS = {
   summary: /^ℹ (pass|fail|skipped) |^✖ (?!failing)|^holdfast: (unexpected|\d+ test files passed)/,
-  failure: /^! |^holdfast: (unexpected|checks failed)/,
+  failure: /^!! |^holdfast: (unexpected|checks failed)/,
   hasFiles: true,
 };
 const SIMULATION = { summary: /^\d+ runs|FAILED/, failure: /FAILED|^(seed|again:|trace:) / };
