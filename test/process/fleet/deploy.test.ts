@@ -130,5 +130,8 @@ test("deploy: a kube-apiserver that stores its data in a fleet accepts the manif
     const { status, body, warning } = await create(object);
     assert.deepEqual([status, warning], [201, undefined], body);
   }
-  assert.equal(objects.length, 4);
+  assert.deepEqual(
+    objects.map(({ kind }) => kind),
+    ["PodDisruptionBudget", "ConfigMap", "Service", "Service", "StatefulSet"],
+  );
 });
