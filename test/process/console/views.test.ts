@@ -112,7 +112,11 @@ describe("console", { skip: SKIP }, () => {
   });
 
   test("console: a secret is not sent to the browser until the user asks for it", async () => {
-    const response = page.waitForResponse("**/api/key");
+    // The previous page may still be reloading its own key.
+    const response = page.waitForResponse(
+      (one) =>
+        one.url().endsWith("/api/key") && one.request().postDataJSON().key === "app/db/password",
+    );
     await page.goto(`${url}/keys?prefix=app/db/&key=app/db/password`);
     assert.doesNotMatch(await (await response).text(), /hunter2/);
     await press("Reveal");
