@@ -172,12 +172,16 @@ export const RESOURCE_STATES = {
       "new connections are rejected at the limit",
       `find the client with \`holdfast ctl top --by client\`, or ${moreDescriptors(place)}`,
     ),
-  "backup-failing": (facts: Facts<BackupFailure>) =>
-    warning(
-      `its backups fail: ${facts.cause}`,
-      "a restore would lack the writes since the last backup",
-      resumeBackups(facts),
-    ),
+  "backup-failing": related(
+    // Like lag, this follows from whatever has quarantined the member.
+    ({ wasQuarantined }) => (wasQuarantined ? { kind: "lag" } : {}),
+    (facts: Facts<BackupFailure>) =>
+      warning(
+        `its backups fail: ${facts.cause}`,
+        "a restore would lack the writes since the last backup",
+        resumeBackups(facts),
+      ),
+  ),
   "backup-diverged": related(
     { kind: "intruder" },
     (

@@ -108,6 +108,11 @@ const LONG_PLANS: readonly Plan[] = [
     ],
   },
   {
+    seed: 22,
+    setup: { program: "current", members: 3, features: ["fleet", "own-directories"] },
+    steps: ["roll-back-all"],
+  },
+  {
     seed: 20,
     setup: { program: "0.4.0", members: 3, features: ["fleet"] },
     steps: ["upgrade", "restart", "replace", "grow", "shrink"].map((work) => `slow-copies=${work}`),

@@ -321,3 +321,28 @@ test("health: a learner inside the voter zones → it is not called a replica", 
   };
   assert.deepEqual([await roleIn("east"), await roleIn("west")], ["learner", "replica"]);
 });
+
+test("health: a quarantine stops the backups → a symptom, unlike a location that fails too", async () => {
+  const facts = { name: "c", id: "3", repairs: 3, evidence: "e", revision: 5, incarnation: "i" };
+  for (const state of [
+    "rolled-back",
+    "rolled-back-no-quorum",
+    "rolled-back-forked",
+    "diverged",
+    "diverged-no-quorum",
+    "empty",
+    "empty-no-quorum",
+    "stranded",
+    "duplicate-member",
+    "store-repair",
+    "faulty-hardware",
+  ] as const) {
+    for (const wasQuarantined of [true, false]) {
+      const failure = { name: "c", cause: "x", isQuarantined: true, wasQuarantined };
+      const own = [diagnose(state, facts), diagnose("backup-failing", failure)];
+      const { findings } = await check(members(3, "", { c: { findings: own } }));
+      const { causedBy = -1 } = findings.find((one) => one.state === "backup-failing");
+      assert.equal(findings[causedBy]?.state, wasQuarantined ? state : undefined);
+    }
+  }
+});
