@@ -114,8 +114,8 @@ export class Failover {
   }
 
   /**
-   * Ends a stream, for its client to open it elsewhere, when the member cannot serve and `gains`
-   * says so. A new stream is never refused, since it may need only what this member has.
+   * Ends a stream, for its client to open it elsewhere, when the member cannot serve or is stale,
+   * and `gains` says so. A new stream is never refused: it may need only what this member has.
    */
   moveWhen(call: ServerStream, gains: () => boolean): void {
     if (!isRetried(call)) return;
@@ -138,7 +138,8 @@ export class Failover {
     this.#leaderlessSinceMs =
       member.leader === 0n ? (this.#leaderlessSinceMs ?? clock.monotonicMs()) : undefined;
     if (member.serving.obstacle === undefined) {
-      this.#moves.clear();
+      if (member.serving.isStale) this.#moveStreams();
+      else this.#moves.clear();
       for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
       // Not from inside the member's loop.
       timers.soon(() => [...this.#held.values()].forEach((admit) => admit()));

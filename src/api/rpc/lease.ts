@@ -128,7 +128,10 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   let isFull = false;
   /** Checks since the last answer. The leader answers renewals even if this member's disk hangs. */
   let checks = 0;
-  context.failover.moveWhen(call, () => pending > 0 && ++checks >= member.serving.patienceTicks);
+  context.failover.moveWhen(call, () => {
+    const { obstacle, patienceTicks } = member.serving;
+    return obstacle !== undefined && pending > 0 && ++checks >= patienceTicks;
+  });
   const resumeIfReady = () => {
     if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();
   };

@@ -88,9 +88,10 @@ class WatchCall implements WatchSink {
   #gainsByMoving(): boolean {
     const { serving, replica } = this.#context.member;
     const obstacle = serving.lastingObstacle;
-    if (obstacle === undefined || (obstacle === "cut off" && replica.isServing)) return false;
-    // A waiter for a lock reads the queue again, and resumes from no revision.
-    return this.#call instanceof InternalCall || this.#stream.isResumable;
+    if (replica.isServing && (obstacle === undefined || obstacle === "cut off")) return false;
+    // A waiter for a lock resumes from no revision, but keeps its place only during an obstacle.
+    if (this.#call instanceof InternalCall) return obstacle !== undefined;
+    return (obstacle !== undefined || serving.isStale) && this.#stream.isResumable;
   }
 
   #onMessage(bytes: Buffer): void {

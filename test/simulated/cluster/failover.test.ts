@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { EtcdError } from "#errors";
+import { SimulatedNetwork } from "#fakes";
 import { sleep } from "#io";
 import {
   decodeKeyValue,
@@ -220,6 +221,36 @@ test("failover: a follower whose results come seconds apart → the others serve
   assert.ok(failures.length <= 25, `${failures.length} of ${calls.length} calls failed`);
   Object.defineProperty(disk, "delay", { value: delay });
   await cluster.until(() => !follower.running.serving.isUnsteady, "recovery", 10_000);
+});
+
+test("failover: a follower has learned to wait for slow results → its watch still moves in time", async (t) => {
+  const { cluster, clientOf, leader, follower, other, load } = await setUp(t);
+  const resume = hangDisk(follower);
+  await load(clientOf(leader, follower), 4_000);
+  resume();
+  await cluster.run(1_000);
+  const watch = clientOf(follower, other).stream(WATCH, WATCH_K);
+  const alone = clientOf(follower).stream(WATCH, WATCH_K);
+  hangDisk(follower);
+  await load(clientOf(leader, follower), 1_800);
+  assert.deepEqual(watch.hosts, [follower.host]);
+  await load(clientOf(leader, follower), 1_000);
+  assert.deepEqual(watch.hosts, [follower.host, other.host]);
+  await cluster.run(2_000);
+  assert.equal(follower.running.serving.obstacle, undefined, "a slow member stays ready");
+  assert.ok(alone.hosts.length <= 10, `opened ${alone.hosts.length} times`);
+});
+
+test("failover: a link loses packets, but there is nothing to apply → the watch stays", async (t) => {
+  const { open } = SimulatedNetwork.prototype;
+  t.mock.method(SimulatedNetwork.prototype, "open", function (options) {
+    return Object.assign(open.call(this, options), { isLossy: () => true });
+  });
+  const { cluster, clientOf, follower, other } = await setUp(t);
+  const watch = clientOf(follower, other).stream(WATCH, WATCH_K);
+  await cluster.run(10_000);
+  assert.ok(follower.running.serving.isUnsteady);
+  assert.deepEqual(watch.hosts, [follower.host]);
 });
 
 test("failover: a flood of a healthy cluster → nothing is sent on", async (t) => {

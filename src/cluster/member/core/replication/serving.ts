@@ -25,9 +25,14 @@ export interface MemberServing {
   readonly isStalled: boolean;
   /** This follower loses packets or gets its results late, so another member may serve better. */
   readonly isUnsteady: boolean;
+  /** It is unsteady, and for longer than an election has neither advanced nor proved current. */
+  readonly isStale: boolean;
   /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
   readonly patienceTicks: number;
-  /** Calls `run` at each heartbeat with an obstacle, and when it ends. Returns the unsubscriber. */
+  /**
+   * Calls `run` at each heartbeat with an obstacle or a stale store, and when either ends. Returns
+   * the unsubscriber.
+   */
   onCheck(run: () => void): () => void;
   /** Refuses the chosen clients' waiting reads, and those writes that Raft has never seen. */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void;
@@ -77,14 +82,17 @@ export class Serving implements MemberServing {
   readonly #contacts = new Results();
   readonly #rounds = new Results();
   readonly #applies = new Results();
+  readonly #advances = new Results();
   readonly #writes = new Results();
   /** On the leader: who has responded since a quorum last did. */
   readonly #answered = new Set<bigint>();
   #isLossy = false;
   /** A result has been late, and no linearizable read has completed in time since. */
   #isSlow = false;
+  /** While unsteady: heartbeats since the store advanced, or a read began that has completed. */
+  #staleTicks = 0;
   #isProbing = false;
-  #wasObstructed = false;
+  #wasImpaired = false;
   #hasWarned = false;
 
   constructor(options: ServingOptions) {
@@ -108,6 +116,10 @@ export class Serving implements MemberServing {
 
   get isUnsteady(): boolean {
     return this.#isLossy || (this.#isSlow && !this.#options.raft.isLeader);
+  }
+
+  get isStale(): boolean {
+    return this.#staleTicks >= LASTING_ELECTION_TIMEOUTS * this.#electionTicks;
   }
 
   get #condition(): Obstacle | undefined {
@@ -150,6 +162,8 @@ export class Serving implements MemberServing {
   heartbeat(): void {
     const { driver, raft, network } = this.#options;
     this.#isLossy = network.isLossy?.(raft.leader) === true;
+    const isStill = this.#advances.isMissing(raft.applied + driver.reads.slices, true);
+    this.#staleTicks = isStill && this.isUnsteady ? this.#staleTicks + 1 : 0;
     // The clients of an only member have nowhere else to go.
     if (driver.node.raft.tracker.ids.length === 1) return this.#recovered();
     const waits = this.#waits();
@@ -160,8 +174,8 @@ export class Serving implements MemberServing {
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
     // A read makes the leader send heartbeats, which would keep a silent one from being replaced.
-    const mayBeFastAgain = this.#isSlow && !waits["cut off"];
-    if (stall !== undefined || mayBeFastAgain || (lacksWrites && !raft.isLeader)) this.#probe();
+    const isInDoubt = (this.#isSlow || this.#staleTicks > 0) && !waits["cut off"];
+    if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
     this.#announce();
   }
 
@@ -203,10 +217,13 @@ export class Serving implements MemberServing {
     if (this.#isProbing || raft.leader === NONE || lifecycle.isStopped) return;
     this.#isProbing = true;
     const refused = (): void => void (this.#isProbing = false);
-    const lateMs = driver.nowMs + this.patienceTicks * settings.heartbeatMs;
+    const startMs = driver.nowMs;
+    const lateMs = startMs + this.patienceTicks * settings.heartbeatMs;
     const done = (): void => {
       this.#isProbing = false;
       this.#isSlow &&= driver.nowMs >= lateMs;
+      const ageTicks = Math.floor((driver.nowMs - startMs) / settings.heartbeatMs);
+      this.#staleTicks = Math.min(this.#staleTicks, ageTicks);
       this.#recovered();
     };
     driver.reads.add({ done, refused }, driver.nowMs, true, PROBE);
@@ -222,8 +239,9 @@ export class Serving implements MemberServing {
   #announce(): void {
     const { logger, snapshots } = this.#options;
     const isObstructed = this.obstacle !== undefined;
-    if (!isObstructed && !this.#wasObstructed) return;
-    this.#wasObstructed = isObstructed;
+    const isImpaired = isObstructed || this.isStale;
+    if (!isImpaired && !this.#wasImpaired) return;
+    this.#wasImpaired = isImpaired;
     const reason = this.#lastingStall;
     // Waiting for a snapshot is ordinary work.
     if (reason !== undefined && !this.#hasWarned && !snapshots.isArriving) {
