@@ -47,7 +47,6 @@ test("Failover: a client polls a quarantined member → each poll is sent on at 
 
 test("Failover: a slow election → only a stream that requires no leader is moved", () => {
   const { time, failover } = setUp("cut off");
-  failover.check();
   time.advance(2_000);
   const calls = [callWith(), callWith({ hasleader: "true" })];
   for (const call of calls) failover.moveWhen(call, () => true);
@@ -56,6 +55,10 @@ test("Failover: a slow election → only a stream that requires no leader is mov
     calls.map(({ isSentOn }) => isSentOn),
     [true, false],
   );
+  failover.leaderChanged(1n);
+  failover.leaderChanged(0n);
+  failover.check();
+  assert.equal(calls[1].isSentOn, true, "the next election has only begun");
 });
 
 test("Failover: the link to the leader loses packets → a request is sent on, and served if it keeps returning", () => {

@@ -68,6 +68,7 @@ export class Failover {
     this.#methods = methods;
     const holdMsMax = HOLD_ELECTION_TIMEOUTS_MAX * options.electionTimeoutMs;
     this.#ages = new RetryAges(REMEMBERED_HOLDS * holdMsMax);
+    this.leaderChanged(options.member.leader);
   }
 
   /**
@@ -132,11 +133,14 @@ export class Failover {
     this.#afterRecovery.push(task);
   }
 
+  leaderChanged(leader: bigint): void {
+    this.#leaderlessSinceMs =
+      leader === 0n ? (this.#leaderlessSinceMs ?? this.#options.clock.monotonicMs()) : undefined;
+  }
+
   /** Call it at each of the member's checks. */
   check(): void {
-    const { member, clock, timers, electionTimeoutMs } = this.#options;
-    this.#leaderlessSinceMs =
-      member.leader === 0n ? (this.#leaderlessSinceMs ?? clock.monotonicMs()) : undefined;
+    const { member, timers, electionTimeoutMs } = this.#options;
     if (member.serving.obstacle === undefined) {
       if (member.serving.isStale) this.#moveStreams();
       else this.#moves.clear();

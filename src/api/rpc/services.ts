@@ -64,7 +64,8 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   });
   const versions = new ClientVersions();
   const gate = new Gate(options);
-  // It outlives `drain`, since calls that wait at a stop are sent on too.
+  // These outlive `drain`, since calls that wait at a stop are sent on too.
+  member.onLeaderChange((leader) => failover.leaderChanged(leader));
   member.serving.onCheck(() => {
     if (!isClusterCorrupt(member)) failover.check();
     gate.checkQuarantine();
