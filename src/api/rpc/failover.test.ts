@@ -12,7 +12,7 @@ function setUp(obstacle: string | undefined, isUnsteady = false) {
     { member, clock: time, timers: time, electionTimeoutMs: 1_000 },
     new Map(),
   );
-  return { time, failover };
+  return { time, failover, serving };
 }
 
 /** A call of Go's client, without a deadline. */
@@ -77,4 +77,15 @@ test("Failover: the link to the leader loses packets → a request with a short 
     return failover.takes(call, { isSentOn: true }, Buffer.from("k"), assert.fail);
   };
   assert.deepEqual([100, 5_000].map(isSentOnWith), [false, true]);
+});
+
+test("Failover: a member is stale again and again → the limit on a connection's moves holds", () => {
+  const { time, failover, serving } = setUp(undefined, true);
+  failover.moveWhen(callWith(), () => true);
+  for (let check = 0; check < 24; check += 1) {
+    serving.isStale = check % 4 !== 0;
+    failover.check();
+    time.advance(100);
+  }
+  assert.equal(failover.count, 8);
 });

@@ -143,7 +143,7 @@ export class Failover {
     const { member, timers, electionTimeoutMs } = this.#options;
     if (member.serving.obstacle === undefined) {
       if (member.serving.isStale) this.#moveStreams();
-      else this.#moves.clear();
+      else if (!member.serving.isUnsteady) this.#moves.clear();
       for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
       // Not from inside the member's loop.
       timers.soon(() => [...this.#held.values()].forEach((admit) => admit()));
