@@ -174,7 +174,7 @@ export class Serving implements MemberServing {
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
     // A read makes the leader send heartbeats, which would keep a silent one from being replaced.
-    const isInDoubt = (this.#isSlow || this.#staleTicks > 0) && !waits["cut off"];
+    const isInDoubt = (this.#isSlow || this.#staleTicks >= this.patienceTicks) && !waits["cut off"];
     if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
     this.#announce();
   }
