@@ -226,15 +226,15 @@ test("failover: a follower whose results come seconds apart → the others serve
 test("failover: a follower has learned to wait for slow results → its watch still moves in time", async (t) => {
   const { cluster, clientOf, leader, follower, other, load } = await setUp(t);
   const resume = hangDisk(follower);
-  await load(clientOf(leader, follower), 4_000);
+  void (await load(clientOf(leader, follower), 4_000));
   resume();
   await cluster.run(1_000);
   const watch = clientOf(follower, other).stream(WATCH, WATCH_K);
   const alone = clientOf(follower).stream(WATCH, WATCH_K);
   hangDisk(follower);
-  await load(clientOf(leader, follower), 1_800);
+  void (await load(clientOf(leader, follower), 1_800));
   assert.deepEqual(watch.hosts, [follower.host]);
-  await load(clientOf(leader, follower), 1_000);
+  void (await load(clientOf(leader, follower), 1_000));
   assert.deepEqual(watch.hosts, [follower.host, other.host]);
   await cluster.run(2_000);
   assert.equal(follower.running.serving.obstacle, undefined, "a slow member stays ready");
