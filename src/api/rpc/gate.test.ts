@@ -87,7 +87,7 @@ test("Gate: a hasleader stream that its client canceled is closed only once (FR-
 
 test("Gate: stops listening for leader changes at shutdown (FR-21)", () => {
   const rpc = new RpcFixture();
-  assert.equal(rpc.member.leaderListeners, 1);
+  assert.equal(rpc.member.leaderListeners, 2, "the gate and the failover");
   rpc.member.lead(0n);
   rpc.services.drain();
   assert.equal(rpc.member.leaderListeners, 0);

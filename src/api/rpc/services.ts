@@ -64,8 +64,8 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   });
   const versions = new ClientVersions();
   const gate = new Gate(options);
-  // These outlive `drain`, since calls that wait at a stop are sent on too.
-  member.onLeaderChange((leader) => failover.leaderChanged(leader));
+  const unsubscribe = member.onLeaderChange((leader) => failover.leaderChanged(leader));
+  // It outlives `drain`, since calls that wait at a stop are sent on too.
   member.serving.onCheck(() => {
     if (!isClusterCorrupt(member)) failover.check();
     gate.checkQuarantine();
@@ -97,6 +97,7 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
     clientRequests: versions.counts,
     sentOn: () => failover.count,
     drain: () => {
+      unsubscribe();
       failover.close();
       gate.close();
       health.stop();
