@@ -30,19 +30,21 @@ const RENEW = "/etcdserverpb.Lease/LeaseKeepAlive";
 const putOf = (key: string) => marshal(encodePutRequest, { ...emptyPutRequest(), key });
 const getOf = (serializable: boolean) =>
   marshal(encodeRangeRequest, { ...emptyRangeRequest(), key: "k", serializable });
-const WATCH_K = marshal(encodeWatchRequest, {
-  kind: "create",
-  create: {
-    key: "k",
-    rangeEnd: "",
-    startRevision: 0,
-    filters: [],
-    watchId: 0,
-    progressNotify: false,
-    prevKv: false,
-    fragment: false,
-  },
-});
+const watchFrom = (startRevision: number) =>
+  marshal(encodeWatchRequest, {
+    kind: "create",
+    create: {
+      key: "k",
+      rangeEnd: "",
+      startRevision,
+      filters: [],
+      watchId: 0,
+      progressNotify: false,
+      prevKv: false,
+      fragment: false,
+    },
+  });
+const WATCH_K = watchFrom(0);
 
 async function setUp(t: TestContext, seed = 1, size = 3) {
   const cluster = await SimulatedCluster.start({ seed, size });
@@ -274,6 +276,20 @@ test("failover: a watch that could not resume after a compaction → it stays, a
   await cluster.heal();
   assert.deepEqual(watch.hosts, [follower.host]);
   assert.equal(watch.messages.flatMap((bytes) => decodeWatchResponse(bytes).events).length, 1);
+});
+
+// docs/known-issues.md lists this. The watch should go on, as it does in the previous test.
+test("failover: known defect: a compaction that the cut-off member has missed → its watch moves, and ends", async (t) => {
+  const { cluster, clientOf, leader, follower, other, isolate } = await setUp(t);
+  const watch = clientOf(follower, other).stream(WATCH, watchFrom(await cluster.put("other", "1")));
+  const compaction = { revision: await cluster.put("other", "2"), physical: false };
+  await cluster.untilApplied();
+  isolate(follower);
+  await cluster.settled(cluster.propose(leader, { kind: "compaction", compaction }));
+  await cluster.run(5_000);
+  assert.deepEqual(watch.hosts, [follower.host, other.host]);
+  const { canceled, compactRevision } = decodeWatchResponse(watch.messages.at(-1) as Buffer);
+  assert.deepEqual([canceled, compactRevision], [true, compaction.revision]);
 });
 
 test("failover: a watch with one endpoint, which is cut off → it is created, and seldom reopened", async (t) => {
