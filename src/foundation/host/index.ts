@@ -42,7 +42,7 @@ export { loadNativeCrc32c } from "./system/native-crc32c.ts";
 export { giveOwner } from "./files/owner.ts";
 export { IS_LINUX } from "#native";
 export { openProcessMemory } from "./process/process-memory.ts";
-export { trimAfterGrowth } from "./process/trim-memory.ts";
+export { trimRegularly } from "./process/trim-memory.ts";
 export { countDescriptors, openDescriptors, virtualMemoryBytes } from "./process/process-stats.ts";
 export { withSocketPath } from "./files/socket-path.ts";
 export { keptChainOf, refusalOfChain } from "./tls/relayed-chain.ts";

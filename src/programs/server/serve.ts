@@ -13,7 +13,7 @@ import {
   openProcessMemory,
   handleHangup,
   systemTimers,
-  trimAfterGrowth,
+  trimRegularly,
 } from "#host";
 import { IS_LINUX } from "#host/supervision";
 import { type Logger, waitAtMost, yieldToLoop } from "#io";
@@ -73,7 +73,7 @@ function logStart(config: ServerConfig, logger: Logger): void {
 
 function tune(logger: Logger): void {
   tuneRuntime();
-  if (IS_LINUX) trimAfterGrowth(openProcessMemory(logger), systemTimers);
+  if (IS_LINUX) trimRegularly(openProcessMemory(logger), systemTimers);
 }
 
 async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger): Promise<void> {

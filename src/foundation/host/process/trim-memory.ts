@@ -1,13 +1,15 @@
 /**
- * Gives freed memory back to the system. V8's compilers use over 10 MB in bursts, and glibc would
- * keep that for good, because it lies between allocations that stay.
+ * Gives freed memory back to the system. V8's compilers and bursts of messages use much for a
+ * moment, and glibc would keep that for good, because it lies between allocations that stay.
  */
 import type { Timer, Timers } from "#io";
 
 const CHECK_MS = 5_000;
-/** Growth since the last trim that is worth another. A steady process is left alone. */
+/** Freeing does not change the measured use, so a trim is also due after this many checks. */
+const CHECKS_PER_TRIM_MAX = 12;
+/** Growth since the last trim that is worth an early one. */
 const GROWTH_BYTES_MIN = 2 * 1024 * 1024;
-/** Beyond this the gain is small, and a trim could hold up the event loop. */
+/** A larger process gets no early trims, since each holds up its event loop for longer. */
 const USED_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface TrimmableMemory {
@@ -15,12 +17,16 @@ export interface TrimmableMemory {
   trim(): void;
 }
 
-export function trimAfterGrowth(memory: TrimmableMemory, timers: Timers): Timer {
+export function trimRegularly(memory: TrimmableMemory, timers: Timers): Timer {
   let lowestBytes = memory.usedBytes();
+  let checks = 0;
   return timers.every(CHECK_MS, () => {
     const usedBytes = memory.usedBytes();
     lowestBytes = Math.min(lowestBytes, usedBytes);
-    if (usedBytes < lowestBytes + GROWTH_BYTES_MIN || usedBytes > USED_BYTES_MAX) return;
+    checks += 1;
+    const isDueEarly = usedBytes >= lowestBytes + GROWTH_BYTES_MIN && usedBytes <= USED_BYTES_MAX;
+    if (!isDueEarly && checks < CHECKS_PER_TRIM_MAX) return;
+    checks = 0;
     memory.trim();
     lowestBytes = memory.usedBytes();
   });
