@@ -32,6 +32,13 @@ test("growthOf: a leak under a sawtooth is growth, unless it stays within the sl
   assert.ok(!growthOf(leak, 50).isGrowing);
 });
 
+test("growthOf: a tolerance of 1 allows exactly the slack, from any level", () => {
+  for (const level of [9, 12, 40]) {
+    assert.ok(!growthOf([level, level, level + 2], 2, 1).isGrowing);
+    assert.ok(growthOf([level, level, level + 3], 2, 1).isGrowing);
+  }
+});
+
 test("growthOf: too few samples are an error, not a pass", () => {
   assert.throws(() => growthOf([1, 2], 0), /too few/);
 });

@@ -10,13 +10,16 @@ export interface Growth {
 /** Garbage collection and WAL purging make a sawtooth, whose median still varies a little. */
 const TOLERANCE = 1.1;
 
-/** `slack` is the absolute increase that never counts, in the unit of the samples. */
-export function growthOf(samples: readonly number[], slack: number): Growth {
+/**
+ * `slack` is the absolute increase that never counts, in the unit of the samples. `tolerance` is
+ * the factor that is allowed in addition.
+ */
+export function growthOf(samples: readonly number[], slack: number, tolerance = TOLERANCE): Growth {
   const third = Math.floor(samples.length / 3);
   if (third === 0) throw new RangeError(`${samples.length} samples are too few to measure growth`);
   const before = median(samples.slice(-2 * third, -third));
   const after = median(samples.slice(-third));
-  return { before, after, isGrowing: after > before * TOLERANCE + slack };
+  return { before, after, isGrowing: after > before * tolerance + slack };
 }
 
 function median(samples: readonly number[]): number {

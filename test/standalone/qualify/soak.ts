@@ -43,7 +43,8 @@ function statusField({ server }: ClusterMember, name: string): number {
 const RESOURCES = [
   {
     name: "threads",
-    slack: 1,
+    slack: 2,
+    tolerance: 1,
     perThread: 0,
     measure: (member: ClusterMember): number => statusField(member, "Threads"),
   },
@@ -170,10 +171,12 @@ problems.push(...load.problems);
 if (load.counts.writes < hours * 3_600 * WRITES_PER_SECOND_MIN) problems.push("too few writes");
 if (hours < HOURS_MIN) problems.push(`a soak needs ${HOURS_MIN} hours to show growth`);
 let newThreads = 0;
-for (const [at, { name, slack, perThread }] of samples.length < 3 ? [] : RESOURCES.entries()) {
+for (const [at, resource] of samples.length < 3 ? [] : RESOURCES.entries()) {
+  const { name, slack, perThread, tolerance } = resource;
   const { before, after, isGrowing } = growthOf(
     samples.map((row) => row[at] as number),
     slack + perThread * newThreads,
+    tolerance,
   );
   if (name === "threads") newThreads = Math.max(0, after - before);
   console.log(`${name}: ${Math.round(before)}, then ${Math.round(after)}`);
