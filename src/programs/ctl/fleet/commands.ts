@@ -9,6 +9,7 @@ import type { Context } from "../context.ts";
 import { withTargets } from "../health/targets.ts";
 import { readClustersWarning, readFindings, readStatus, sendCommand } from "./api.ts";
 import { findingsText, HEADER, hostRow, planLine, planText, statusText } from "./print.ts";
+import { StopWait } from "./stop-wait.ts";
 
 const POLL_MS = 250;
 /** What the fleet waits for is shown once it has lasted this long. */
@@ -69,7 +70,11 @@ export const resize: Command = {
     await sendCommand(context, { kind: "resize", size });
     if (size % 2 === 0)
       context.err(`Warning: ${size} voters survive no more failures than ${size - 1}\n`);
-    await follow(context, (now) => now.size === size && isSettled(now));
+    const stops = new StopWait();
+    await follow(
+      context,
+      (now) => now.size === size && isSettled(now) && stops.isOver(now.hosts, performance.now()),
+    );
   },
 };
 
@@ -127,10 +132,12 @@ export const drain: Command = {
   run: async (context, [host = ""], flags) => {
     const undo = flags.on("undo");
     await sendCommand(context, { kind: "drain", host, undo });
+    const stop = new StopWait();
     await follow(context, (now) => {
       const rows = now.hosts.filter(({ id, name }) => id === host || name === host);
       if (undo) return isSettled(now) && rows.every(({ isDrained }) => !isDrained);
-      return rows.every(({ memberId }) => memberId === undefined);
+      const isRemoved = rows.every(({ memberId }) => memberId === undefined);
+      return isRemoved && stop.isOver(rows, performance.now());
     });
   },
 };
