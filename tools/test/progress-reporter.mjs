@@ -18,7 +18,10 @@ const FAILURE_LINES_MAX = 80;
 
 function failureText({ file, name, details: { error } }) {
   const text = `${relative(".", file)}: ${name}\n${inspect(error.cause ?? error)}`;
-  const lines = text.split("\n").slice(0, FAILURE_LINES_MAX);
+  const lines = text.split("\n");
+  // A long report may name its cause at either end.
+  const excess = lines.length - FAILURE_LINES_MAX;
+  if (excess > 0) lines.splice(FAILURE_LINES_MAX / 2, excess, `(${excess} lines left out)`);
   return lines.map((line) => `!! ${line}\n`).join("");
 }
 

@@ -12,7 +12,7 @@ test("progress reporter: prints a failure while the run goes on, and records onl
           while (!fs.existsSync(${JSON.stringify(release)}))
             await new Promise((resolve) => setTimeout(resolve, 10));
         });`,
-    b: `test("outer", (t) => t.test("breaks", () => { throw new Error("the cause"); }));`,
+    b: `test("outer", (t) => t.test("breaks", () => { throw new Error("the cause" + "\\n".repeat(200) + "the end"); }));`,
     c: `test("skipped", { skip: "needs zsh" }, () => {});`,
     d: `test("passes", () => {}); process.on("exit", () => (process.exitCode = 3));`,
     e: `test("passes", () => {});`,
@@ -30,6 +30,7 @@ test("progress reporter: prints a failure while the run goes on, and records onl
   assert.ok(!existsSync(passed) || !readFileSync(passed, "utf8").includes("a.test.mjs"));
   writeFileSync(release, "");
   assert.equal(await runner.exited, 1);
+  assert.match(runner.stdout, /^!! \(\d+ lines left out\)\n(!! \n)+!! the end$/m);
   assert.doesNotMatch(runner.stdout, /: outer$/m);
   assert.deepEqual(
     readFileSync(passed, "utf8")
