@@ -4,7 +4,7 @@
  */
 import type { FleetStatus } from "#fleet";
 
-/** A stop takes 3 s at most. A host that waits for longer has another reason, such as a bad disk. */
+/** A stop takes 3 s at most. A host that waits longer has another reason, such as a bad disk. */
 const STOP_MS_MAX = 5_000;
 
 export class StopWait {
