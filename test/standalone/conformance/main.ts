@@ -10,6 +10,7 @@ import {
   openSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
@@ -123,6 +124,8 @@ async function passes(suite: Suite, directory: string): Promise<boolean> {
   args.push(suite.goPackage);
   if (suite.module === "robustness") {
     writeFileSync(join(directory, "etcd"), launcher(suite, program, startsPath), { mode: 0o755 });
+    // A fault that targets the leader or a follower first waits for a leader with etcdctl.
+    symlinkSync(program, join(directory, "etcdctl"));
     args.push("-args", "-bin-dir", directory);
   }
   console.log(`running ${suite.name} > ${logPath}`);
