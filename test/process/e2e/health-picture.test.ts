@@ -1,14 +1,7 @@
 /** What real members tell each other about their health, and what they do about it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import {
-  copyFileSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -35,7 +28,13 @@ import { namespacesMissing } from "../../support/harness/network.ts";
 import { Operator, quoted } from "../../support/harness/operator.ts";
 import { Pki } from "../../support/harness/pki.ts";
 import { freePort } from "../../support/harness/ports.ts";
-import { holdfastCommand, poll, run, temporaryDirectory } from "../../support/harness/process.ts";
+import {
+  holdfastCommand,
+  poll,
+  removeWhileInUse,
+  run,
+  temporaryDirectory,
+} from "../../support/harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
@@ -118,7 +117,7 @@ test("files: the only member's data directory is deleted → it takes no write, 
   for (const words of ["user add root:pw", "user grant-role root root", "auth enable"]) {
     assert.equal((await tool(...words.split(" "))).code, 0, words);
   }
-  rmSync(member.dataDirectory, { recursive: true });
+  removeWhileInUse(member.dataDirectory);
   assert.match(await advice(member, "data-directory-lost"), /snapshot save/);
   assert.match((await tool("--user=root:pw", "put", "after", "v")).stderr, /server stopped/);
   assert.equal((await page(member, "/readyz")).status, 503);
@@ -144,7 +143,7 @@ test("files: one of three data directories is deleted → that member exits, and
   t.after(() => three.dispose());
   const leader = await three.leader();
   await put(leader, "before");
-  rmSync(leader.dataDirectory, { recursive: true });
+  removeWhileInUse(leader.dataDirectory);
   await poll("it exits", async () => !leader.isRunning, WAIT_MS);
   assert.match(leader.server.tail(), /start it again, and it rejoins/);
   leader.launch();

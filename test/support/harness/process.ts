@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -90,6 +90,16 @@ export function temporaryDirectory(name: string): string {
   const path = mkdtempSync(join(tmpdir(), `holdfast-${name}-`));
   directories.push(path);
   return path;
+}
+
+/**
+ * Deletes a directory that a running process writes to. `rmSync` alone stops halfway, and reports
+ * no error, if that process removes one of the files first.
+ */
+export function removeWhileInUse(directory: string): void {
+  const moved = `${directory}.removed`;
+  renameSync(directory, moved);
+  rmSync(moved, { recursive: true, maxRetries: 3 });
 }
 
 /** Our environment without what etcd and etcdctl would read from it. */
