@@ -98,6 +98,10 @@ async function buildWithFailpoints(): Promise<string> {
  * The suite's blackhole cuts only a follower's responses, and waits for it to fall behind. That
  * begins when 512 appends are unacknowledged, and ends at the streams' read timeout. Holdfast puts
  * several writes into one append, so it needs more than the default 5 s to suffer the fault.
+ *
+ * To force a snapshot, the suite lets a follower fall behind by the snapshot count plus the
+ * catch-up entries. Holdfast releases its log only after a commit to the store, up to 5 s later. So
+ * in those scenarios it commits often, and keeps fewer entries to allow for the commit's duration.
  */
 function launcher({ hasFailpoints }: Suite, program: string, startsPath: string): string {
   const hook = new URL("gofail-hook.ts", import.meta.url).href;
@@ -106,6 +110,10 @@ function launcher({ hasFailpoints }: Suite, program: string, startsPath: string)
 export FAILPOINT_NAMES=${hasFailpoints ? FAILPOINTS.map(({ name }) => name).join() : ""}
 export ETCD_RAFT_READ_TIMEOUT=20s
 export NODE_OPTIONS=--import=${shellWord(hook)}
+case " $* " in
+  *" --snapshot-catchup-entries=10 "*) set -- "$@" --backend-batch-limit=10 ;;
+  *" --snapshot-catchup-entries=100 "*) set -- "$@" --backend-batch-limit=10 --snapshot-catchup-entries=30 ;;
+esac
 exec ${shellWord(program)} "$@"
 `;
 }
