@@ -14,6 +14,8 @@ import { StopWait } from "./stop-wait.ts";
 const POLL_MS = 250;
 /** What the fleet waits for is shown once it has lasted this long. */
 const TELL_WAIT_MS = 5_000;
+/** During a change of leader, a status may lack a committed command for up to this long. */
+const STALE_MS_MAX = 5_000;
 
 const WAIT_FLAGS = [
   switchFlag("no-wait", "return as soon as the leader has accepted the command"),
@@ -73,7 +75,8 @@ export const resize: Command = {
     const stops = new StopWait();
     await follow(
       context,
-      (now) => now.size === size && isSettled(now) && stops.isOver(now.hosts, performance.now()),
+      (now) => isSettled(now) && stops.isOver(now.hosts, performance.now()),
+      (now) => now.size === size,
     );
   },
 };
@@ -101,8 +104,9 @@ export const voterZones: Command = {
     }
     await sendCommand(context, { kind: "voter-zones", zones });
     const isInside = (zone: string): boolean => zones.length === 0 || zones.includes(zone);
-    await follow(context, ({ voterZones: now = [], hosts, plan: { state, rule } }) => {
-      const isStored = new Set(zones).size === now.length && now.every(isInside);
+    const isStored = ({ voterZones: now = [] }: FleetStatus): boolean =>
+      new Set(zones).size === now.length && now.every(isInside);
+    const isDone = ({ hosts, plan: { state, rule } }: FleetStatus): boolean => {
       const voters = hosts.filter(({ role }) => role === "leader" || role === "voter");
       const isMoved = voters.every(({ zone }) => isInside(zone));
       // A former voter's host is about to get its replica.
@@ -114,8 +118,9 @@ export const voterZones: Command = {
           (role === "standby" || health === "catching-up"),
       );
       if (isReturning && rule !== "voter-zones") return false;
-      return isStored && isMoved && state !== "acting" && rule !== "catching-up";
-    });
+      return isMoved && state !== "acting" && rule !== "catching-up";
+    };
+    await follow(context, isDone, isStored);
   },
 };
 
@@ -133,12 +138,17 @@ export const drain: Command = {
     const undo = flags.on("undo");
     await sendCommand(context, { kind: "drain", host, undo });
     const stop = new StopWait();
-    await follow(context, (now) => {
-      const rows = now.hosts.filter(({ id, name }) => id === host || name === host);
-      if (undo) return isSettled(now) && rows.every(({ isDrained }) => !isDrained);
+    const rowsOf = (now: FleetStatus): FleetStatus["hosts"] =>
+      now.hosts.filter(({ id, name }) => id === host || name === host);
+    const isDone = (now: FleetStatus): boolean => {
+      const rows = rowsOf(now);
+      if (undo) return isSettled(now);
       const isRemoved = rows.every(({ memberId }) => memberId === undefined);
       return isRemoved && stop.isOver(rows, performance.now());
-    });
+    };
+    await follow(context, isDone, (now) =>
+      rowsOf(now).every(({ isDrained }) => isDrained !== undo),
+    );
   },
 };
 
@@ -166,13 +176,21 @@ function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
   return state === "converged" || ["no-standby", "no-link", "voter-zones"].includes(rule ?? "");
 }
 
-/** Prints the leader's decisions, starting with the one for this command, until `isDone`. */
-async function follow(context: Context, isDone: (now: FleetStatus) => boolean): Promise<void> {
+/**
+ * Prints the leader's decisions, starting with the one for this command, until `isDone`.
+ * `isStored` says whether the fleet still aims for what the command asked.
+ */
+async function follow(
+  context: Context,
+  isDone: (now: FleetStatus) => boolean,
+  isStored: (now: FleetStatus) => boolean = () => true,
+): Promise<void> {
   const { flags } = context;
   if (flags.on("no-wait")) return context.out('Accepted; "fleet plan" shows the progress.\n');
   const endMs = performance.now() + flags.durationMs("timeout");
   let printed: Set<string> | undefined;
   let last = "";
+  let pollsWithoutCommand = 0;
   let waiting = { text: "", tellAtMs: Infinity };
   while (performance.now() < endMs) {
     // Tolerate a failed status request: the endpoint may be the host that is restarting.
@@ -185,7 +203,10 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
         if (!printed.has(at + text)) context.out(`${printable(text)}\n`);
         printed.add(at + text);
       }
-      if (isDone(now)) return context.out(planLine(now));
+      pollsWithoutCommand = isStored(now) ? 0 : pollsWithoutCommand + 1;
+      if (pollsWithoutCommand * POLL_MS > STALE_MS_MAX)
+        throw new CliError('a later decision replaced this command; "fleet plan" shows it');
+      if (pollsWithoutCommand === 0 && isDone(now)) return context.out(planLine(now));
     }
     // A countdown in the text is no news.
     const wait = last.replaceAll(/\d+s\b/g, "");

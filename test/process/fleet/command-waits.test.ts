@@ -1,0 +1,27 @@
+/** When the commands of `ctl fleet` stop waiting. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CtlRun, ctl } from "../../support/harness/ctl.ts";
+import { Fleet, withRole } from "./harness.ts";
+
+test("fleet: commands on three hosts without a standby", async (t) => {
+  const fleet = await Fleet.create(t, 3, ["--size=3", "--bootstrap-expect=3", "--dead-after=1h"]);
+  for (const host of fleet.hosts) host.start();
+  const [down = "", other = ""] = withRole(await fleet.settled(3), "voter");
+  const words = (...rest) => [fleet.endpoints, "fleet", ...rest, "--timeout=30s"];
+  // This blocks a drain and a larger size.
+  await fleet.host(down).kill();
+  await fleet.until("a voter is down", ({ plan }) => plan.rule === "dead-after");
+
+  await t.test("fleet: a waiting command is replaced by a later one → it fails", async () => {
+    const waiting = [words("drain", other), words("resize", "5")].map((one) => new CtlRun(one));
+    for (const run of waiting) await run.until((stdout) => stdout !== "");
+    await ctl(words("drain", other, "--undo", "--no-wait"));
+    await ctl(words("resize", "3", "--no-wait"));
+    for (const run of waiting) {
+      const { code, stderr } = await run.ended;
+      assert.equal(code, 1);
+      assert.match(stderr, /a later decision replaced this command/);
+    }
+  });
+});
