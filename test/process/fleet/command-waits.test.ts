@@ -24,4 +24,10 @@ test("fleet: commands on three hosts without a standby", async (t) => {
       assert.match(stderr, /a later decision replaced this command/);
     }
   });
+
+  await t.test("fleet: drain --undo of a voter does not wait for another host", async () => {
+    await ctl(words("drain", other, "--no-wait"));
+    const { code, stderr } = await ctl(words("drain", other, "--undo"));
+    assert.equal(code, 0, stderr);
+  });
 });

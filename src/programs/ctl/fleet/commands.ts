@@ -1,5 +1,5 @@
 /** `ctl fleet`: shows and steers a cluster whose hosts run `holdfast agent`. */
-import type { FleetStatus } from "#fleet";
+import type { FleetStatus, HostStatus } from "#fleet";
 import { errorText, printable } from "#base";
 import { badArgs, CliError, durationFlag, switchFlag, table } from "#cli";
 import { holdingTimers } from "#host";
@@ -107,7 +107,7 @@ export const voterZones: Command = {
     const isStored = ({ voterZones: now = [] }: FleetStatus): boolean =>
       new Set(zones).size === now.length && now.every(isInside);
     const isDone = ({ hosts, plan: { state, rule } }: FleetStatus): boolean => {
-      const voters = hosts.filter(({ role }) => role === "leader" || role === "voter");
+      const voters = hosts.filter(isVoter);
       const isMoved = voters.every(({ zone }) => isInside(zone));
       // A former voter's host is about to get its replica.
       const isReturning = hosts.some(
@@ -138,11 +138,12 @@ export const drain: Command = {
     const undo = flags.on("undo");
     await sendCommand(context, { kind: "drain", host, undo });
     const stop = new StopWait();
-    const rowsOf = (now: FleetStatus): FleetStatus["hosts"] =>
+    const rowsOf = (now: FleetStatus): HostStatus[] =>
       now.hosts.filter(({ id, name }) => id === host || name === host);
     const isDone = (now: FleetStatus): boolean => {
       const rows = rowsOf(now);
-      if (undo) return isSettled(now);
+      // If the host votes, whatever blocks the fleet is not this command's concern.
+      if (undo) return isSettled(now) || (now.plan.state === "blocked" && rows.some(isVoter));
       const isRemoved = rows.every(({ memberId }) => memberId === undefined);
       return isRemoved && stop.isOver(rows, performance.now());
     };
@@ -170,6 +171,10 @@ export const restart: Command = {
     });
   },
 };
+
+function isVoter({ role }: HostStatus): boolean {
+  return role === "leader" || role === "voter";
+}
 
 /** The fleet can make no more progress until another host arrives. */
 function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
