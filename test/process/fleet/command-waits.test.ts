@@ -30,4 +30,10 @@ test("fleet: commands on three hosts without a standby", async (t) => {
     const { code, stderr } = await ctl(words("drain", other, "--undo"));
     assert.equal(code, 0, stderr);
   });
+
+  await t.test("fleet: a drain leaves fewer voters than the size → it warns", async () => {
+    const { code, stderr } = await ctl(words("drain", down));
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /is drained, but .* only 2 of 3 voters and can tolerate 0 failures/);
+  });
 });

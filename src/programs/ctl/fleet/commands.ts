@@ -1,6 +1,6 @@
 /** `ctl fleet`: shows and steers a cluster whose hosts run `holdfast agent`. */
 import type { FleetStatus, HostStatus } from "#fleet";
-import { errorText, printable } from "#base";
+import { errorText, plural, printable } from "#base";
 import { badArgs, CliError, durationFlag, switchFlag, table } from "#cli";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
@@ -128,7 +128,8 @@ export const drain: Command = {
   usage: "[options] <host>",
   arity: [1, 1],
   description:
-    "A standby takes the member's place first, if there is one. The host's data is kept.",
+    "A standby takes the member's place first. Without one, the cluster has one voter fewer. The host's\n" +
+    "data is kept. Once the command has finished, the host can be switched off.",
   examples: [
     { line: "etcdctl fleet drain db3", says: "move the member off db3" },
     { line: "etcdctl fleet drain db3 --undo", says: "make db3 a standby again" },
@@ -147,9 +148,14 @@ export const drain: Command = {
       const isRemoved = rows.every(({ memberId }) => memberId === undefined);
       return isRemoved && stop.isOver(rows, performance.now());
     };
-    await follow(context, isDone, (now) =>
+    const end = await follow(context, isDone, (now) =>
       rowsOf(now).every(({ isDrained }) => isDrained !== undo),
     );
+    if (!undo && end !== undefined && end.voters < end.size) {
+      context.err(
+        `Warning: ${printable(host)} is drained, but the cluster has only ${end.voters} of ${end.size} voters and can tolerate ${plural(end.failureTolerance, "failure")}\n`,
+      );
+    }
   },
 };
 
@@ -183,15 +189,19 @@ function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
 
 /**
  * Prints the leader's decisions, starting with the one for this command, until `isDone`.
- * `isStored` says whether the fleet still aims for what the command asked.
+ * `isStored` says whether the fleet still aims for what the command asked. Resolves with the last
+ * status, unless it did not wait.
  */
 async function follow(
   context: Context,
   isDone: (now: FleetStatus) => boolean,
   isStored: (now: FleetStatus) => boolean = () => true,
-): Promise<void> {
+): Promise<FleetStatus | undefined> {
   const { flags } = context;
-  if (flags.on("no-wait")) return context.out('Accepted; "fleet plan" shows the progress.\n');
+  if (flags.on("no-wait")) {
+    context.out('Accepted; "fleet plan" shows the progress.\n');
+    return undefined;
+  }
   const endMs = performance.now() + flags.durationMs("timeout");
   let printed: Set<string> | undefined;
   let last = "";
@@ -211,7 +221,10 @@ async function follow(
       pollsWithoutCommand = isStored(now) ? 0 : pollsWithoutCommand + 1;
       if (pollsWithoutCommand * POLL_MS > STALE_MS_MAX)
         throw new CliError('a later decision replaced this command; "fleet plan" shows it');
-      if (pollsWithoutCommand === 0 && isDone(now)) return context.out(planLine(now));
+      if (pollsWithoutCommand === 0 && isDone(now)) {
+        context.out(planLine(now));
+        return now;
+      }
     }
     // A countdown in the text is no news.
     const wait = last.replaceAll(/\d+s\b/g, "");
