@@ -114,7 +114,14 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   const matches = known.filter(({ id, name }) => id === wanted || name === wanted);
   const [host] = matches;
   if (host === undefined) {
-    throw new FleetRefusal(`no host is named "${wanted}"; "holdfast ctl fleet status" lists them`);
+    // The record has only the id of a drained host, and an id may be confidential.
+    const hint =
+      record.drained.length === 0
+        ? ""
+        : ". A drained host is known by its name only while it runs, and stays drained";
+    throw new FleetRefusal(
+      `no host is named "${wanted}"; "holdfast ctl fleet status" lists them${hint}`,
+    );
   }
   const ids = [...new Set(matches.map(({ id }) => id))];
   if (ids.length > 1) {
@@ -129,7 +136,10 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   const remains =
     view.members.some((one) => !one.isReplica && one.hostId !== host.id && !one.isDrained) ||
     standbys.some(({ id }) => id !== host.id);
-  if (!remains) throw new FleetRefusal(`${host.name} is the last host; start another one first`);
+  if (!remains) {
+    const hint = others.length === 0 ? "" : ', or undo a drain with "--undo"';
+    throw new FleetRefusal(`${host.name} is the last host; start another one first${hint}`);
+  }
   return step(`drain ${host.name}`, undefined, { drained: [...others, host.id] });
 }
 

@@ -140,6 +140,14 @@ test("plan: a drain and a restart choose the next leader by priority, and priori
   assert.deepEqual([view("a b c"), drain, restart].map(allowed), [["a", "b"], ["b"], []]);
 });
 
+test("plan: a refused drain points to the hosts that are drained already", () => {
+  const drain = (host: string, undo: boolean) =>
+    planCommand({ kind: "drain", host, undo }, view("a", { drained: ["id-of-b"] }));
+  assert.throws(() => drain("a", false), /last host.*--undo/);
+  assert.throws(() => drain("b", true), /known by its name only while it runs/);
+  assert.deepEqual(drain("id-of-b", true).changes, { drained: [] });
+});
+
 test("plan: the last host cannot be drained", () => {
   assert.throws(
     () => planCommand({ kind: "drain", host: "a", undo: false }, view("a")),
