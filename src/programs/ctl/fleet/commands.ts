@@ -129,7 +129,7 @@ export const drain: Command = {
   arity: [1, 1],
   description:
     "A standby takes the member's place first. Without one, the cluster has one voter fewer. The host's\n" +
-    "data is kept. Once the command has finished, the host can be switched off.",
+    "data is kept. Once the command succeeds without --no-wait, the host can be switched off.",
   examples: [
     { line: "etcdctl fleet drain db3", says: "move the member off db3" },
     { line: "etcdctl fleet drain db3 --undo", says: "make db3 a standby again" },
