@@ -43,12 +43,14 @@ export function tlsRemedyOf(error: unknown): string | undefined {
 }
 
 function remedyOf(code: string): string | undefined {
-  // A TLS port closes plaintext connections, and those whose certificate it refuses.
+  // A TLS port closes plaintext connections, and those whose certificate it refuses. A host
+  // without a member closes every gRPC connection, which looks the same to the client.
   if (code === CLOSED) {
     return (
       "if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, " +
       "--cert and --key; if you did, the certificate may be revoked or expired, or a clock wrong: " +
-      "see the reason of 'rejected connection' in the server's log"
+      "see the reason of 'rejected connection' in the server's log; if it is a fleet's standby " +
+      "or drained host, it serves no requests: add the other hosts to --endpoints"
     );
   }
   if (NOT_TLS.test(code)) {

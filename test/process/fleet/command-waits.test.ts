@@ -36,4 +36,20 @@ test("fleet: commands on three hosts without a standby", async (t) => {
     assert.equal(code, 0, stderr);
     assert.match(stderr, /is drained, but .* only 2 of 3 voters and can tolerate 0 failures/);
   });
+
+  await t.test("fleet: the only endpoint is a drained host → the remedy says so", async () => {
+    const drained = fleet.host(down);
+    drained.start();
+    await fleet.until("the drained host is back", ({ hosts }) =>
+      hosts.some(({ name, health }) => name === down && health === "healthy"),
+    );
+    for (const command of [
+      ["fleet", "drain", down, "--undo"],
+      ["get", "key"],
+    ]) {
+      const { code, stderr } = await ctl([`--endpoints=${drained.url}`, ...command]);
+      assert.notEqual(code, 0);
+      assert.match(stderr, /drained host.*add the other hosts to --endpoints/);
+    }
+  });
 });
