@@ -104,6 +104,9 @@ export class KeysApi {
   ): Promise<Result> {
     const { method } = http;
     for (let attempt = 1; ; attempt += 1) {
+      // If this error comes, the auth settings changed meanwhile and nothing was applied, so retry.
+      const { isEnabled } = this.#options.member.auth.store;
+      const outdated = isEnabled ? errors.AuthOldRevision : errors.UserEmpty;
       const caller = await this.#access.callerOf(http);
       if (caller instanceof EtcdError) return caller;
       const requester = { ...requesterOf(http.peer, caller.username), meter };
@@ -125,8 +128,7 @@ export class KeysApi {
           refuse: () => resolve(errors.TooManyRequests),
         }),
       );
-      // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
-      if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
+      if (result !== outdated || attempt === ATTEMPTS_MAX) return result;
     }
   }
 
