@@ -43,7 +43,7 @@ function setUp() {
   const members = () => [{ id: OTHER, name: "m2" }];
   const auth = {
     userOf: (token: string) => (token === "valid" ? "alice" : undefined),
-    store: { user: (name: string) => ({ name }) },
+    store: { isEnabled: true, user: (name: string) => ({ name }) },
   };
   const member = { id: SELF, name: "m1", currentRevision: 9, members, auth };
   const output = { sink: sink as LineSink, logger: fakeLogger(logger) };

@@ -36,7 +36,10 @@ interface Ended {
 export interface AuditedMember extends RecordedMember {
   readonly name: string;
   readonly auth: Pick<Member["auth"], "userOf"> & {
-    readonly store: { user(name: string): { readonly name: string } | undefined };
+    readonly store: {
+      readonly isEnabled: boolean;
+      user(name: string): { readonly name: string } | undefined;
+    };
   };
 }
 

@@ -36,6 +36,7 @@ interface Proposed {
 }
 
 export type RecordedMember = Pick<Member, "id" | "currentRevision"> & {
+  readonly auth: { readonly store: { readonly isEnabled: boolean } };
   members(): readonly Pick<ClusterMember, "id" | "name">[];
 };
 
@@ -102,12 +103,15 @@ export class ChangeRecorder implements ChangeObserver {
   }
 
   #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): Fields {
-    if (proposed?.peer) return clientFields(header.username, proposed.peer);
+    // An entry can name a user while authentication is off, and nothing has checked that name.
+    const isDisabling = operation.kind === "auth" && operation.auth.type === "disable";
+    const user = this.#member.auth.store.isEnabled || isDisabling ? header.username : undefined;
+    if (proposed?.peer) return clientFields(user, proposed.peer);
     if (proposed !== undefined) return { internal: true };
     // A leader expires leases in root's name, which other members cannot tell from a revocation.
-    const isAmbiguous = operation.kind === "leaseRevoke" && header.username === ROOT;
+    const isAmbiguous = operation.kind === "leaseRevoke" && user === ROOT;
     const via = this.#member.members().find(({ id }) => prefixOf(id) === header.memberPrefix);
-    return { user: isAmbiguous ? undefined : clip(header.username), via: clip(via?.name) };
+    return { user: isAmbiguous ? undefined : clip(user), via: clip(via?.name) };
   }
 }
 

@@ -33,20 +33,34 @@ export class Access {
 
   /** `ANONYMOUS` without credentials, and while authentication is off. */
   callerOf(call: ServerCall): Caller {
-    const { store } = this.#auth;
-    if (!store.isEnabled) return ANONYMOUS;
+    if (!this.#auth.store.isEnabled) return ANONYMOUS;
     const token = tokenOf(call);
     if (token !== undefined) {
       const caller = this.#auth.callerOf(token, call.peer.address);
       if (caller === undefined) throw errors.InvalidAuthToken;
       return caller;
     }
+    return this.#certifiedCallerOf(call);
+  }
+
+  /**
+   * The caller that a change carries into the log. Authentication may be on by the time that it is
+   * applied, so a certificate that names a user counts even while authentication is off.
+   */
+  writerOf(call: ServerCall): Caller {
+    const { store } = this.#auth;
+    if (store.isEnabled) return this.callerOf(call);
+    const caller = this.#certifiedCallerOf(call);
+    return store.user(caller.username) === undefined ? ANONYMOUS : caller;
+  }
+
+  #certifiedCallerOf(call: ServerCall): Caller {
     const username = this.#trustsCertificates ? call.peer.certificateCommonName : undefined;
     // Behind a JSON gateway the certificate would be the gateway's, not the client's.
     if (username === undefined || call.metadata("grpcgateway-accept") !== undefined) {
       return ANONYMOUS;
     }
-    return { username, authRevision: store.revision };
+    return { username, authRevision: this.#auth.store.revision };
   }
 
   /**

@@ -65,7 +65,7 @@ export function coldHeader({ member }: RpcContext) {
 export function proposerOf(
   { access, audit }: RpcContext,
   call: ServerCall,
-  caller = access.callerOf(call),
+  caller = access.writerOf(call),
 ): Caller {
   return audit === undefined ? caller : audit.attribute(caller, call.peer);
 }
