@@ -73,11 +73,12 @@ export const resize: Command = {
     if (size % 2 === 0)
       context.err(`Warning: ${size} voters survive no more failures than ${size - 1}\n`);
     const stops = new StopWait();
-    await follow(
+    const end = await follow(
       context,
       (now) => isSettled(now) && stops.isOver(now.hosts, performance.now()),
       (now) => now.size === size,
     );
+    warnOfMissingVoters(context, "the size is set", end);
   },
 };
 
@@ -151,11 +152,7 @@ export const drain: Command = {
     const end = await follow(context, isDone, (now) =>
       rowsOf(now).every(({ isDrained }) => isDrained !== undo),
     );
-    if (!undo && end !== undefined && end.voters < end.size) {
-      context.err(
-        `Warning: ${printable(host)} is drained, but the cluster has only ${end.voters} of ${end.size} voters and can tolerate ${plural(end.failureTolerance, "failure")}\n`,
-      );
-    }
+    if (!undo) warnOfMissingVoters(context, `${printable(host)} is drained`, end);
   },
 };
 
@@ -180,6 +177,15 @@ export const restart: Command = {
 
 function isVoter({ role }: HostStatus): boolean {
   return role === "leader" || role === "voter";
+}
+
+function warnOfMissingVoters(context: Context, done: string, end: FleetStatus | undefined): void {
+  if (end === undefined) return;
+  const running = end.hosts.filter((host) => isVoter(host) && host.health !== "down").length;
+  if (running >= end.size) return;
+  context.err(
+    `Warning: ${done}, but the cluster runs only ${running} of ${end.size} voters and can tolerate ${plural(end.failureTolerance, "failure")}\n`,
+  );
 }
 
 /** The fleet can make no more progress until another host arrives. */
