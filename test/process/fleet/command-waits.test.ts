@@ -37,6 +37,12 @@ test("fleet: commands on three hosts without a standby", async (t) => {
     assert.match(stderr, /is drained, but .* only 2 of 3 voters and can tolerate 0 failures/);
   });
 
+  await t.test("fleet: resize without enough hosts → it warns", async () => {
+    const { code, stderr } = await ctl(words("resize", "5"));
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /the size is set, but .* only 2 of 5 voters/);
+  });
+
   await t.test("fleet: the only endpoint is a drained host → the remedy says so", async () => {
     const drained = fleet.host(down);
     drained.start();
@@ -52,4 +58,16 @@ test("fleet: commands on three hosts without a standby", async (t) => {
       assert.match(stderr, /drained host.*add the other hosts to --endpoints/);
     }
   });
+});
+
+test("fleet: a standby takes a drained seat while a voter is down → a warning, and --undo does not wait", async (t) => {
+  const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=4", "--dead-after=1h"]);
+  for (const host of fleet.hosts) host.start();
+  const [down = "", other = ""] = withRole(await fleet.settled(3, 1), "voter");
+  await fleet.host(down).kill();
+  await fleet.until("a voter is down", ({ plan }) => plan.rule === "dead-after");
+  const words = [fleet.endpoints, "fleet", "drain", other, "--timeout=60s"];
+  assert.match((await ctl(words)).stderr, /only 2 of 3 voters and can tolerate 0 failures/);
+  const { code, stderr } = await ctl([...words, "--undo"]);
+  assert.equal(code, 0, stderr);
 });

@@ -144,8 +144,11 @@ export const drain: Command = {
       now.hosts.filter(({ id, name }) => id === host || name === host);
     const isDone = (now: FleetStatus): boolean => {
       const rows = rowsOf(now);
-      // If the host votes, whatever blocks the fleet is not this command's concern.
-      if (undo) return isSettled(now) || (now.plan.state === "blocked" && rows.some(isVoter));
+      // If the host votes or is not needed, whatever blocks the fleet is irrelevant here.
+      const isPlaced = rows.some(
+        (row) => isVoter(row) || (row.role === "standby" && now.voters >= now.size),
+      );
+      if (undo) return isSettled(now) || (now.plan.state === "blocked" && isPlaced);
       const isRemoved = rows.every(({ memberId }) => memberId === undefined);
       return isRemoved && stop.isOver(rows, performance.now());
     };
