@@ -5,7 +5,7 @@ import { Code } from "#errors";
 import type { Method, ServerStream } from "#grpc";
 import type { HttpChannel, HttpRequest, HttpResponse } from "#io";
 import { ManualTime } from "#fakes";
-import { Scheduler } from "#scheduler";
+import { hasGone, Scheduler } from "#scheduler";
 import { encodeMessage, SnapshotResponseSchema } from "#wire";
 import { withAccessControl } from "./access-control.ts";
 import { JsonGateway } from "./gateway.ts";
@@ -175,4 +175,17 @@ test("access control: only listed origins and hosts are let in (GW-15, GW-16)", 
   const socket = { isWebSocket: true };
   assert.deepEqual(await ask({ host, origin: "https://x.example" }, socket), [403, undefined]);
   assert.deepEqual(await ask({ host, origin: `http://${host}` }, socket), [204, undefined]);
+});
+
+test("gateway: a short call counts as gone when its client leaves, and not by a timeout of 0", () => {
+  let call: ServerStream | undefined;
+  let hasLeft = false;
+  const { time, ask } = gatewayOf("/etcdserverpb.KV/Put", {
+    kind: "unary",
+    handle: (served) => void (call = served),
+  });
+  void ask("/v3/kv/put", { headers: { "grpc-timeout": "0S" }, hasLeft: () => hasLeft });
+  assert.equal(hasGone(call, time.monotonicMs()), false);
+  hasLeft = true;
+  assert.equal(hasGone(call, time.monotonicMs()), true);
 });

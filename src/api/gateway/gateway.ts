@@ -98,10 +98,11 @@ export class JsonGateway {
 
   #start(target: Target, request: HttpRequest, output: Output, timeoutMs: number): JsonCall {
     const { clock, timers } = this.#options;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    // A timeout of 0 means none.
+    const deadlineMs = timeoutMs > 0 ? clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
     // As in etcd, a certificate names no user here. A browser would send it for any web page.
     const { certificateCommonName: _, ...peer } = request.peer;
-    const caller = { peer, metadata: metadataOf(request), deadlineMs };
+    const caller = { peer, metadata: metadataOf(request), deadlineMs, hasLeft: request.hasLeft };
     const json = new JsonCall(target, caller, output, this.#options.scheduler);
     const { call } = json;
     // The name still tells clients apart, which grants nothing.

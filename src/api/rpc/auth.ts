@@ -3,6 +3,7 @@ import { authFields, denials, KEY_BYTES_MAX } from "#audit/call-fields";
 import { type Caller, PermissionType, ROOT, wirePermissions } from "#auth";
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
+import type { Presence } from "#scheduler";
 import {
   type AuthRequest,
   type AuthRequestType,
@@ -78,7 +79,7 @@ function changing(type: AuthRequestType, path: string): Declaration {
   const hasFields = type !== "enable" && type !== "disable";
   return {
     ...POLICY,
-    handle: asRoot((context, bytes, caller) => change(context, decode(bytes), caller)),
+    handle: asRoot((context, bytes, caller, call) => change(context, decode(bytes), caller, call)),
     audit: denials((bytes) => (hasFields ? authFields(decode(bytes), KEY_BYTES_MAX) : undefined)),
     gateway: [path],
   };
@@ -103,10 +104,15 @@ async function authenticate(context: RpcContext, call: ServerStream, bytes: Buff
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
 }
 
-async function change(context: RpcContext, request: AuthRequest, caller: Caller): Promise<Buffer> {
+async function change(
+  context: RpcContext,
+  request: AuthRequest,
+  caller: Caller,
+  call: Presence,
+): Promise<Buffer> {
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
-  await context.member.auth.change(await withHashedPassword(context, request), caller);
+  await context.member.auth.change(await withHashedPassword(context, request), caller, call);
   return encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) });
 }
 

@@ -156,7 +156,8 @@ export class CallerClient {
     const method = this.#methods.get(path);
     assert(method !== undefined, `${path} is not in the method table`);
     const { peer, deadlineMs } = this.#call;
-    const caller = { peer, deadlineMs, metadata: this.#call.metadataAll() };
+    const hasLeft = (): boolean => this.#call.isOver || this.#call.hasLeft?.() === true;
+    const caller = { peer, deadlineMs, hasLeft, metadata: this.#call.metadataAll() };
     const call = new InternalCall({ path, method }, caller, receiver);
     call.identity = this.#call.identity;
     const { repeatable } = this;

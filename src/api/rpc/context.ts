@@ -122,6 +122,7 @@ export function answering<T>(
   done: (outcome: T) => void,
 ): Waiter<T> {
   return {
+    call,
     done: (outcome) => attempt(context, call, () => done(outcome)),
     refused: (error) => refuseCall(context, call, error),
   };

@@ -73,7 +73,7 @@ function cancel(context: RpcContext, call: ServerStream): void {
     done: () => {
       if (!member.downgrade.enabled) return failed(errors.NoInflightDowngrade);
       const operation = { kind: "downgradeInfoSet", enabled: false, version: "" } as const;
-      member.propose(operation, { done: respondAnyway, refused: failed });
+      member.propose(operation, { call, done: respondAnyway, refused: failed });
     },
     refused: failed,
   });

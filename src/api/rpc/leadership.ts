@@ -1,5 +1,6 @@
 /** holdfastpb.Leadership: leader priorities. */
 import { always, denials, type Fields, targetField } from "#audit/call-fields";
+import type { Presence } from "#scheduler";
 import {
   decodeMessage,
   encodeMessage,
@@ -21,22 +22,22 @@ export const LEADERSHIP: Service = {
     },
     PrioritySet: {
       ...ROOT_ONLY,
-      handle: asRoot(set),
+      handle: asRoot((context, request, _caller, call) => set(context, request, call)),
       audit: always(priorityFields),
       gateway: ["leadership/priority/set"],
     },
     LeaderRelease: {
       ...ROOT_ONLY,
-      handle: asRoot(release),
+      handle: asRoot((context, _request, _caller, call) => release(context, call)),
       audit: always(),
       gateway: ["leadership/release"],
     },
   },
 };
 
-async function set(context: RpcContext, request: Buffer): Promise<Buffer> {
+async function set(context: RpcContext, request: Buffer, call: Presence): Promise<Buffer> {
   const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, request);
-  await context.member.priorities.set(ID, reset ? undefined : priority);
+  await context.member.priorities.set(ID, reset ? undefined : priority, call);
   return response(context);
 }
 
@@ -45,8 +46,8 @@ function priorityFields(request: Buffer): Fields {
   return { ...targetField(ID), ...(reset ? { reset } : { priority }) };
 }
 
-async function release(context: RpcContext): Promise<Buffer> {
-  await context.member.priorities.release();
+async function release(context: RpcContext, call: Presence): Promise<Buffer> {
+  await context.member.priorities.release(call);
   return response(context);
 }
 

@@ -35,8 +35,8 @@ export function limitRate({ member, access }: RpcContext, call: ServerCall): voi
 }
 
 function change(action: "set" | "delete"): Handler {
-  return asRoot(async (context, request, caller) => {
-    await context.member.quotas[action](decodeQuota(request), caller);
+  return asRoot(async (context, request, caller, call) => {
+    await context.member.quotas[action](decodeQuota(request), caller, call);
     return encodeMessage(QuotaSetResponseSchema, { header: coldHeader(context) });
   });
 }

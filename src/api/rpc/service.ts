@@ -2,6 +2,7 @@
 import type { Caller } from "#auth";
 import type { ServerStream } from "#grpc";
 import { promised } from "#member";
+import type { Presence } from "#scheduler";
 import { deny } from "./access.ts";
 import { attempt, proposerOf, type RpcContext } from "./context.ts";
 import type { ENDLESS_STREAM, Policy } from "./policy.ts";
@@ -26,7 +27,12 @@ export interface Service {
 
 /** A unary handler that runs `respond` on the current state, in which the caller must be root. */
 export function asRoot(
-  respond: (context: RpcContext, request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
+  respond: (
+    context: RpcContext,
+    request: Buffer,
+    caller: Caller,
+    call: Presence,
+  ) => Buffer | Promise<Buffer>,
 ): Handler {
   return (context, call, request) =>
     attempt(context, call, async () => {
@@ -34,6 +40,6 @@ export function asRoot(
       await promised<void>((waiter) => member.readIndex(waiter, call));
       const caller = proposerOf(context, call);
       deny(member.auth.authorizer.checkRoot(caller));
-      call.respond(await respond(context, request, caller));
+      call.respond(await respond(context, request, caller, call));
     });
 }

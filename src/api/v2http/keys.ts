@@ -109,7 +109,11 @@ export class KeysApi {
       const outdated = isEnabled ? errors.AuthOldRevision : errors.UserEmpty;
       const caller = await this.#access.callerOf(http);
       if (caller instanceof EtcdError) return caller;
-      const requester = { ...requesterOf(http.peer, caller.username), meter };
+      const requester = {
+        ...requesterOf(http.peer, caller.username),
+        meter,
+        hasLeft: http.hasLeft,
+      };
       call.identity = requester.identity;
       meter.keys(meteredKeyOf(request), "");
       const refusal = attempt === 1 ? this.#limitRate(http, request, caller) : undefined;

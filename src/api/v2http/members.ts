@@ -45,7 +45,7 @@ async function respond(member: Member, request: HttpRequest, name: string): Prom
   if (request.method === "POST") {
     const urls = peerUrlsOf(request);
     if (!Array.isArray(urls)) return urls;
-    const added = await changed((waiter) => member.cluster.add(urls, false, waiter));
+    const added = await changed(request, (waiter) => member.cluster.add(urls, false, waiter));
     if (added instanceof EtcdError) return refusal(added, name);
     // The new member may already have been removed again.
     return added.member
@@ -57,12 +57,12 @@ async function respond(member: Member, request: HttpRequest, name: string): Prom
   const id = BigInt(`0x${name}`);
   if (request.method === "DELETE") {
     if (member.isRemovedMember(id)) return message(410, `Member permanently removed: ${name}`);
-    const removed = await changed((waiter) => member.cluster.remove(id, waiter));
+    const removed = await changed(request, (waiter) => member.cluster.remove(id, waiter));
     return removed instanceof EtcdError ? refusal(removed, name) : NO_CONTENT;
   }
   const urls = peerUrlsOf(request);
   if (!Array.isArray(urls)) return urls;
-  const updated = await changed((waiter) => member.cluster.update(id, urls, waiter));
+  const updated = await changed(request, (waiter) => member.cluster.update(id, urls, waiter));
   return updated instanceof EtcdError ? refusal(updated, name) : NO_CONTENT;
 }
 
@@ -76,9 +76,10 @@ function read(member: Member, name: string): HttpResponse {
 }
 
 function changed(
+  call: HttpRequest,
   ask: (waiter: Waiter<MembershipChange>) => void,
 ): Promise<MembershipChange | EtcdError> {
-  return new Promise((resolve) => ask({ done: resolve, refused: resolve }));
+  return new Promise((resolve) => ask({ call, done: resolve, refused: resolve }));
 }
 
 function peerUrlsOf({ headers, body }: HttpRequest): string[] | HttpResponse {

@@ -20,6 +20,8 @@ export interface HttpRequest {
    * has) before the response is complete. A half-close counts as a disconnect.
    */
   onGone(run: () => void): void;
+  /** Whether the client has left. Unlike `onGone`, it lets a half-closed one be answered. */
+  readonly hasLeft?: () => boolean;
 }
 
 /** The body of a streamed response, or a WebSocket. Writing after its end does nothing. */

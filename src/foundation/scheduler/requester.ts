@@ -1,8 +1,9 @@
 /** Whose work is scheduled, and of which kind it is. */
 import { type CallMeter, type CallTrace, identityOfPeer, type PeerInfo } from "#io";
+import type { Presence } from "./presence.ts";
 
 /** The client of one request. A gRPC call is its own `Requester`. */
-export interface Requester {
+export interface Requester extends Presence {
   /** The authenticated user, else the certificate's name, else the host. */
   readonly identity: string;
   /** The address, with its port, tells the connections of one identity apart. */

@@ -96,6 +96,7 @@ export class HttpExchange implements Exchange {
       body,
       peer: this.#options.peer,
       isWebSocket: false,
+      hasLeft: () => this.#isReset,
       onGone: (run) => {
         if (this.#isReset) run();
         else this.#onGone = run;

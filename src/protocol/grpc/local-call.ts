@@ -14,6 +14,8 @@ export interface CallOrigin {
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
   /** The call's deadline. The handler can read it, but the caller must enforce it. */
   readonly deadlineMs: number;
+  /** Whether the client has left, if that does not cancel the call. Its write is then dropped. */
+  readonly hasLeft?: (() => boolean) | undefined;
 }
 
 /** Receives what the handler sends. Its methods run inside the handler's own calls. */
@@ -32,6 +34,7 @@ export class LocalCall implements ServerStream {
   readonly path: string;
   readonly peer: PeerInfo;
   readonly deadlineMs: number;
+  readonly hasLeft: CallOrigin["hasLeft"];
   readonly queuedBytes = 0;
   identity = "";
   isOver = false;
@@ -61,6 +64,7 @@ export class LocalCall implements ServerStream {
     this.path = target.path;
     this.peer = caller.peer;
     this.deadlineMs = caller.deadlineMs;
+    this.hasLeft = caller.hasLeft;
     this.#method = target.method;
     this.#stats = target.stats;
     this.#metadata = caller.metadata;

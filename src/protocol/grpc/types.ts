@@ -20,6 +20,8 @@ export interface ServerCall {
   readonly deadlineMs: number;
   /** The call completed, failed, was canceled, timed out or lost its connection. */
   readonly isOver: boolean;
+  /** See `CallOrigin`. */
+  readonly hasLeft?: (() => boolean) | undefined;
   /** If set, it is told of the bytes that the call sends, and of its end. */
   meter: CallMeter | undefined;
   /** Set only if the call is sampled for tracing. It is told of the call's end. */

@@ -28,12 +28,13 @@ function ask(
   api: V2Api,
   method: string,
   keyAndQuery: string,
+  hasLeft = (): boolean => false,
 ): Promise<HttpResponse> {
   const target = `/v2/keys${keyAndQuery}`;
   const { pathname: path, searchParams: query } = new URL(target, "http://localhost");
   const peer = { address: "127.0.0.1:1", isTls: false };
   const request = { method, target, path, query, peer, headers: {}, body: Buffer.alloc(0) };
-  const response = api.handle({ ...request, isWebSocket: false, onGone: () => undefined });
+  const response = api.handle({ ...request, hasLeft, isWebSocket: false, onGone: () => undefined });
   return service.until(response as Promise<HttpResponse>);
 }
 
@@ -102,4 +103,13 @@ test("v2: a slow stream ends without a gap, and a large listing is sent in chunk
   await service.untilTrue(() => client.isEnded);
   assert.ok(client.chunks.length > 3);
   assert.equal(JSON.parse(client.chunks.join("")).node.nodes[0].nodes.length, 1_010);
+});
+
+test("v2: the client has left before its write is proposed → the key keeps its value", async () => {
+  const service = await Service.open();
+  const api = apiOf(service);
+  await ask(service, api, "PUT", "/k?value=new");
+  await ask(service, api, "PUT", "/k?value=old", () => true);
+  assert.equal(bodyOf(await ask(service, api, "GET", "/k")).node.value, "new");
+  api.close();
 });

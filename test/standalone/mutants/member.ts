@@ -215,7 +215,7 @@ export const MEMBER: readonly Mutant[] = [
       {
         file: "src/cluster/member/core/replication/proposals.ts",
         search: "if (proposal.isLeaders && !isLeader) {",
-        replace: "if (proposal.isLeaders && !isLeader && refusal === undefined) {",
+        replace: "if (proposal.isLeaders && !isLeader && Number.isNaN(nowMs)) {",
       },
     ],
     trial: {

@@ -17,6 +17,11 @@ import type { Upgrade } from "./websocket.ts";
 
 /** Leaves space for the largest request as JSON, which base64 makes about 4/3 as large. */
 const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
+/**
+ * A client that has left looks like one that has only half-closed, as `printf ... | nc` does. It
+ * counts as present until its request is this old.
+ */
+const HALF_CLOSED_MS_MAX = 500;
 const EMPTY = Buffer.alloc(0);
 
 export interface Http1Options {
@@ -101,6 +106,7 @@ export class Http1Server {
     const { socket, url: target = "/" } = message;
     const url = URL.parse(target, "http://localhost");
     if (url === null) return undefined;
+    const lateMs = performance.now() + HALF_CLOSED_MS_MAX;
     return {
       method: message.method ?? "GET",
       target,
@@ -110,6 +116,7 @@ export class Http1Server {
       body,
       peer: peerOf(socket),
       isWebSocket: response === undefined,
+      hasLeft: () => socket.destroyed || (socket.readableEnded && performance.now() >= lateMs),
       onGone: (run) => {
         if (response !== undefined) whenGone(socket, response, run);
       },

@@ -159,6 +159,27 @@ test("listen: several requests of one HTTP/1.1 connection, pipelined → answere
   socket.destroy();
 });
 
+test("listen: a half-closed client counts as having left only once its request has waited", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const seen: unknown[] = [];
+  const http: HttpHandler = async (request) => {
+    nowMs = 500;
+    seen.push(request.hasLeft?.());
+    socket.end();
+    while (request.hasLeft?.() === false) await yieldToLoop();
+    seen.push(request.hasLeft?.());
+    nowMs = 499;
+    seen.push(request.hasLeft?.());
+    return echo(request);
+  };
+  const { urls } = await running(t, { http });
+  const socket = connectSocket({ port: portOf(urls[0] as string), allowHalfOpen: true });
+  socket.write("GET /health HTTP/1.0\r\n\r\n");
+  await once(socket.resume(), "end");
+  assert.deepEqual(seen, [false, true, false]);
+});
+
 test("listen: a client that half-closes after its request, like `printf ... | nc`, gets a response", async (t) => {
   // Regression: /health needs a round trip to the peers, and such a client got no response.
   const answered = Promise.withResolvers<void>();

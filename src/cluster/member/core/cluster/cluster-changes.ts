@@ -13,6 +13,7 @@ import {
   isMember,
 } from "#raft";
 import type { Clock, Digests } from "#io";
+import { hasGone } from "#scheduler";
 import {
   type ConfChange,
   ConfChangeType,
@@ -126,6 +127,7 @@ export class ClusterChanges {
   /** Promotes a learner. Call it only on the leader, which alone knows the learner's progress. */
   promote(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.#promote(id, {
+      call: waiter.call,
       done: (change) => {
         this.promotions += 1;
         waiter.done(change);
@@ -172,12 +174,12 @@ export class ClusterChanges {
     if (this.#stopError !== undefined) return waiter.refused(this.#stopError);
     if (change instanceof EtcdError) return waiter.refused(change);
     if (this.#pending.size >= CHANGES_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
-    const { driver, isStrict } = this.#options;
+    const { clock, driver, isStrict } = this.#options;
     const view = this.#view();
     const refusal = isStrict ? check(view) : undefined;
     if (refusal !== undefined) return waiter.refused(refusal);
     this.#pending.set(change.id, { change, waiter, atMs: view.nowMs });
-    driver.proposeConfChange(change);
+    driver.proposeConfChange(change, () => hasGone(waiter.call, clock.monotonicMs()));
   }
 
   /** Applies a committed configuration change. Never throws for an entry's content (CL-12). */

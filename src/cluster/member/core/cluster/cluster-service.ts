@@ -178,6 +178,7 @@ export class ClusterService implements MemberCluster {
     if (refusal !== undefined) return waiter.refused(refusal);
     const wasVoter = this.voters.includes(id);
     const confirming: Waiter<MembershipChange> = {
+      call: waiter.call,
       done: (change) => {
         const confirmation = wasVoter ? this.#confirmRemoval(id) : undefined;
         if (confirmation === undefined) return waiter.done(change);

@@ -5,11 +5,14 @@ import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery } from "#mvcc";
 import type { PeerRelease } from "#peer-api";
 import type { Finding } from "#runbook";
+import type { Presence } from "#scheduler";
 import type { WatchSink, WatchStream } from "#watch";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
+  /** The client's call, if any. A change is not proposed once that client has gone. */
+  readonly call?: Presence | undefined;
   done(result: T): void;
   refused(error: EtcdError): void;
 }

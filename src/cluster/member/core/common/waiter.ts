@@ -1,10 +1,11 @@
 /** Adapters for `Waiter`, the callback pair that the hot path uses instead of promises. */
 import type { CallStage, CallTrace } from "#io";
+import type { Presence } from "#scheduler";
 import type { Waiter } from "./types.ts";
 
-/** Runs a callback-style call and settles with its result. */
-export function promised<T>(call: (waiter: Waiter<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => call({ done: resolve, refused: reject }));
+/** Runs a callback-style request and settles with its result. */
+export function promised<T>(run: (waiter: Waiter<T>) => void, call?: Presence): Promise<T> {
+  return new Promise((resolve, reject) => run({ call, done: resolve, refused: reject }));
 }
 
 /** Begins a stage of `trace`, and returns a waiter that ends it before it calls `waiter`. */

@@ -27,7 +27,7 @@ function setUp() {
     return data;
   };
   const transferLeadership = (): void => {
-    const batch = proposals.take(false, {} as EtcdError);
+    const batch = proposals.take({ isLeader: false, term: 1 }, 0);
     assert.ok(batch !== undefined);
     proposals.submitted(batch, 3);
   };

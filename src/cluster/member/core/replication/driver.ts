@@ -109,9 +109,9 @@ export class Driver {
     this.scheduler.wakeNow();
   }
 
-  /** Proposed as soon as there is a leader. The caller enforces the timeout. */
-  proposeConfChange(change: ConfChange): void {
-    this.#unlessStopped(() => this.changes.add(change));
+  /** Proposed once there is a leader, unless abandoned. The caller enforces the timeout. */
+  proposeConfChange(change: ConfChange, isAbandoned?: () => boolean): void {
+    this.#unlessStopped(() => this.changes.add(change, isAbandoned));
   }
 
   /** Drops a change whose caller has given up. */

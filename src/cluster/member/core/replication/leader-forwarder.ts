@@ -5,6 +5,7 @@
 import { EtcdError, errors } from "#errors";
 import { NONE } from "#raft";
 import type { Timers } from "#io";
+import { hasGone } from "#scheduler";
 import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../common/limits.ts";
 import type { Waiter } from "../common/types.ts";
 
@@ -42,6 +43,7 @@ export class LeaderForwarder {
     this.#open += 1;
     const deadlineMs = this.#options.nowMs() + this.#options.timeoutMs;
     const answer: Waiter<T> = {
+      call: waiter.call,
       done: (result) => {
         this.#open -= 1;
         waiter.done(result);
@@ -61,6 +63,7 @@ export class LeaderForwarder {
 
   #attempt<T>(request: LeaderRequest<T>, answer: Waiter<T>): void {
     if (this.#options.isStopped()) return answer.refused(errors.Stopped);
+    if (hasGone(answer.call, this.#options.nowMs())) return answer.refused(errors.DeadlineExceeded);
     if (request.here(answer)) return;
     const leader = this.#options.leader();
     if (leader === NONE || leader === this.#options.id) return answer.refused(errors.NoLeader);

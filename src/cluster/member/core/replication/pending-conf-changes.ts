@@ -7,6 +7,11 @@ import type { RawNode } from "#raft";
 import type { ConfChange, Entry } from "#wire";
 import { CHANGES_WAITING_MAX } from "../common/limits.ts";
 
+interface Own {
+  readonly change: ConfChange;
+  readonly isAbandoned: (() => boolean) | undefined;
+}
+
 interface Forwarded {
   readonly entries: Entry[];
   readonly atMs: number;
@@ -15,20 +20,20 @@ interface Forwarded {
 export class PendingConfChanges {
   readonly #node: RawNode;
   /** Configuration changes requested by this member's clients, which enforce their own timeouts. */
-  #own: ConfChange[] = [];
+  #own: Own[] = [];
   #forwarded: Forwarded[] = [];
 
   constructor(node: RawNode) {
     this.#node = node;
   }
 
-  add(change: ConfChange): void {
-    this.#own.push(change);
+  add(change: ConfChange, isAbandoned?: () => boolean): void {
+    this.#own.push({ change, isAbandoned });
   }
 
   /** Drops a change whose caller has given up. */
   drop(change: ConfChange): void {
-    this.#own = this.#own.filter((other) => other !== change);
+    this.#own = this.#own.filter((other) => other.change !== change);
   }
 
   /** Queues a follower's MsgProp. Over the limit it is dropped, as if lost in transit. */
@@ -56,9 +61,10 @@ export class PendingConfChanges {
   }
 
   #proposeNext(): boolean {
+    while (this.#own[0]?.isAbandoned?.() === true) this.#own.shift();
     const [own] = this.#own;
     if (own !== undefined) {
-      if (this.#node.proposeConfChange(own) === "proposalDropped") return false;
+      if (this.#node.proposeConfChange(own.change) === "proposalDropped") return false;
       this.#own.shift();
       return true;
     }

@@ -35,7 +35,7 @@ function setUp() {
     proposals.add({ data, request, waiter, atMs, isLeaders, term: 0 });
     return data;
   };
-  const take = (isLeader = true) => proposals.take(isLeader, errors.NotPrimaryLessor);
+  const take = (isLeader = true) => proposals.take({ isLeader, term: 1 }, 0);
   return { proposals, answers, add, take };
 }
 

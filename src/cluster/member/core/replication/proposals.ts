@@ -9,7 +9,7 @@
 import type { ApplyResponse } from "#apply";
 import { IdTable, withinBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
-import type { Requester } from "#scheduler";
+import { hasGone, type Requester } from "#scheduler";
 import {
   type RaftRequest,
   type RaftRequestHeader,
@@ -24,6 +24,7 @@ import {
 } from "../common/limits.ts";
 import type { Waiter } from "../common/types.ts";
 import { costOf, ProposalQueue, type Queued, type Capacity } from "./proposal-queue.ts";
+import type { RaftStatus } from "./raft-status.ts";
 
 const UNLIMITED: Capacity = {
   capacity: Number.POSITIVE_INFINITY,
@@ -148,8 +149,15 @@ export class Proposals {
     return true;
   }
 
-  /** The next batch, or undefined if there is none. If Raft drops it, call `requeue`. */
-  take(isLeader: boolean, refusal: EtcdError, window = UNLIMITED): ProposalBatch | undefined {
+  /**
+   * The next batch, or undefined if there is none. If Raft drops it, call `requeue`. Proposals
+   * whose callers have gone are refused, since those may have written newer values elsewhere.
+   */
+  take(
+    { isLeader }: Pick<RaftStatus, "isLeader" | "term">,
+    nowMs: number,
+    window = UNLIMITED,
+  ): ProposalBatch | undefined {
     const capacity =
       this.#submitted < SUBMITTED_MAX
         ? window
@@ -164,7 +172,10 @@ export class Proposals {
       } else if (proposal.waiter === undefined) {
         continue;
       } else if (proposal.isLeaders && !isLeader) {
-        this.refuse(proposal, refusal);
+        this.refuse(proposal, errors.NotPrimaryLessor);
+        continue;
+      } else if (hasCallerGone(proposal, nowMs)) {
+        this.refuse(proposal, errors.DeadlineExceeded);
         continue;
       } else {
         own.push(proposal);
@@ -260,6 +271,10 @@ export class Proposals {
   #close({ request, term }: Proposal): void {
     if (this.#open.delete(request.header.sequence) && term !== 0) this.#submitted -= 1;
   }
+}
+
+function hasCallerGone({ requester, waiter }: Proposal, nowMs: number): boolean {
+  return hasGone(requester ?? waiter?.call, nowMs);
 }
 
 /** Whether `data` is what was proposed, with or without the leader's digest appended. */

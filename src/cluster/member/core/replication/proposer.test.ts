@@ -71,7 +71,7 @@ test("Proposer: queues an entry with a new request ID and wakes the driver", () 
   propose();
   assert.equal(world.wakes, 2);
   assert.deepEqual(answers, []);
-  const batch = proposals.take(true, errors.NotPrimaryLessor);
+  const batch = proposals.take({ isLeader: true, term: 1 }, 0);
   const ids = batch?.data.map((data) => {
     const header = { memberPrefix: 0, sequence: 0, username: "", authRevision: 0 };
     assert.equal(readRaftRequestHeader(data, header), true);
@@ -143,7 +143,7 @@ test("Proposer: writes the caller's identity into the header, anonymous by defau
   const { proposals, proposer, propose, waiter } = setUp();
   proposer.propose(REVOKE, waiter, { username: "alice", authRevision: 7 });
   propose();
-  const headers = proposals.take(true, errors.NotLeader)?.data.map((data) => {
+  const headers = proposals.take({ isLeader: true, term: 1 }, 0)?.data.map((data) => {
     const { username, authRevision } = decodeRaftRequest(data).header;
     return [username, authRevision];
   });
@@ -167,7 +167,7 @@ test("Proposer: a member-scoped alarm entry is marked isOptional", () => {
   const isOptional = (change: object): boolean => {
     const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.CORRUPT };
     propose({ kind: "alarm", alarm: { ...alarm, isScoped: true, ...change } });
-    const data = proposals.take(true, errors.NotPrimaryLessor)?.data[0] ?? assert.fail("no entry");
+    const data = proposals.take({ isLeader: true, term: 1 }, 0)?.data[0] ?? assert.fail("no entry");
     const { operation } = decodeRaftRequest(data);
     return operation.kind === "alarm" && operation.alarm.isOptional === true;
   };
@@ -184,7 +184,7 @@ test("Proposer: a full queue refuses the heaviest client, and the member's own p
   proposeAs("modest");
   propose();
   assert.deepEqual(answers, ["flood: TooManyRequests", "flood: TooManyRequests"]);
-  const batch = proposals.take(true, errors.NotPrimaryLessor);
+  const batch = proposals.take({ isLeader: true, term: 1 }, 0);
   const order = batch?.own.map(({ requester }) => requester?.identity) ?? [];
   assert.equal(order[0], undefined);
   assert.ok(order.slice(0, 40).includes("modest"), "after one quantum of the flood");
@@ -192,7 +192,7 @@ test("Proposer: a full queue refuses the heaviest client, and the member's own p
 
 test("Proposer: a flood that Raft would take whole still loses to a modest client at the limit", () => {
   const { time, proposals, answers, proposeAs } = setUp();
-  const take = () => proposals.take(true, errors.NotPrimaryLessor);
+  const take = () => proposals.take({ isLeader: true, term: 1 }, 0);
   proposeAs("flood", PROPOSALS_MAX);
   for (let batch = take(); batch !== undefined; batch = take()) proposals.submitted(batch, 1);
   proposeAs("modest");

@@ -11,7 +11,6 @@
  */
 import { deletesMany } from "#apply";
 import { assert, toError, withinBudget } from "#base";
-import { errors } from "#errors";
 import { type Clock, type LogProgress, sleep, type Timers } from "#io";
 import type { Receipt } from "#peer-api";
 import { type Evidence, isStorageMessage, NONE, type Ready, TRANSFER_CONTEXT } from "#raft";
@@ -238,13 +237,14 @@ export class ReadyLoop {
 
   #propose(): void {
     const { node, proposals, window, status } = this.#driver;
-    const batch = proposals.take(status.isLeader, errors.NotPrimaryLessor, window);
+    const nowMs = this.#options.clock.monotonicMs();
+    const batch = proposals.take(status, nowMs, window);
     if (batch === undefined) return;
     const { term } = status;
     if (status.isLeader) this.#options.outbox.addDigest(batch.data);
     if (node.proposeBatch(batch.data) !== "ok") return proposals.requeue(batch);
     proposals.submitted(batch, term);
-    this.#track(batch);
+    this.#track(batch, nowMs);
     // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
     // the same time, so that their election timers are blocked too.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
@@ -252,10 +252,9 @@ export class ReadyLoop {
   }
 
   /** Ends the wait of a batch, and counts it in the window until it is applied or its term ends. */
-  #track({ own, cost }: ProposalBatch): void {
+  #track({ own, cost }: ProposalBatch, nowMs: number): void {
     const { proposals, window, status } = this.#driver;
     const { term, lastIndex } = status;
-    const nowMs = this.#options.clock.monotonicMs();
     for (const { requester, atMs } of own) {
       requester?.meter?.waited(nowMs - atMs);
       requester?.trace?.enter("raft");

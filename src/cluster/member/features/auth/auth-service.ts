@@ -7,7 +7,7 @@ import { ANONYMOUS, type Authorizer, type AuthReader, type Caller } from "#auth"
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Digests, Entropy, Logger, TokenRejection } from "#io";
-import type { Requester } from "#scheduler";
+import type { Presence, Requester } from "#scheduler";
 import type { AuthRequest } from "#wire";
 import type { AuthSettings } from "../../core/common/settings.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
@@ -50,7 +50,7 @@ export interface MemberAuth {
   ): Promise<Caller>;
   hashPassword(password: string): Promise<Buffer>;
   /** Replicates a change to users, roles or auth settings. Fails if a member lacks auth support. */
-  change(request: AuthRequest, caller: Caller): Promise<void>;
+  change(request: AuthRequest, caller: Caller, call?: Presence): Promise<void>;
   /** Calls `listener` when a permission may have been lost. Returns a function to unsubscribe. */
   onChange(listener: () => void): () => void;
 }
@@ -234,9 +234,9 @@ export class AuthService implements MemberAuth {
 
   /* Changes */
 
-  async change(request: AuthRequest, caller: Caller): Promise<void> {
+  async change(request: AuthRequest, caller: Caller, call?: Presence): Promise<void> {
     this.#requireSupport();
-    await this.#propose(request, caller);
+    await this.#propose(request, caller, undefined, call);
   }
 
   /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
@@ -254,9 +254,15 @@ export class AuthService implements MemberAuth {
   }
 
   /** Proposes an auth request, and resolves to the index of its log entry. */
-  async #propose(auth: AuthRequest, caller: Caller, requester?: Requester): Promise<number> {
-    const response = await promised<ApplyResponse>((waiter) =>
-      this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller, requester),
+  async #propose(
+    auth: AuthRequest,
+    caller: Caller,
+    requester?: Requester,
+    call?: Presence,
+  ): Promise<number> {
+    const response = await promised<ApplyResponse>(
+      (waiter) => this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller, requester),
+      call,
     );
     if (response.kind !== "auth") throw errors.Stopped;
     return response.index;

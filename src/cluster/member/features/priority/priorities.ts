@@ -9,6 +9,7 @@ import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
 import type { Logger } from "#io";
+import type { Presence } from "#scheduler";
 import { revisionOfRecord } from "#wire";
 import type { Negotiation } from "../../core/cluster/negotiation.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
@@ -56,13 +57,13 @@ export interface MemberPriorities {
   of(id: bigint): number;
   list(): MemberPriority[];
   /** Overrides a member's flag, or with undefined returns to it. Also does what `release` does. */
-  set(id: bigint, priority: number | undefined): Promise<void>;
+  set(id: bigint, priority: number | undefined, call?: Presence): Promise<void>;
   /** An operator chose the current leader, so priorities do not move it. */
   readonly isHeld: boolean;
   /** Holds the current leader for the rest of its term, in the background. Logs a failure. */
   hold(): void;
   /** Ends a hold, and the backoff from members that failed as leaders. */
-  release(): Promise<void>;
+  release(call?: Presence): Promise<void>;
 }
 
 export interface PrioritiesOptions {
@@ -129,12 +130,15 @@ export class Priorities implements MemberPriorities {
     return this.record.heldTerm === this.#options.raft.term;
   }
 
-  async set(id: bigint, priority: number | undefined): Promise<void> {
+  async set(id: bigint, priority: number | undefined, call?: Presence): Promise<void> {
     if (priority !== undefined && priority > PRIORITY_MAX) throw OUT_OF_RANGE;
     const member = this.#member(id);
     if (priority !== undefined) this.#requireSupport(member);
     else if (this.record === EMPTY_RECORD) return;
-    await this.#update((record) => withOverride(record, named(member), priority, this.#memberIds));
+    await this.#update(
+      (record) => withOverride(record, named(member), priority, this.#memberIds),
+      call,
+    );
     const fields = { "member-id": formatId(id), priority: this.of(id) };
     this.#options.logger.info("changed a member's leader priority", fields);
   }
@@ -174,9 +178,9 @@ export class Priorities implements MemberPriorities {
     );
   }
 
-  async release(): Promise<void> {
+  async release(call?: Presence): Promise<void> {
     if (this.record === EMPTY_RECORD) return;
-    await this.#update((record) => ({ ...record, heldTerm: undefined }));
+    await this.#update((record) => ({ ...record, heldTerm: undefined }), call);
   }
 
   /**
@@ -221,7 +225,10 @@ export class Priorities implements MemberPriorities {
   }
 
   /** Replicates `change` of the record, unless it returns undefined. Rejects with an EtcdError. */
-  async #update(change: (record: PriorityRecord) => PriorityRecord | undefined): Promise<void> {
+  async #update(
+    change: (record: PriorityRecord) => PriorityRecord | undefined,
+    call?: Presence,
+  ): Promise<void> {
     const { id, state, proposer } = this.#options;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const changed = change(this.record);
@@ -231,7 +238,7 @@ export class Priorities implements MemberPriorities {
       const { name, clientUrls } = this.#member(id);
       const attributes = { name, clientUrls: [...clientUrls] };
       const entry = { kind: "memberAttributesSet", memberId: id, attributes, priorities } as const;
-      await promised((waiter) => proposer.propose(entry, waiter));
+      await promised((waiter) => proposer.propose(entry, waiter), call);
       if (state.current.machine.stored.priorities.text === priorities) return;
     }
     throw errors.TooManyRequests;

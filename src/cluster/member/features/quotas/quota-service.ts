@@ -18,6 +18,7 @@ import {
   quotaNotFound,
   type Usage,
 } from "#quotas";
+import type { Presence } from "#scheduler";
 import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
 import type { Negotiation } from "../../core/cluster/negotiation.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
@@ -42,9 +43,9 @@ export interface MemberQuotas {
   /** As applied on this member: prefixes in order, then users in order. */
   list(): QuotaStatus[];
   /** Creates or replaces a quota. Fails if a member lacks support for quotas. */
-  set(spec: QuotaSpec, caller: Caller): Promise<void>;
+  set(spec: QuotaSpec, caller: Caller, call?: Presence): Promise<void>;
   /** Deletes the quota of the prefix or user in `spec`. Call `Member.readIndex` first. */
-  delete(spec: QuotaSpec, caller: Caller): Promise<void>;
+  delete(spec: QuotaSpec, caller: Caller, call?: Presence): Promise<void>;
   /** Whether any user has a request rate quota. */
   readonly limitsUsers: boolean;
   /** Counts one request of `user`. Returns the error that refuses it, if any. */
@@ -101,17 +102,17 @@ export class QuotaService implements MemberQuotas {
 
   /* Changes */
 
-  async set(spec: QuotaSpec, caller: Caller): Promise<void> {
+  async set(spec: QuotaSpec, caller: Caller, call?: Presence): Promise<void> {
     const refusal = checkQuota(spec) ?? this.#checkMembers();
     if (refusal !== undefined) throw refusal;
-    await this.#propose("set", spec, caller);
+    await this.#propose("set", spec, caller, call);
   }
 
-  async delete({ prefix, user }: QuotaSpec, caller: Caller): Promise<void> {
+  async delete({ prefix, user }: QuotaSpec, caller: Caller, call?: Presence): Promise<void> {
     const spec = { ...EMPTY_QUOTA, prefix, user };
     // Without any quota, the cluster may have members that cannot apply the entry.
     if (!this.#table.has(spec)) throw quotaNotFound(spec);
-    await this.#propose("delete", spec, caller);
+    await this.#propose("delete", spec, caller, call);
   }
 
   #checkMembers(): EtcdError | undefined {
@@ -127,9 +128,17 @@ export class QuotaService implements MemberQuotas {
     return new EtcdError("QuotasNotSupported", Code.FAILED_PRECONDITION, message);
   }
 
-  #propose(action: QuotaAction, quota: QuotaSpec, caller: Caller): Promise<ApplyResponse> {
+  #propose(
+    action: QuotaAction,
+    quota: QuotaSpec,
+    caller: Caller,
+    call?: Presence,
+  ): Promise<ApplyResponse> {
     const { proposer } = this.#options;
-    return promised((waiter) => proposer.propose({ kind: "quota", action, quota }, waiter, caller));
+    return promised(
+      (waiter) => proposer.propose({ kind: "quota", action, quota }, waiter, caller),
+      call,
+    );
   }
 
   /** On the leader, proposes the steps of an unfinished initial count, one after the other. */
