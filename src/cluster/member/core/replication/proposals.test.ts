@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "#errors";
-import { internalRequester } from "#scheduler";
+import { internalRequester, type Requester } from "#scheduler";
 import { marshalRaftRequest, type RaftRequest } from "#wire";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../common/limits.ts";
 import { type ProposalBatch, Proposals } from "./proposals.ts";
 
 const PREFIX = 7;
+const CLIENT: Requester = { identity: "client", peer: { address: "client:1" } };
 const FOLLOWER = internalRequester("member 2");
 
 function requestOf(sequence: number, memberPrefix = PREFIX): RaftRequest {
@@ -22,7 +23,7 @@ function setUp() {
   const add = (
     sequence: number,
     atMs = 0,
-    options: { isLeaders?: boolean; bytes?: number } = {},
+    options: { isLeaders?: boolean; bytes?: number; requester?: Requester } = {},
   ) => {
     const request = requestOf(sequence);
     const data =
@@ -32,7 +33,15 @@ function setUp() {
       refused: (error: EtcdError) => void answers.push(`${sequence}: ${error.id}`),
     };
     const isLeaders = options.isLeaders ?? false;
-    proposals.add({ data, request, waiter, atMs, isLeaders, term: 0 });
+    proposals.add({
+      data,
+      request,
+      waiter,
+      atMs,
+      isLeaders,
+      term: 0,
+      requester: options.requester,
+    });
     return data;
   };
   const take = (isLeader = true) => proposals.take({ isLeader, term: 1 }, 0);
@@ -42,16 +51,16 @@ function setUp() {
 const sequences = (batch: ProposalBatch | undefined) =>
   batch?.own.map(({ request }) => request.header.sequence);
 
-test("Proposals: a batch keeps arrival order, with local proposals before forwarded ones", () => {
+test("Proposals: a batch keeps arrival order, so a local write does not overtake a forwarded one", () => {
   const { proposals, add, take } = setUp();
   assert.equal(take(), undefined);
   proposals.addForwarded(Buffer.from("f"), 0, FOLLOWER);
-  add(1);
-  add(2);
+  add(1, 0, { requester: CLIENT });
+  add(2, 0, { requester: CLIENT });
   const batch = take();
   assert.deepEqual(sequences(batch), [1, 2]);
   assert.equal(batch?.data.length, 3);
-  assert.equal(String(batch?.data[2]), "f");
+  assert.equal(String(batch?.data[0]), "f");
   assert.equal(proposals.isWaiting, false);
   assert.equal(proposals.size, 2, "open until they are applied");
 });
@@ -66,7 +75,7 @@ test("Proposals: a requeued batch is proposed before later proposals", () => {
   proposals.requeue(batch);
   const again = take();
   assert.deepEqual(sequences(again), [1, 2]);
-  assert.deepEqual(again?.data.slice(2).map(String), ["f", "g"]);
+  assert.deepEqual([again?.data[1], again?.data[3]].map(String), ["f", "g"]);
 });
 
 test("Proposals: a batch is limited in entries and bytes, and the rest goes into the next", () => {

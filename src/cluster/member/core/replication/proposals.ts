@@ -49,11 +49,15 @@ interface Forwarded extends Queued {
   readonly atMs: number;
 }
 
-/** What goes into one MsgProp: own proposals first, then those that followers forwarded. */
+/**
+ * What goes into one MsgProp, in the order of the queue. The leader cannot see that the caller of a
+ * forwarded write has given up, so that caller's next write should not overtake it.
+ */
 export interface ProposalBatch {
   readonly data: Buffer[];
+  readonly all: readonly (Proposal | Forwarded)[];
   readonly own: readonly Proposal[];
-  readonly forwarded: readonly Forwarded[];
+  readonly hasForwarded: boolean;
   /** What the batch counts in the proposal window. */
   readonly cost: number;
 }
@@ -163,12 +167,11 @@ export class Proposals {
         ? window
         : { capacity: 0, capacityForLight: window.capacityForLight };
     const own: Proposal[] = [];
-    const forwarded: Forwarded[] = [];
+    const all: (Proposal | Forwarded)[] = [];
     let cost = 0;
     for (const proposal of this.#queue.take(capacity)) {
       if (proposal.request === undefined) {
         this.#forwardedBytes -= proposal.data.length;
-        forwarded.push(proposal);
       } else if (proposal.waiter === undefined) {
         continue;
       } else if (proposal.isLeaders && !isLeader) {
@@ -180,12 +183,12 @@ export class Proposals {
       } else {
         own.push(proposal);
       }
+      all.push(proposal);
       cost += costOf(proposal);
     }
     if (cost === 0) return undefined;
-    const data = own.map((proposal) => proposal.data);
-    for (const proposal of forwarded) data.push(proposal.data);
-    return { data, own, forwarded, cost };
+    const data = all.map((proposal) => proposal.data);
+    return { data, all, own, hasForwarded: own.length < all.length, cost };
   }
 
   /** The batch was submitted to Raft in `term`. */
@@ -195,8 +198,10 @@ export class Proposals {
   }
 
   requeue(batch: ProposalBatch): void {
-    this.#queue.unshift([...batch.own, ...batch.forwarded]);
-    for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;
+    this.#queue.unshift(batch.all);
+    for (const { data, request } of batch.all) {
+      if (request === undefined) this.#forwardedBytes += data.length;
+    }
   }
 
   /** Removes and returns the unanswered local proposal whose entry is `data`; undefined if none. */

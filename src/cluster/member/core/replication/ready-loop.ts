@@ -248,7 +248,7 @@ export class ReadyLoop {
     // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
     // the same time, so that their election timers are blocked too.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
-    if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();
+    if (isLong || batch.hasForwarded) this.#commits.awaitNewest();
   }
 
   /** Ends the wait of a batch, and counts it in the window until it is applied or its term ends. */
