@@ -31,6 +31,7 @@ async function setUp(t: TestContext, breakAt = 0) {
     server.close();
     server.closeAllConnections();
   });
+  const abandoned = new Set<string>();
   const context = {
     http,
     dialTimeoutMs: 10_000,
@@ -39,7 +40,7 @@ async function setUp(t: TestContext, breakAt = 0) {
     holdfastVersion: "1",
     processId: "1",
     peerUrls: [],
-    handler: { id: 1n, clusterId: 2n },
+    handler: { id: 1n, clusterId: 2n, isAbandoned: (data: Buffer) => abandoned.has(String(data)) },
     logger: fakeLogger(),
   };
   let settle = (): void => undefined;
@@ -60,7 +61,7 @@ async function setUp(t: TestContext, breakAt = 0) {
   });
   t.after(() => pipeline.stop());
   const settled = () => new Promise<void>((resolve) => (settle = resolve));
-  return { pipeline, taken, settled, connections: () => connections };
+  return { pipeline, taken, abandoned, settled, connections: () => connections };
 }
 
 function proposalOf(put: string) {
@@ -91,4 +92,14 @@ test("Pipeline: acknowledgements pile up → only the newest waits, and a propos
   assert.ok(pipeline.send(proposalOf("a=1")));
   while (taken.length < 3) await settled();
   assert.deepEqual(taken.sort(), ["1", "200", "a=1"]);
+});
+
+test("Pipeline: callers leave while their proposals wait → only the other entries are sent", async (t) => {
+  const { pipeline, taken, abandoned, settled } = await setUp(t);
+  const mixed = proposalOf("a=3");
+  mixed.entries.push(...proposalOf("a=4").entries);
+  for (const message of [proposalOf("a=1"), proposalOf("a=2"), mixed]) pipeline.send(message);
+  abandoned.add("a=2").add("a=3");
+  while (taken.length < 2) await settled();
+  assert.deepEqual(taken, ["a=1", "a=4"]);
 });

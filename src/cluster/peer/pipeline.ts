@@ -8,7 +8,14 @@
 import { assert, type Counter } from "#base";
 import { formatId } from "#datadir";
 import { readAll, statusText } from "#io";
-import { encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
+import {
+  decodeRaftMessage,
+  EntryType,
+  encodeRaftMessage,
+  marshal,
+  type Message,
+  MessageType,
+} from "#wire";
 import { type Context, type Identity, reasonOf, requestHeaders } from "./context.ts";
 import {
   FORWARDED_BYTES_MAX,
@@ -34,6 +41,7 @@ type PipelineContext = Identity &
 
 interface Queued {
   readonly bytes: Buffer;
+  readonly isProposal: boolean;
   /** The type of a response that a later one of its type makes needless. */
   readonly supersededBy: number | undefined;
 }
@@ -61,7 +69,8 @@ export class Pipeline {
     const { type, reject } = message;
     const isCumulative =
       type === MessageType.HEARTBEAT_RESP || (type === MessageType.APP_RESP && !reject);
-    const queued = { bytes, supersededBy: isCumulative ? type : undefined };
+    const isProposal = type === MessageType.PROP;
+    const queued = { bytes, isProposal, supersededBy: isCumulative ? type : undefined };
     // A POST is costly. Otherwise responses would crowd out proposals, which are never resent.
     const at = isCumulative ? this.#queue.findIndex((one) => one.supersededBy === type) : -1;
     if (at < 0) this.#queue.push(queued);
@@ -85,14 +94,28 @@ export class Pipeline {
   async #work(): Promise<void> {
     this.#busy += 1;
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-      const posting = this.#post(next.bytes);
-      this.#addWorkers();
-      this.#isAnswering = await posting;
+      const body = next.isProposal ? this.#withoutAbandoned(next.bytes) : next.bytes;
+      if (body !== undefined) {
+        const posting = this.#post(body);
+        this.#addWorkers();
+        this.#isAnswering = await posting;
+      }
       this.#bytes -= Math.min(this.#bytes, next.bytes.length);
     }
     this.#busy -= 1;
     if (this.#busy === 0) this.#isAnswering = false;
     assert(this.#busy > 0 || this.#bytes === 0, "an idle pipeline must count no bytes");
+  }
+
+  /** A proposal can wait here for many dial timeouts. Undefined if nothing of it is left. */
+  #withoutAbandoned(bytes: Buffer): Buffer | undefined {
+    const { handler } = this.#context;
+    const message = decodeRaftMessage(bytes);
+    const entries = message.entries.filter(
+      ({ type, data }) => type !== EntryType.NORMAL || handler.isAbandoned?.(data) !== true,
+    );
+    if (entries.length === message.entries.length) return bytes;
+    return entries.length === 0 ? undefined : marshal(encodeRaftMessage, { ...message, entries });
   }
 
   /** Resolves to whether the peer took the message. */

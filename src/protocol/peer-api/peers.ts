@@ -245,6 +245,8 @@ export interface PeerHandler {
   report(): PeerReport;
   /** Takes over the message and its buffers. */
   receive(message: Message): Receipt;
+  /** Whether nobody awaits this proposed entry any more, so that it should not be sent. */
+  isAbandoned?(data: Buffer): boolean;
   /** Resolves once the file is stored and passed to Raft. Rejects if the snapshot is refused. */
   receiveSnapshot(arrival: SnapshotArrival): Promise<void>;
   /** Bytes already received of an interrupted snapshot, from which the sender may resume. */

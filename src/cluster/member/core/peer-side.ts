@@ -108,6 +108,10 @@ export class PeerSide implements PeerHandler {
     return this.#loop.receive(message);
   }
 
+  isAbandoned(data: Buffer): boolean {
+    return this.#core.driver.proposals.isAbandoned(data, this.#core.clock.monotonicMs());
+  }
+
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
     if (!this.#core.repair.filter.takes(arrival.message)) {
       return Promise.reject(new Error("the snapshot belongs to another incarnation"));

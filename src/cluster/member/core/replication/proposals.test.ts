@@ -187,3 +187,18 @@ test("Proposals: refuseAll answers each proposal once and leaves none", () => {
   assert.equal(proposals.size, 0);
   assert.equal(proposals.isWaiting, false);
 });
+
+test("Proposals: an entry is abandoned once its caller has gone or has been answered, unless it is another member's", () => {
+  const { proposals, add, take } = setUp();
+  const entries = [
+    add(1, 0, { requester: { ...CLIENT, deadlineMs: 100 } }),
+    add(2),
+    marshalRaftRequest(requestOf(3, PREFIX + 1)),
+  ];
+  proposals.submitted(take() as ProposalBatch, 4);
+  const abandonedAt = (nowMs: number) => entries.map((data) => proposals.isAbandoned(data, nowMs));
+  assert.deepEqual(abandonedAt(99), [false, false, false]);
+  assert.deepEqual(abandonedAt(100), [true, false, false]);
+  proposals.expire(0, () => errors.Timeout);
+  assert.deepEqual(abandonedAt(100), [true, true, false]);
+});

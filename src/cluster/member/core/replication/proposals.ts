@@ -206,8 +206,7 @@ export class Proposals {
 
   /** Removes and returns the unanswered local proposal whose entry is `data`; undefined if none. */
   claim(data: Buffer): Proposal | undefined {
-    if (this.#open.size === 0 || !readRaftRequestHeader(data, this.#header)) return undefined;
-    if (this.#header.memberPrefix !== this.#memberPrefix) return undefined;
+    if (this.#open.size === 0 || !this.#readOwnHeader(data)) return undefined;
     const proposal = this.#open.get(this.#header.sequence);
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
@@ -215,6 +214,19 @@ export class Proposals {
     this.claimed += 1;
     this.#close(proposal);
     return proposal;
+  }
+
+  /** Whether `data` is a local proposal that has been answered, or whose caller has gone. */
+  isAbandoned(data: Buffer, nowMs: number): boolean {
+    if (!this.#readOwnHeader(data)) return false;
+    const proposal = this.#open.get(this.#header.sequence);
+    return proposal === undefined || hasCallerGone(proposal, nowMs);
+  }
+
+  /** Fills `#header`. Returns whether the request ID can be one of this member's. */
+  #readOwnHeader(data: Buffer): boolean {
+    const header = this.#header;
+    return readRaftRequestHeader(data, header) && header.memberPrefix === this.#memberPrefix;
   }
 
   /**
