@@ -257,7 +257,7 @@ export class Peer {
     this.packetLoss.sample(this.#message?.isRetransmitting === true);
     for (const writer of [this.#msgapp, this.#message]) {
       if (writer?.isUndelivered !== true) continue;
-      // Proposals are never sent twice, so those on the stream keep their chance to arrive.
+      // Raft does not resend proposals, so those on the stream keep their chance to arrive.
       writer.end();
       timers.after(writeTimeoutMs, () => writer.close());
       this.#detach(writer, "the peer's host acknowledges no data");

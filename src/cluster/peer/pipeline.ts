@@ -69,9 +69,9 @@ export class Pipeline {
     const { type, reject } = message;
     const isCumulative =
       type === MessageType.HEARTBEAT_RESP || (type === MessageType.APP_RESP && !reject);
-    const isProposal = type === MessageType.PROP;
+    const isProposal = type === MessageType.PROP || type === MessageType.BOUND_PROP;
     const queued = { bytes, isProposal, supersededBy: isCumulative ? type : undefined };
-    // A POST is costly. Otherwise responses would crowd out proposals, which are never resent.
+    // A POST is costly. Otherwise responses would crowd out proposals, which Raft does not resend.
     const at = isCumulative ? this.#queue.findIndex((one) => one.supersededBy === type) : -1;
     if (at < 0) this.#queue.push(queued);
     else this.#bytes -= (this.#queue.splice(at, 1, queued)[0] as Queued).bytes.length;

@@ -500,6 +500,7 @@ export class Raft {
   #stepFollower(message: Message): StepResult {
     switch (message.type) {
       case MessageType.PROP:
+      case MessageType.BOUND_PROP:
         if (this.#options.disableProposalForwarding === true) return "proposalDropped";
         return this.#forward(message);
       case MessageType.READ_INDEX:
@@ -1148,8 +1149,9 @@ export class Raft {
         this.messagesAfterAppend.push(message);
         return;
       case MessageType.PROP:
+      case MessageType.BOUND_PROP:
       case MessageType.READ_INDEX:
-        // Forwarded requests carry no term, because they are valid in any.
+        // Forwarded requests carry no term: unless bound, they are valid in any.
         this.messages.push(message);
         return;
       default:

@@ -107,14 +107,14 @@ export class RawNode {
     return this.proposeBatch([data]);
   }
 
-  /** Proposes several entries, in order: all are taken or none. */
-  proposeBatch(data: readonly Buffer[]): StepResult {
+  /** Proposes entries in order: all are taken or none. `isBound`: for this term only. */
+  proposeBatch(data: readonly Buffer[], isBound = false): StepResult {
     const entries = new Array<Entry>(data.length);
     for (let at = 0; at < data.length; at += 1) {
       const bytes = data[at] as Buffer;
       entries[at] = { type: EntryType.NORMAL, term: 0, index: 0, data: bytes };
     }
-    return this.proposeEntries(entries);
+    return this.proposeEntries(entries, isBound);
   }
 
   proposeConfChange(change: ConfChange): StepResult {
@@ -128,11 +128,16 @@ export class RawNode {
   }
 
   /** Proposes with this node as sender, since a leader rejects messages that bear its own ID. */
-  proposeEntries(entries: Entry[]): StepResult {
+  proposeEntries(entries: Entry[], isBound = false): StepResult {
     const message = emptyRaftMessage();
     message.type = MessageType.PROP;
     message.from = this.raft.id;
     message.entries = entries;
+    // A leader appends at once, which needs no binding.
+    if (isBound && this.raft.role === "follower") {
+      message.type = MessageType.BOUND_PROP;
+      message.logTerm = this.raft.term;
+    }
     return this.raft.step(message);
   }
 

@@ -324,6 +324,11 @@ export const MessageType = {
   /** Holdfast only: exchanges restart counters (peer-note.ts). Has term 0, so etcd ignores it. */
   HELLO: 2002,
   HELLO_RESP: 2003,
+  /**
+   * Holdfast only: a proposal that may enter the log only in the term `logTerm`. It has a type of
+   * its own, and term 0, so that a member that would ignore the binding ignores the whole message.
+   */
+  BOUND_PROP: 2004,
 } as const;
 
 /** raftpb.Message as sent between members. Omits `responses` (14), which is never sent. */
@@ -351,6 +356,8 @@ export interface Message {
   incarnation: string | undefined;
   /** As JSON, which writes the sender holds (integrity/fork-filter.ts). */
   history: string | undefined;
+  /** The sender, which leads in `term`, understands BOUND_PROP. */
+  takesBound: true | undefined;
 }
 
 /** mvccpb.Event; `kv` of a DELETE holds only key and modRevision. */

@@ -257,6 +257,8 @@ const INCARNATION_TAG = (2005 << 3) | 2;
 const DISCONNECTED_TAG = (2006 << 3) | 2;
 /** Field 2010 of raftpb.Message, a string that etcd and Holdfast up to 0.5 skip. */
 const HISTORY_TAG = (2010 << 3) | 2;
+/** Field 2011 of raftpb.Message, a bool that etcd and Holdfast up to 0.6 skip. */
+const TAKES_BOUND_TAG = 2011 << 3;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -278,6 +280,7 @@ export function emptyRaftMessage(): Message {
     disconnected: undefined,
     incarnation: undefined,
     history: undefined,
+    takesBound: undefined,
   };
 }
 
@@ -328,6 +331,10 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   if (message.history !== undefined) {
     writer.uint(HISTORY_TAG);
     writer.utf8(message.history);
+  }
+  if (message.takesBound !== undefined) {
+    writer.uint(TAKES_BOUND_TAG);
+    writer.bool(true);
   }
   if (message.disconnected !== undefined) {
     writer.uint(DISCONNECTED_TAG);
@@ -411,6 +418,9 @@ function readAddedField(reader: ByteReader, tag: number, message: Message): void
       return;
     case HISTORY_TAG:
       message.history = reader.utf8();
+      return;
+    case TAKES_BOUND_TAG:
+      message.takesBound = reader.bool() || undefined;
       return;
     case DISCONNECTED_TAG: {
       const ids: bigint[] = [];

@@ -3,7 +3,15 @@ import { type AppliedPoint, CLUSTER_LINEAGE_HEAD, type Table } from "#backend";
 import { MemoryBackend, type MemoryBackendOptions } from "#fakes/memory-backend";
 import { crc32c } from "#base";
 import type { NetworkEvent } from "#fakes";
-import { type Entry, keyValueKey, type Message, MessageType } from "#wire";
+import {
+  ENTRY_DIGEST_BYTES,
+  type Entry,
+  EntryType,
+  keyValueKey,
+  type Message,
+  MessageType,
+  readRaftRequestHeader,
+} from "#wire";
 import type { HistoryEvent } from "../../support/model/history.ts";
 import { deletedPair } from "../../support/model/replay.ts";
 import { pairOf } from "./member-endpoint.ts";
@@ -49,6 +57,8 @@ export class Invariants {
   readonly excused = new Set<string>();
   /** "index/term" -> the term of the entry before it, and its content. */
   readonly #logs = new Map<string, { readonly before: number; readonly entry: Entry }>();
+  /** Request ID -> the applied entry that has it. */
+  readonly #requests = new Map<string, Entry>();
 
   /** Election safety: at most one leader per term, and one vote per member and term. */
   network({ fate, message }: NetworkEvent): void {
@@ -96,6 +106,7 @@ export class Invariants {
     if (known === undefined) {
       this.applied.set(index, { term, effects: effects.text, by });
       this.#chronicle(effects.rows);
+      this.#atMostOnce(this.#logs.get(`${index}/${term}`)?.entry);
       return;
     }
     if (known.term !== term) {
@@ -107,6 +118,20 @@ export class Invariants {
         `state machine: index ${index}: ${known.effects} at ${known.by}, ${effects.text} at ${by}`,
       );
     }
+  }
+
+  /** No replicated request is applied at two indexes, even if no client could tell. */
+  #atMostOnce(entry: Entry | undefined): void {
+    const header = { memberPrefix: 0, sequence: 0, username: "", authRevision: 0 };
+    if (entry?.type !== EntryType.NORMAL || !readRaftRequestHeader(entry.data, header)) return;
+    const id = `${header.memberPrefix}/${header.sequence}`;
+    const known = this.#requests.get(id);
+    this.#requests.set(id, entry);
+    if (known === undefined) return;
+    // An ID can recur after a clock was set back. Either entry may end with a leader's digest.
+    const length = Math.max(known.data.length, entry.data.length) - ENTRY_DIGEST_BYTES;
+    if (!known.data.subarray(0, length).equals(entry.data.subarray(0, length))) return;
+    this.breaches.push(`at most once: request ${id} is at ${known.index} and at ${entry.index}`);
   }
 
   /** Members have the same lineage mark at an index, even one that has misapplied an entry. */

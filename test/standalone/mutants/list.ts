@@ -6,6 +6,7 @@ import { HISTORIES } from "./histories.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
+import { PROPOSALS } from "./proposals.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
@@ -13,6 +14,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AUTH,
   ...CONSENSUS,
   ...MEMBER,
+  ...PROPOSALS,
   ...HISTORIES,
   ...STORE,
   ...WATCH,

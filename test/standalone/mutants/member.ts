@@ -85,7 +85,7 @@ export const MEMBER: readonly Mutant[] = [
   },
   {
     name: "proposed-again",
-    story: "A proposal forwarded to a former leader is proposed again, and may be applied twice.",
+    story: "An unbound proposal is proposed again on a timer, and may be applied twice.",
     patches: [
       {
         file: "src/cluster/member/core/replication/proposals.ts",
@@ -99,7 +99,11 @@ export const MEMBER: readonly Mutant[] = [
     }`,
       },
     ],
-    trial: { kind: "simulate", members: 3 },
+    trial: {
+      kind: "test",
+      file: "test/simulated/cluster/proposing-again.test.ts",
+      name: "knows no binding",
+    },
   },
   {
     name: "18055-two-snapshots-at-once",

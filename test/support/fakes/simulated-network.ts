@@ -266,7 +266,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.#carry(from, link, { to: message.to, urls, bytes, number });
     // Raft tolerates duplicates of everything but proposals, which real streams never duplicate.
     const isDoubled = this.#happens(link.conditions.duplicateRate);
-    if (isDoubled && message.type !== MessageType.PROP) {
+    if (isDoubled && message.type !== MessageType.PROP && message.type !== MessageType.BOUND_PROP) {
       this.counts.doubled += 1;
       this.#carry(from, link, { to: message.to, urls, bytes: Buffer.from(bytes), number });
     }

@@ -176,9 +176,9 @@ export class EntryApplier implements Applier {
     state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
     if (raft.isLeader && entry.term === raft.term) this.#becamePrimary();
-    // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
-    // the log by now, unless that leader is alive and forwards them, which can take longer than a
-    // heartbeat on distant or busy members.
+    // An empty entry starts a term. Unbound proposals sent to an earlier leader are lost if they
+    // are not in the log by now, unless that leader is alive and forwards them, which can take
+    // longer than a heartbeat on distant or busy members.
     const { electionTimeoutMs, heartbeatMs } = settings;
     const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
     timers.after(graceMs, () =>

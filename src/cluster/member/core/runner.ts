@@ -190,7 +190,7 @@ export class Runner {
     this.#core.proposer.failed += 1;
     // leader-leases.ts takes TooManyRequests to mean that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
-    // No leader received the proposal. etcd's clients take this code to mean that a retry is safe.
+    // No leader can commit it. etcd's clients take this code to mean that a retry is safe.
     if (term === 0) return errors.DeadlineExceeded;
     return this.#core.cluster.leadership.timeoutError(atMs);
   }

@@ -186,6 +186,7 @@ export class ApplyQueue {
   /** Throws for an entry that this member cannot apply, which stops it. */
   #apply(entry: Entry): void {
     const { applier, proposals } = this.#options;
+    proposals.reached(entry);
     if (entry.type !== EntryType.NORMAL) return applier.applyConfChange(entry);
     if (entry.data.length === 0) return applier.pass(entry);
     const proposal = proposals.claim(entry.data);

@@ -40,6 +40,7 @@ function setUp() {
       atMs,
       isLeaders,
       term: 0,
+      isBound: false,
       requester: options.requester,
     });
     return data;
@@ -201,4 +202,39 @@ test("Proposals: an entry is abandoned once its caller has gone or has been answ
   assert.deepEqual(abandonedAt(100), [true, false, false]);
   proposals.expire(0, () => errors.Timeout);
   assert.deepEqual(abandonedAt(100), [true, true, false]);
+});
+
+test("Proposals: a later term is reached → only the unmet, bound proposals of earlier terms are queued again", () => {
+  const { proposals, answers, add, take } = setUp();
+  const met = add(1);
+  add(2);
+  add(3, 0, { isLeaders: true });
+  const rewritten = Buffer.concat([add(4), Buffer.from([8, 0])]);
+  proposals.submitted(take() as ProposalBatch, 4, true);
+  add(5);
+  proposals.submitted(take() as ProposalBatch, 4, false);
+  add(6);
+  proposals.submitted(take() as ProposalBatch, 5, true);
+  for (const [at, data] of [met, rewritten].entries()) {
+    proposals.reached({ index: at + 1, term: 4 });
+    proposals.claim(data);
+  }
+  assert.equal(take(), undefined);
+  add(7);
+  proposals.reached({ index: 3, term: 5 });
+  assert.deepEqual(sequences(take()), [2, 7]);
+  assert.deepEqual(answers, []);
+});
+
+test("Proposals: a submitted proposal can be withdrawn once it is proven lost, and not before", () => {
+  const { proposals, answers, add, take } = setUp();
+  add(1, 0, { requester: CLIENT });
+  proposals.submitted(take() as ProposalBatch, 4, true);
+  proposals.withdraw(() => true, errors.NoConnection);
+  assert.equal(answers.length, 0);
+  proposals.reached({ index: 1, term: 5 });
+  proposals.withdraw(() => true, errors.NoConnection);
+  assert.deepEqual(answers, ["1: NoConnection"]);
+  assert.equal(take(), undefined);
+  assert.ok(proposals.isDrained);
 });

@@ -3,14 +3,15 @@
  * Raft, and open until its entry is applied here. Entries are matched to proposals by request ID,
  * so a member never decodes its own entries.
  *
- * A submitted proposal whose leader was lost may or may not be committed. Only those that are still
- * queued go to the next leader.
+ * A submitted proposal whose leader was lost may or may not be committed. It is queued again only
+ * on proof that it never will be (docs/design/replication.md#proposing-again).
  */
 import type { ApplyResponse } from "#apply";
-import { IdTable, withinBudget } from "#base";
+import { assert, IdTable, withinBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import { hasGone, type Requester } from "#scheduler";
 import {
+  type Entry,
   type RaftRequest,
   type RaftRequestHeader,
   readRaftRequestHeader,
@@ -41,12 +42,16 @@ export interface Proposal extends Queued {
   readonly isLeaders: boolean;
   /** The term in which it was submitted to Raft; 0 while it is queued. */
   term: number;
+  /** It can enter the log only in `term`, and `claim` would have met it there. */
+  isBound: boolean;
 }
 
 /** The data of a normal entry that a follower forwarded. */
 interface Forwarded extends Queued {
   readonly request?: undefined;
   readonly atMs: number;
+  /** The only term in which it may enter the log; undefined for any. */
+  readonly boundTerm: number | undefined;
 }
 
 /**
@@ -78,6 +83,9 @@ export class Proposals {
   readonly #open = new IdTable<Proposal>();
   /** How many of the open proposals are submitted. */
   #submitted = 0;
+  /* The last entry given to `reached`. */
+  #reachedIndex = 0;
+  #reachedTerm = 0;
   readonly #header: RaftRequestHeader = {
     memberPrefix: 0,
     sequence: 0,
@@ -132,9 +140,9 @@ export class Proposals {
   }
 
   /** Queues the data of a normal entry from a follower. If too much waits, the heaviest loses. */
-  addForwarded(data: Buffer, nowMs: number, requester: Requester): void {
+  addForwarded(data: Buffer, nowMs: number, requester: Requester, boundTerm?: number): void {
     this.#forwardedBytes += data.length;
-    this.#queue.push({ data, atMs: nowMs, requester });
+    this.#queue.push({ data, atMs: nowMs, requester, boundTerm });
     while (this.#forwardedBytes > this.#forwardedBytesMax) {
       if (!this.shedHeaviest("followers")) return;
     }
@@ -158,7 +166,7 @@ export class Proposals {
    * whose callers have gone are refused, since those may have written newer values elsewhere.
    */
   take(
-    { isLeader }: Pick<RaftStatus, "isLeader" | "term">,
+    { isLeader, term }: Pick<RaftStatus, "isLeader" | "term">,
     nowMs: number,
     window = UNLIMITED,
   ): ProposalBatch | undefined {
@@ -172,6 +180,9 @@ export class Proposals {
     for (const proposal of this.#queue.take(capacity)) {
       if (proposal.request === undefined) {
         this.#forwardedBytes -= proposal.data.length;
+        // Its follower will propose it again.
+        if (proposal.boundTerm !== undefined && !(isLeader && proposal.boundTerm === term))
+          continue;
       } else if (proposal.waiter === undefined) {
         continue;
       } else if (proposal.isLeaders && !isLeader) {
@@ -191,9 +202,13 @@ export class Proposals {
     return { data, all, own, hasForwarded: own.length < all.length, cost };
   }
 
-  /** The batch was submitted to Raft in `term`. */
-  submitted(batch: ProposalBatch, term: number): void {
-    for (const proposal of batch.own) proposal.term = term;
+  /** The batch was submitted to Raft in `term`. `isBound`: no other term can append it. */
+  submitted(batch: ProposalBatch, term: number, isBound = false): void {
+    for (const proposal of batch.own) {
+      assert(proposal.term === 0, "only a queued proposal may be submitted");
+      proposal.term = term;
+      proposal.isBound = isBound;
+    }
     this.#submitted += batch.own.length;
   }
 
@@ -204,13 +219,37 @@ export class Proposals {
     }
   }
 
+  /** Call it before each committed entry is applied. Queues the proposals that it proves lost. */
+  reached({ index, term }: Pick<Entry, "index" | "term">): void {
+    // The entries between came in a snapshot, and may include any proposal.
+    if (index > this.#reachedIndex + 1) {
+      for (const proposal of this.underWay) proposal.isBound = false;
+    }
+    if (term > this.#reachedTerm) this.#requeueBefore(term);
+    this.#reachedIndex = index;
+    this.#reachedTerm = term;
+  }
+
+  /** Terms never decrease along the log, so no entry of an earlier term is still to come. */
+  #requeueBefore(term: number): void {
+    // A leader's decision is void after its term, even if the same member leads again.
+    const lost = this.underWay.filter((one) => one.isBound && one.term < term && !one.isLeaders);
+    for (const proposal of lost) proposal.term = 0;
+    this.#submitted -= lost.length;
+    this.#queue.unshift(lost);
+  }
+
   /** Removes and returns the unanswered local proposal whose entry is `data`; undefined if none. */
   claim(data: Buffer): Proposal | undefined {
     if (this.#open.size === 0 || !this.#readOwnHeader(data)) return undefined;
     const proposal = this.#open.get(this.#header.sequence);
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
-    if (proposal.data !== data && !isEntryOf(proposal.data, data)) return undefined;
+    if (proposal.data !== data && !isEntryOf(proposal.data, data)) {
+      // It may still be this proposal, rewritten on its way as `entryForEtcd` does.
+      proposal.isBound = false;
+      return undefined;
+    }
     this.claimed += 1;
     this.#close(proposal);
     return proposal;
@@ -245,7 +284,7 @@ export class Proposals {
     });
   }
 
-  /** Fails the chosen clients' proposals that Raft has not seen. They never take effect. */
+  /** Fails the chosen clients' proposals that are unsent or proven lost. None takes effect. */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
     for (const proposal of this.#open.select(({ term }) => term === 0)) {
       const { requester } = proposal;

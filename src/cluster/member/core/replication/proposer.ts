@@ -135,7 +135,16 @@ export class Proposer {
       return this.#refuse(waiter, errors.TooManyRequests);
     }
     this.observer?.proposed(request.header.sequence, peer);
-    const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0, requester };
+    const proposal = {
+      data,
+      request,
+      waiter,
+      atMs: nowMs,
+      isLeaders,
+      term: 0,
+      isBound: false,
+      requester,
+    };
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
       return proposals.hold(proposal);
     }

@@ -88,6 +88,8 @@ export class ReadyLoop {
   readonly #commits: CommitNotifier;
   /** The WAL records a snapshot beyond all queued entries, so all of them are committed. */
   #isSnapshotRecorded = false;
+  /** The last term whose leader has said that it takes bound proposals. */
+  #bindingTerm = 0;
   #isStopped = false;
   #idleWaiters: (() => void)[] = [];
 
@@ -141,7 +143,7 @@ export class ReadyLoop {
     if (message.to !== this.#options.id) return "notForMe";
     if (this.#isStopped) return "taken";
     if (!this.#options.detector.takes(message)) return "taken";
-    if (isFromLeader(message.type) && message.term >= status.term) status.leaderMessages += 1;
+    if (isFromLeader(message.type) && message.term >= status.term) this.#heardLeader(message);
     // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === status.term && status.isLeader) {
@@ -151,7 +153,7 @@ export class ReadyLoop {
     if (message.type === MessageType.VOTE && message.context.equals(TRANSFER_CONTEXT)) {
       status.transferTerm = message.term;
     }
-    if (message.type === MessageType.PROP) {
+    if (isProposal(message.type)) {
       this.#takeForwarded(message);
       return "taken";
     }
@@ -163,6 +165,11 @@ export class ReadyLoop {
     }
     this.#driver.wakeFor(Math.max(message.entries.length, this.#driver.reads.size));
     return "taken";
+  }
+
+  #heardLeader({ term, takesBound }: Message): void {
+    this.#status.leaderMessages += 1;
+    if (takesBound) this.#bindingTerm = term;
   }
 
   #isLogFull(): boolean {
@@ -180,9 +187,10 @@ export class ReadyLoop {
     if (isChange) this.#driver.changes.addForwarded(message.entries, this.#driver.nowMs);
     // The follower has ordered its clients' proposals already, and gets the share of one client.
     const follower = internalRequester(`member ${message.from}`);
+    const boundTerm = message.type === MessageType.BOUND_PROP ? message.logTerm : undefined;
     for (const { data } of isChange ? [] : message.entries) {
       this.#options.scheduler.observe(follower, data.length);
-      this.#driver.proposals.addForwarded(data, this.#driver.nowMs, follower);
+      this.#driver.proposals.addForwarded(data, this.#driver.nowMs, follower, boundTerm);
     }
     this.#driver.wakeFor(message.entries.length + this.#driver.proposals.size);
   }
@@ -242,8 +250,10 @@ export class ReadyLoop {
     if (batch === undefined) return;
     const { term } = status;
     if (status.isLeader) this.#options.outbox.addDigest(batch.data);
-    if (node.proposeBatch(batch.data) !== "ok") return proposals.requeue(batch);
-    proposals.submitted(batch, term);
+    // What this member only passes on stays unbound, because nobody would propose it again.
+    const isBound = status.isLeader || (this.#bindingTerm === term && !batch.hasForwarded);
+    if (node.proposeBatch(batch.data, isBound) !== "ok") return proposals.requeue(batch);
+    proposals.submitted(batch, term, isBound);
     this.#track(batch, nowMs);
     // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
     // the same time, so that their election timers are blocked too.
@@ -299,6 +309,7 @@ export class ReadyLoop {
     for (const message of messages) {
       if (isStorageMessage(message)) continue;
       this.#commits.limit(message);
+      if (isFromLeader(message.type)) message.takesBound = true;
       if (message.type === MessageType.SNAP) this.#options.outbox.sendSnapshot(message);
       else this.#options.outbox.send(message);
     }
@@ -372,6 +383,10 @@ export class ReadyLoop {
     this.#idleWaiters = [];
     for (const resolve of waiters) resolve();
   }
+}
+
+function isProposal(type: number): boolean {
+  return type === MessageType.PROP || type === MessageType.BOUND_PROP;
 }
 
 function isFromLeader(type: number): boolean {
