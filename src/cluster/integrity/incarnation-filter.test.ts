@@ -81,7 +81,7 @@ test("IncarnationFilter: a member without an incarnation accepts a forwarded wri
 });
 
 test("IncarnationFilter: a forwarded request from a peer not heard from before is rejected if it carries another incarnation ID", () => {
-  for (const type of [PROP, MessageType.BOUND_PROP, READ_INDEX]) {
+  for (const type of [PROP, MessageType.BOUND_PROP, READ_INDEX, MessageType.RENEW]) {
     assert.equal(member().filter.takes(message(type, member(OLD))), false);
     assert.equal(member(NEW).filter.takes(message(type, member(OLD))), false);
     assert.equal(member(NEW).filter.takes(message(type, member(NEW))), true);

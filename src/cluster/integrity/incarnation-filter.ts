@@ -16,7 +16,8 @@ import { requestOf } from "#datadir";
 import { type Entry, type Message, MessageType } from "#wire";
 import { MEMBERS_MAX } from "./watermarks.ts";
 
-const { APP, BOUND_PROP, HEARTBEAT, HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;
+const { APP, BOUND_PROP, HEARTBEAT, HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP, RENEW } =
+  MessageType;
 const { PROP, READ_INDEX, READ_INDEX_RESP, SNAP, TIMEOUT_NOW, VOTE, VOTE_RESP } = MessageType;
 
 const CLAIMING: ReadonlySet<number> = new Set([
@@ -39,7 +40,7 @@ const LEADING: ReadonlySet<number> = new Set([
   READ_INDEX_RESP,
 ]);
 /** Client requests that a follower forwards to the member that it takes for its leader. */
-const FORWARDED: ReadonlySet<number> = new Set([PROP, BOUND_PROP, READ_INDEX]);
+const FORWARDED: ReadonlySet<number> = new Set([PROP, BOUND_PROP, READ_INDEX, RENEW]);
 const APPLIED = "=";
 const UNDECIDED = "?";
 /** Limit on remembered incarnation proposals: each leader makes one until one is committed. */

@@ -329,6 +329,9 @@ export const MessageType = {
    * its own, and term 0, so that a member that would ignore the binding ignores the whole message.
    */
   BOUND_PROP: 2004,
+  /** Holdfast only, with term 0: lease renewals of a member that cannot dial its leader. */
+  RENEW: 2005,
+  RENEW_RESP: 2006,
 } as const;
 
 /** raftpb.Message as sent between members. Omits `responses` (14), which is never sent. */

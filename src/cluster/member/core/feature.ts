@@ -58,6 +58,8 @@ export interface Ports {
 export interface LeasePort {
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean;
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean;
+  /** Takes a RENEW or a RENEW_RESP. */
+  receive(message: Message): void;
 }
 
 export interface LeaderChoice {

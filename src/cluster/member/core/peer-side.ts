@@ -105,7 +105,10 @@ export class PeerSide implements PeerHandler {
     if (!this.#core.repair.forks.takes(message)) return "taken";
     // A snapshot message without its data would make Raft restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
-    return this.#loop.receive(message);
+    const isRenewal = message.type === MessageType.RENEW || message.type === MessageType.RENEW_RESP;
+    if (!isRenewal || message.to !== this.id) return this.#loop.receive(message);
+    this.#leases.receive(message);
+    return "taken";
   }
 
   isAbandoned(data: Buffer): boolean {

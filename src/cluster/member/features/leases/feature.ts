@@ -6,6 +6,7 @@ import { diagnose, type Finding } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature, LeasePort } from "../../core/feature.ts";
 import { LeaseService, type MemberLeases } from "./lease-service.ts";
+import { RenewalRoutes } from "./renewal-routes.ts";
 import { type LateTick, StallDetector } from "./stall-detector.ts";
 
 /** Fewer late heartbeats, or less delay in all, happen on any busy host. */
@@ -20,16 +21,26 @@ export function openLeases(core: Core): Feature<MemberLeases> & { readonly port:
     isLeader: () => core.raft.isLeader,
     readIndex: (waiter) => core.barrier.readIndex(waiter),
   });
-  const leases = new LeaseService({ ...core, stalls, electionTimeoutMs });
+  const renewHere: LeasePort["renewHere"] = (leaseId, waiter) => leases.renewHere(leaseId, waiter);
+  const routes = new RenewalRoutes({ ...core, renewHere });
+  const leases = new LeaseService({ ...core, routes, stalls, electionTimeoutMs });
   const granted = new Histogram(exponentialBounds(1, 2, 24));
   let revoked = 0;
   return {
     service: leases,
     stored: STORED_FEATURES.leases,
-    port: leases,
+    port: {
+      renewHere,
+      timesHere: (leaseId, withKeys, waiter) => leases.timesHere(leaseId, withKeys, waiter),
+      receive: (message) => routes.receive(message),
+    },
     tick: undefined,
     storeReplaced: undefined,
-    close: () => leases.close(),
+    close: async (stopped) => {
+      leases.close();
+      await stopped;
+      routes.close();
+    },
     findings: { shownTo: "user", list: () => lateHeartbeats(core, stalls.recentlyLate) },
     metrics: () => [
       counter("etcd_debugging_lease_granted_total", "Leases granted.", () => granted.count),
@@ -47,7 +58,10 @@ export function openLeases(core: Core): Feature<MemberLeases> & { readonly port:
         () => stalls.lateTicks,
       ),
     ],
-    heartbeat: () => stalls.ticked(),
+    heartbeat: () => {
+      stalls.ticked();
+      routes.heartbeat();
+    },
     applied: ({ operation }) => {
       if (operation.kind === "leaseGrant") granted.observe(operation.leaseGrant.ttlSeconds);
       else if (operation.kind === "leaseRevoke") revoked += 1;

@@ -57,12 +57,14 @@ function setUp() {
       leader: () => world.leader,
       isStopped: () => world.isStopped,
     }),
-    network: {
-      keepAlive: async (leader, leaseId) => {
+    routes: {
+      renew: async (leader, leaseId) => {
         asked.push(`renew ${leaseId} of ${leader}`);
         if (leaseId !== LEASE) throw errors.LeaseNotFound;
         return 30;
       },
+    },
+    network: {
       leaseTimes: async (leader, leaseId, withKeys) => {
         asked.push(`times ${leaseId} of ${leader}, keys: ${withKeys}`);
         return times;

@@ -5,6 +5,7 @@ import type { LeaseAnswer, PeerNetwork } from "#peer-api";
 import type { Requester } from "#scheduler";
 import type { LeaderForwarder } from "../../core/replication/leader-forwarder.ts";
 import { LeaderLeases, type LeaderLeasesOptions } from "./leader-leases.ts";
+import type { RenewalRoutes } from "./renewal-routes.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
@@ -46,7 +47,8 @@ export interface LeaseServiceOptions {
   readonly proposer: Pick<Proposer, "proposeAsLeader">;
   readonly negotiation: LeaderLeasesOptions["negotiation"];
   readonly forwarder: LeaderForwarder;
-  readonly network: Pick<PeerNetwork, "keepAlive" | "leaseTimes">;
+  readonly network: Pick<PeerNetwork, "leaseTimes">;
+  readonly routes: Pick<RenewalRoutes, "renew">;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -88,11 +90,11 @@ export class LeaseService implements MemberLeases {
   }
 
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void {
-    const { forwarder, network } = this.#options;
+    const { forwarder, routes } = this.#options;
     forwarder.ask<number>(
       {
         here: (answer) => this.renewHere(leaseId, answer),
-        there: (leader) => network.keepAlive(leader, leaseId),
+        there: (leader) => routes.renew(leader, leaseId),
         isRepeatable: true,
       },
       {

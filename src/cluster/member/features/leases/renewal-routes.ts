@@ -1,0 +1,169 @@
+/**
+ * Gets a follower's lease renewals to the leader. They go by HTTP, as in etcd. A member that cannot
+ * dial its leader still exchanges Raft messages with it, so a renewal that gets no HTTP response is
+ * also sent as such a message. etcd and Holdfast up to 0.6.0 ignore it.
+ */
+import { EtcdError, errors } from "#errors";
+import type { Entropy, Timers } from "#io";
+import type { PeerNetwork } from "#peer-api";
+import { emptyRaftMessage, type Message, MessageType } from "#wire";
+import type { Waiter } from "../../core/common/types.ts";
+
+/** Heartbeats for which either route may be silent. */
+const PATIENCE_TICKS = 3;
+/** Heartbeats after which an unanswered message is repeated. */
+const REPEAT_TICKS = 10;
+/** Rows are gathered for this long, since each message to such a member takes a POST. */
+const GATHER_MS = 10;
+/** A message's `context` has rows of a ticket and a value: a lease ID, or in a response its TTL. */
+const ROW_BYTES = 16;
+/** Rows of one message. If exceeded: the rest are dropped, and repeated later. */
+const ROWS_MAX = 4_096;
+
+export interface RenewalRoutesOptions {
+  readonly id: bigint;
+  readonly network: Pick<PeerNetwork, "keepAlive" | "send">;
+  readonly repair: { sends(message: Message): boolean };
+  readonly renewHere: (leaseId: bigint, waiter: Waiter<number>) => void;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+}
+
+interface Renewal {
+  readonly ticket: bigint;
+  readonly leader: bigint;
+  readonly leaseId: bigint;
+  readonly result: PromiseWithResolvers<number>;
+  sendAtTick: number;
+  /** Infinity while an HTTP response may come. */
+  failAtTick: number;
+}
+
+export class RenewalRoutes {
+  readonly #options: RenewalRoutesOptions;
+  /** By ticket. `LeaderForwarder` limits their number. */
+  readonly #pending = new Map<bigint, Renewal>();
+  /** The rows that wait to be sent, by message type and receiver. */
+  readonly #gathered = new Map<string, Buffer[]>();
+  /** Starts at random, so that a response to an earlier process confirms nothing. */
+  #ticket: bigint | undefined;
+  #ticks = 0;
+  #httpRequests = 0;
+  #httpAnsweredTick = 0;
+  /** The leader that has answered a message, and no HTTP request since. */
+  #undialable: bigint | undefined;
+
+  constructor(options: RenewalRoutesOptions) {
+    this.#options = options;
+  }
+
+  /** Like `PeerNetwork.keepAlive`, but may resolve to 0 for an unknown lease. */
+  renew(leader: bigint, leaseId: bigint): Promise<number> {
+    this.#ticket = (this.#ticket ?? this.#options.entropy.bytes(8).readBigUInt64BE(0) >> 1n) + 1n;
+    const renewal: Renewal = {
+      ticket: this.#ticket,
+      leader,
+      leaseId,
+      result: Promise.withResolvers<number>(),
+      sendAtTick: this.#ticks + PATIENCE_TICKS,
+      failAtTick: this.#ticks + PATIENCE_TICKS,
+    };
+    this.#pending.set(renewal.ticket, renewal);
+    if (leader === this.#undialable) this.#byMessage(renewal);
+    // One request at a time is enough to notice that HTTP works again.
+    if (leader !== this.#undialable || this.#httpRequests === 0) void this.#byHttp(renewal);
+    return renewal.result.promise;
+  }
+
+  heartbeat(): void {
+    this.#ticks += 1;
+    // A long queue of requests that are being answered is no reason to send them twice.
+    const isHttpSilent = this.#ticks - this.#httpAnsweredTick >= PATIENCE_TICKS;
+    for (const renewal of this.#pending.values()) {
+      if (this.#ticks >= renewal.failAtTick) {
+        this.#undialable = undefined;
+        this.#settle(renewal, errors.NoLeader);
+      } else if (isHttpSilent && this.#ticks >= renewal.sendAtTick) {
+        this.#byMessage(renewal);
+      }
+    }
+  }
+
+  /** Takes a RENEW or a RENEW_RESP. */
+  receive({ type, from, context }: Message): void {
+    const end = Math.min(context.length, ROWS_MAX * ROW_BYTES);
+    for (let at = 0; at + ROW_BYTES <= end; at += ROW_BYTES) {
+      const ticket = context.readBigUInt64BE(at);
+      const value = context.readBigInt64BE(at + 8);
+      if (type === MessageType.RENEW) this.#serve(from, ticket, value);
+      else this.#answered(from, ticket, Number(value));
+    }
+  }
+
+  /** Call it once heartbeats have stopped. */
+  close(): void {
+    for (const renewal of this.#pending.values()) this.#settle(renewal, errors.Stopped);
+  }
+
+  async #byHttp(renewal: Renewal): Promise<void> {
+    renewal.failAtTick = Number.POSITIVE_INFINITY;
+    this.#httpRequests += 1;
+    const outcome: unknown = await this.#options.network
+      .keepAlive(renewal.leader, renewal.leaseId)
+      .catch((error: unknown) => error);
+    this.#httpRequests -= 1;
+    if (typeof outcome === "number" || outcome instanceof EtcdError) {
+      this.#httpAnsweredTick = this.#ticks;
+      this.#undialable = undefined;
+      this.#settle(renewal, outcome);
+    } else if (this.#pending.has(renewal.ticket)) {
+      // The leader was not reached.
+      renewal.failAtTick = this.#ticks + PATIENCE_TICKS;
+      this.#byMessage(renewal);
+    }
+  }
+
+  #byMessage(renewal: Renewal): void {
+    renewal.sendAtTick = this.#ticks + REPEAT_TICKS;
+    this.#send(MessageType.RENEW, renewal.leader, renewal.ticket, renewal.leaseId);
+  }
+
+  #serve(follower: bigint, ticket: bigint, leaseId: bigint): void {
+    this.#options.renewHere(leaseId, {
+      done: (ttlSeconds) =>
+        this.#send(MessageType.RENEW_RESP, follower, ticket, BigInt(ttlSeconds)),
+      // The follower repeats the renewal, as after a lost message.
+      refused: () => undefined,
+    });
+  }
+
+  #answered(leader: bigint, ticket: bigint, ttlSeconds: number): void {
+    const renewal = this.#pending.get(ticket);
+    if (renewal?.leader !== leader) return;
+    this.#undialable = leader;
+    this.#settle(renewal, ttlSeconds);
+  }
+
+  #settle({ ticket, result }: Renewal, outcome: number | EtcdError): void {
+    this.#pending.delete(ticket);
+    if (outcome instanceof EtcdError) result.reject(outcome);
+    else result.resolve(outcome);
+  }
+
+  #send(type: number, to: bigint, ticket: bigint, value: bigint): void {
+    const { id, network, repair, timers } = this.#options;
+    const key = `${type} ${to}`;
+    const rows = this.#gathered.get(key) ?? [];
+    if (rows.length >= ROWS_MAX) return;
+    const row = Buffer.alloc(ROW_BYTES);
+    row.writeBigUInt64BE(ticket, 0);
+    row.writeBigInt64BE(BigInt.asIntN(64, value), 8);
+    if (rows.push(row) > 1) return;
+    this.#gathered.set(key, rows);
+    timers.after(GATHER_MS, () => {
+      this.#gathered.delete(key);
+      const message = { ...emptyRaftMessage(), type, from: id, to, context: Buffer.concat(rows) };
+      if (repair.sends(message)) network.send(message);
+    });
+  }
+}
