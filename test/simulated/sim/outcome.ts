@@ -59,6 +59,7 @@ const PREFIXES: readonly (readonly [string, string])[] = [
   ["breach: state machine", "same entry and effects at an index"],
   ["breach: log matching", "log matching"],
   ["breach: revision", "one entry a revision"],
+  ["breach: at most once", "a request is applied at most once"],
   ["breach:", "no member fails"],
   ["not linearizable", "linearizable"],
   ["watch:", "watch"],
