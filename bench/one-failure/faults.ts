@@ -12,7 +12,7 @@ export interface Fault {
   readonly delaysWatches?: true;
   /** Runs before the load starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;
-  /** `over` resolves when the load has ended. */
+  /** `over` resolves when the fault has lasted long enough. */
   readonly cause: (victim: LabMember, lab: Lab, over: Promise<unknown>) => unknown;
 }
 
@@ -41,6 +41,20 @@ async function sever(victim: LabMember, peers: readonly LabMember[], match = "")
     drop(victim, from(others)),
     ...others.map((one) => drop(one, from([victim]))),
   ]);
+}
+
+/** Refuses new connections to the member's client port, until `restoreLinks`. */
+export function refuseClients(member: LabMember): Promise<void> {
+  const rule = `iifname clients tcp dport ${member.clientPort} reject with tcp reset`;
+  return sh(
+    member,
+    `nft 'table ip fault { chain input { type filter hook input priority 0; ${rule}; }; }'`,
+  );
+}
+
+/** Removes the packet filters of all members. */
+export async function restoreLinks(lab: Lab): Promise<void> {
+  await Promise.all(lab.members.map((member) => sh(member, "nft flush ruleset")));
 }
 
 export const FAULTS: Readonly<Record<string, Fault>> = {

@@ -4,11 +4,12 @@ import { generateKeyPairSync } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { SKIP_UNLESS_LONG } from "./long-suite.ts";
 import { Pki } from "./pki.ts";
 import { freePort } from "./ports.ts";
-import { poll, temporaryDirectory } from "./process.ts";
+import { atExit, poll, temporaryDirectory } from "./process.ts";
 
 export interface KubeAnswer {
   /** 0 if there was no response. */
@@ -17,8 +18,16 @@ export interface KubeAnswer {
   readonly warning?: unknown;
 }
 
-/** Calls the API as an administrator. The method defaults to GET, and with a body to POST. */
-export type KubeCall = (path: string, body?: unknown, method?: string) => Promise<KubeAnswer>;
+/**
+ * Calls the API as an administrator. The method defaults to GET, and with a body to POST. `onLine`
+ * gets the lines of a successful response as they arrive.
+ */
+export type KubeCall = (
+  path: string,
+  body?: unknown,
+  method?: string,
+  onLine?: (line: string) => void,
+) => Promise<KubeAnswer>;
 
 export function whyNoApiserver(): string | false {
   if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
@@ -30,6 +39,7 @@ export function whyNoApiserver(): string | false {
 export async function startApiserver(
   t: { after(cleanUp: () => void): void },
   storeUrl: string,
+  storeFlags: readonly string[] = [],
 ): Promise<KubeCall> {
   const directory = temporaryDirectory("apiserver");
   const pki = new Pki();
@@ -41,6 +51,7 @@ export async function startApiserver(
   const port = await freePort();
   const flags = [
     `--etcd-servers=${storeUrl}`,
+    ...storeFlags,
     "--bind-address=127.0.0.1",
     `--secure-port=${port}`,
     "--advertise-address=127.0.0.1",
@@ -55,10 +66,11 @@ export async function startApiserver(
   ];
   const server = spawn("kube-apiserver", flags, { stdio: "ignore" });
   t.after(() => void server.kill("SIGKILL"));
+  atExit(() => void server.kill("SIGKILL"));
   // One connection, as Kubernetes' clients have: a handshake for each waiting call would swamp it.
   let session: ClientHttp2Session | undefined;
   t.after(() => session?.destroy());
-  const call: KubeCall = (path, body, method = body === undefined ? "GET" : "POST") =>
+  const call: KubeCall = (path, body, method = body === undefined ? "GET" : "POST", onLine) =>
     new Promise((resolve) => {
       const fail = (error: Error): void => resolve({ status: 0, body: error.message });
       if (session === undefined || session.closed || session.destroyed) {
@@ -69,6 +81,7 @@ export async function startApiserver(
       const head = { ...headers, ":method": method, ":path": path };
       const stream = session.request(head, { endStream: body === undefined });
       stream.on("error", fail).on("response", ({ ":status": status = 0, warning }) => {
+        if (onLine && status === 200) createInterface(stream).on("line", onLine).on("error", fail);
         text(stream).then((answer) => resolve({ status, body: answer, warning }), fail);
       });
       if (body !== undefined) stream.end(JSON.stringify(body));
