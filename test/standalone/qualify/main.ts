@@ -64,14 +64,14 @@ interface Stage {
   readonly summary: RegExp;
   /** Selects the lines that describe a failure, which are printed at once. */
   readonly failure: RegExp;
-  /** Whether it runs test files, of which a resumed run leaves out those that passed. */
-  readonly hasFiles?: boolean;
+  /** Its flag for a file that records what has passed, which a resumed run leaves out. */
+  readonly resumeFlag?: string;
 }
 
 const TESTS = {
   summary: /^ℹ (pass|fail|skipped) |^✖ (?!failing)|^holdfast: (unexpected|\d+ test files passed)/,
   failure: /^!! |^holdfast: (unexpected|checks failed)/,
-  hasFiles: true,
+  resumeFlag: "--passed",
 };
 const SIMULATION = { summary: /^\d+ runs|FAILED/, failure: /FAILED|^(seed|again:|trace:) / };
 const SOAK: Stage = {
@@ -149,6 +149,13 @@ const IDLE_STAGES: readonly Stage[] = [
     failure: /^Over the limit|^\w*Error/,
   },
   {
+    name: "clients",
+    command: `bench/one-failure/compare.ts --seed ${seed} --minutes ${Math.ceil(120 * scale)}`,
+    summary: /^(Pairs|Failed rows): /,
+    failure: /^Failed |^\w*Error/,
+    resumeFlag: "--coverage",
+  },
+  {
     name: "costs",
     command: "test/standalone/qualify/costs.ts",
     summary: /^this build \/ |, peak \d|^median and p99, |^CPU time /,
@@ -213,7 +220,7 @@ async function run(stage: Stage): Promise<void> {
     HOLDFAST_UNDER_TEST: join(ROOT, "dist", "program", "main.js"),
   };
   const args = command.split(" ");
-  if (stage.hasFiles) args.push("--passed", join(directory, `${name}.passed`));
+  if (stage.resumeFlag) args.push(stage.resumeFlag, join(directory, `${name}.passed`));
   const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ["ignore", log, log] });
   if (SIMULATED_STAGES.includes(stage) && child.pid !== undefined)
     setPriority(child.pid, constants.priority.PRIORITY_LOW);
