@@ -2,10 +2,13 @@
  * Client and server interfaces for HTTP/1.1 with streamed bodies, used between members (peer/). See
  * http.ts for small requests on the client port.
  */
-import type { PeerInfo } from "./net.ts";
+import type { Connection, PeerInfo } from "./net.ts";
 
 /** HTTP headers by lower-case name, with repeated ones joined by ", ". */
 export type HttpHeaders = Readonly<Record<string, string>>;
+
+/** The `Upgrade` token with which members turn a request's connection into one for gRPC. */
+export const UPGRADE_PROTOCOL = "holdfast-grpc";
 
 /** Callbacks of a body's reader. Exactly one of `onEnd` and `onError` is the last call. */
 export interface HttpBodyEvents {
@@ -52,6 +55,8 @@ export interface HttpStreamResponse {
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
   /** Begins a body that lasts until `end`: sends the head at once. */
   writeHead(status: number, headers: HttpHeaders): void;
+  /** Responds with 101, and hands over the connection. Only if the request asks for an upgrade. */
+  readonly upgrade?: (accept: (connection: Connection) => void) => void;
   /** Each call is one socket write and takes ownership of `bytes`. False: wait for onDrain. */
   write(bytes: Buffer): boolean;
   /** Bytes not yet handed to the kernel. */
@@ -92,6 +97,8 @@ export interface HttpClientRequest {
   readonly isAlone?: boolean;
   /** Fails if a pooled connection breaks before the response, instead of sending it again. */
   readonly isSentOnce?: boolean;
+  /** Asks for an upgrade. If the server agrees, this gets the connection, and the status is 101. */
+  readonly onUpgrade?: (connection: Connection) => void;
   readonly signal?: AbortSignal;
 }
 

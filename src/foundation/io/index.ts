@@ -30,3 +30,4 @@ export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
 export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
 export { SyncTimer } from "./sync-timer.ts";
 export { DATA_NAMES } from "./data-names.ts";
+export { UPGRADE_PROTOCOL } from "./http-stream.ts";

@@ -11,8 +11,11 @@ export interface AcceptedServerOptions {
   readonly requestTimeoutMs: number;
   /** Still respond to a client that half-closes after its request, as `printf ... | nc` does. */
   readonly allowsHalfOpen: boolean;
-  /** Takes over the connection of a request for a WebSocket. Other upgrades are ignored. */
-  readonly onWebSocket?: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+  /** Takes over the connection of a request to upgrade to `protocol`. Others are ignored. */
+  readonly upgrade: {
+    readonly protocol: string;
+    readonly accept: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+  };
 }
 
 /** A node:http server for connections that listen.ts has accepted and identified as HTTP/1.1. */
@@ -23,16 +26,15 @@ export class AcceptedServer {
     options: AcceptedServerOptions,
     onRequest: (request: IncomingMessage, response: ServerResponse) => void,
   ) {
-    const { headersTimeoutMs, requestTimeoutMs, allowsHalfOpen, onWebSocket } = options;
+    const { headersTimeoutMs, requestTimeoutMs, allowsHalfOpen, upgrade } = options;
     this.#server = createServer({
       headersTimeout: headersTimeoutMs,
       requestTimeout: requestTimeoutMs,
       keepAliveTimeout: headersTimeoutMs,
       connectionsCheckingInterval: Math.min(headersTimeoutMs, HEADERS_CHECK_PERIOD_MS_MAX),
-      shouldUpgradeCallback: ({ headers }) =>
-        onWebSocket !== undefined && headers.upgrade?.toLowerCase() === "websocket",
+      shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === upgrade.protocol,
     });
-    if (onWebSocket !== undefined) this.#server.on("upgrade", onWebSocket);
+    this.#server.on("upgrade", upgrade.accept);
     // This property is missing from Node's type declarations.
     Object.assign(this.#server, { httpAllowHalfOpen: allowsHalfOpen });
     this.#server.on("request", onRequest);

@@ -9,6 +9,7 @@ import {
   type HttpClientRequest,
   type HttpClientResponse,
   type PeerMismatch,
+  UPGRADE_PROTOCOL,
   yieldToLoop,
 } from "#io";
 import { isValidForHost } from "../credentials/certificate-names.ts";
@@ -16,6 +17,7 @@ import { HostError } from "../system/host-error.ts";
 import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
 import { type ListenAddress, parseListenUrl, serverNameOf } from "../net/listen-url.ts";
 import { NameLookup } from "../net/name-lookup.ts";
+import { SocketConnection } from "../net/socket-connection.ts";
 import { Agent, request as openRequest } from "./node-http.ts";
 import { presentedChain, revocationBy, type TlsMaterial } from "../tls/tls-material.ts";
 import { SECRET_PROTOCOL } from "../tls/tls-transition.ts";
@@ -242,6 +244,8 @@ function exchange(agent: PeerAgent, request: HttpClientRequest): Promise<HttpCli
     const address = parseListenUrl(request.url);
     const headers: Record<string, string | number> = { ...request.headers };
     if (body instanceof Buffer) headers["content-length"] = body.length;
+    const { onUpgrade } = request;
+    if (onUpgrade) Object.assign(headers, { connection: "upgrade", upgrade: UPGRADE_PROTOCOL });
     const where = address.kind === "unix" ? {} : { host: address.host, port: address.port };
     const args: ConnectArgs = {
       ...where,
@@ -262,12 +266,21 @@ function exchange(agent: PeerAgent, request: HttpClientRequest): Promise<HttpCli
         answerTimeoutMs,
       );
     };
-    outgoing.on("response", (message: IncomingMessage) => {
+    const onResponse = (message: IncomingMessage): void => {
       hasAnswer = true;
       clearTimeout(limit);
       const { statusCode: status = 0, headers: given } = message;
       resolve({ status, headers: joinHeaders(given), body: new IncomingBody(message) });
-    });
+    };
+    outgoing.on("response", onResponse);
+    if (onUpgrade) {
+      outgoing.on("upgrade", (message: IncomingMessage, socket: Socket, head: Buffer) => {
+        const connection = new SocketConnection(socket, true);
+        onUpgrade(connection);
+        connection.start(head);
+        onResponse(message);
+      });
+    }
     outgoing.on("error", (error: NodeJS.ErrnoException) => {
       clearTimeout(limit);
       const mayBeRefused = !outgoing.reusedSocket && !hasAnswer && error.code !== "ETIMEDOUT";

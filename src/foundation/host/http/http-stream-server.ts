@@ -1,17 +1,19 @@
 /** Implements `HttpStreamHandler` with node:http, for connections accepted by the listener. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type {
-  HttpHeaders,
-  HttpStreamEvents,
-  HttpStreamHandler,
-  HttpStreamRequest,
-  HttpStreamResponse,
-  Logger,
+import {
+  type HttpHeaders,
+  type HttpStreamEvents,
+  type HttpStreamHandler,
+  type HttpStreamRequest,
+  type HttpStreamResponse,
+  type Logger,
+  UPGRADE_PROTOCOL,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";
 import { retransmissionsOf } from "../net/retransmissions.ts";
-import { peerOf } from "../net/socket-connection.ts";
+import { ServerResponse as NodeResponse } from "./node-http.ts";
+import { peerOf, SocketConnection } from "../net/socket-connection.ts";
 
 export interface HttpStreamServerOptions {
   readonly headersTimeoutMs: number;
@@ -38,14 +40,43 @@ export class HttpStreamServer {
     const requestTimeoutMs = 0;
     const { headersTimeoutMs } = options;
     this.server = new AcceptedServer(
-      { headersTimeoutMs, requestTimeoutMs, allowsHalfOpen: false },
+      {
+        headersTimeoutMs,
+        requestTimeoutMs,
+        allowsHalfOpen: false,
+        upgrade: {
+          protocol: UPGRADE_PROTOCOL,
+          accept: (request, _, head) => this.#onUpgrade(request, head),
+        },
+      },
       (request, response) => void this.#onRequest(request, response),
     );
   }
 
-  async #onRequest(message: IncomingMessage, answer: ServerResponse): Promise<void> {
+  /** node:http has let go of the socket, so a refusal needs a response of its own. */
+  #onUpgrade(message: IncomingMessage, head: Buffer): void {
+    const { socket } = message;
+    const connection = new SocketConnection(socket);
+    const answer = new NodeResponse(message);
+    answer.shouldKeepAlive = false;
+    answer.assignSocket(socket);
+    answer.on("finish", () => socket.destroySoon());
+    void this.#onRequest(message, answer, (accept) => {
+      if (socket.destroyed) return;
+      answer.detachSocket(socket);
+      socket.write(SWITCHING);
+      accept(connection);
+      connection.start(head);
+    });
+  }
+
+  async #onRequest(
+    message: IncomingMessage,
+    answer: ServerResponse,
+    upgrade?: HttpStreamResponse["upgrade"],
+  ): Promise<void> {
     if (this.#isCrowded()) answer.shouldKeepAlive = false;
-    const response = new StreamResponse(message, answer);
+    const response = Object.assign(new StreamResponse(message, answer), upgrade && { upgrade });
     try {
       const target = URL.parse(message.url ?? "/", "http://localhost");
       if (target === null) return response.send(400, PLAIN, "400 bad request target\n");
@@ -61,6 +92,9 @@ export class HttpStreamServer {
   }
 }
 
+const SWITCHING =
+  "HTTP/1.1 101 Switching Protocols\r\n" +
+  `connection: upgrade\r\nupgrade: ${UPGRADE_PROTOCOL}\r\n\r\n`;
 const PLAIN = { "content-type": "text/plain; charset=utf-8" };
 
 function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {

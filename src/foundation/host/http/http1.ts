@@ -48,7 +48,10 @@ export class Http1Server {
         headersTimeoutMs,
         requestTimeoutMs: headersTimeoutMs,
         allowsHalfOpen: true,
-        onWebSocket: (request, socket, head) => void this.#onWebSocket({ request, socket, head }),
+        upgrade: {
+          protocol: "websocket",
+          accept: (request, socket, head) => void this.#onWebSocket({ request, socket, head }),
+        },
       },
       (request, response) => this.#onRequest(request, response),
     );
