@@ -145,6 +145,10 @@ class Hub implements WatchHub, StreamHost {
     return this.#store.compactRevision;
   }
 
+  get deliveredRevision(): number {
+    return this.#live.deliveredRevision;
+  }
+
   nextChange({ key, end }: WatchShape, lo: number): number {
     return this.#history.nextChange(key, end, lo);
   }

@@ -7,7 +7,7 @@ import { assert, type Key, OPEN_END } from "#base";
 import { errors } from "#errors";
 import type { WatchCreateRequest, WatchId } from "#wire";
 import type { ChangeRef } from "./events.ts";
-import type { WatchSink, WatchStream } from "./types.ts";
+import type { StreamPosition, WatchSink, WatchStream } from "./types.ts";
 import {
   type FragmentedResponse,
   Watch,
@@ -23,6 +23,8 @@ const FILTER_NODELETE = 1;
 export interface StreamHost {
   readonly currentRevision: number;
   readonly compactRevision: number;
+  /** Synced watches have been sent everything up to here. */
+  readonly deliveredRevision: number;
   /** The first revision from `lo` on that may concern a watch. */
   nextChange(shape: WatchShape, lo: number): number;
   groupOf(shape: WatchShape): WatchGroup;
@@ -116,17 +118,49 @@ export class HubStream implements WatchStream, WatchOwner {
       return;
     }
     const current = this.#host.currentRevision;
-    const wanted = request.startRevision === 0 ? current + 1 : request.startRevision;
-    const start = this.#host.nextChange(shape, wanted);
-    const watch = this.#add(request, shape, start);
+    const watch = this.#add(this.#idFor(request.watchId), request, shape);
     watch.resumeRevision = request.startRevision || current;
     this.sentRevision = Math.max(this.sentRevision, current);
-    if (start > current) watch.group.addSynced(watch);
-    else this.addBehind(watch);
     this.#answered(this.sink.created(watch.id, current));
+    this.#catchUp(watch);
+  }
+
+  #catchUp(watch: Watch): void {
     if (watch.isClosed || watch.behindPosition < 0) return;
-    if (start < this.#host.compactRevision) this.cancelCompacted(watch);
+    if (watch.nextRevision < this.#host.compactRevision) this.cancelCompacted(watch);
     else this.#host.wake(this);
+  }
+
+  get nextRevision(): number {
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const watch of this.#watches.values()) lowest = Math.min(lowest, this.#cursorOf(watch));
+    return lowest;
+  }
+
+  #cursorOf({ nextRevision, syncedPosition }: Watch): number {
+    return Math.max(nextRevision, syncedPosition < 0 ? 0 : this.#host.deliveredRevision + 1);
+  }
+
+  position(): StreamPosition {
+    assert(this.fragmented === undefined, "watch: a stream must not move between fragments");
+    return {
+      watches: Array.from(this.#watches.values(), (one) => requestOf(one, this.#cursorOf(one))),
+      nextId: this.#nextId,
+      sentRevision: this.sentRevision,
+      awaitsProgress: this.progressTarget > 0,
+    };
+  }
+
+  resume({ watches, nextId, sentRevision, awaitsProgress }: StreamPosition): void {
+    this.#nextId = Math.max(this.#nextId, nextId);
+    this.sentRevision = Math.max(this.sentRevision, sentRevision);
+    for (const request of watches) {
+      if (this.isClosed || this.#watches.has(request.watchId)) continue;
+      const watch = this.#add(request.watchId, request, shapeOf(request));
+      watch.resumeRevision = request.startRevision;
+      this.#catchUp(watch);
+    }
+    if (awaitsProgress) this.requestProgress();
   }
 
   #refusal(request: WatchCreateRequest, shape: WatchShape): string | undefined {
@@ -137,9 +171,11 @@ export class HubStream implements WatchStream, WatchOwner {
       : undefined;
   }
 
-  #add(request: WatchCreateRequest, shape: WatchShape, start: number): Watch {
+  #add(id: WatchId, request: WatchCreateRequest, shape: WatchShape): Watch {
+    const current = this.#host.currentRevision;
+    const start = this.#host.nextChange(shape, request.startRevision || current + 1);
     const group = this.#host.groupOf(shape);
-    const watch = new Watch(this.#idFor(request.watchId), this, group, start, {
+    const watch = new Watch(id, this, group, start, {
       isFragmenting: request.fragment,
       wantsProgress: request.progressNotify,
     });
@@ -147,6 +183,8 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#watches.set(watch.id, watch);
     if (watch.wantsProgress) this.progressing.add(watch);
     this.#host.watchCountChanged(1);
+    if (start > current) group.addSynced(watch);
+    else this.addBehind(watch);
     return watch;
   }
 
@@ -268,5 +306,19 @@ function shapeOf(request: WatchCreateRequest): WatchShape {
     dropsPuts: request.filters.includes(FILTER_NOPUT),
     dropsDeletes: request.filters.includes(FILTER_NODELETE),
     hasPrevKv: request.prevKv,
+  };
+}
+
+function requestOf(watch: Watch, startRevision: number): WatchCreateRequest {
+  const { key, end, dropsPuts, dropsDeletes, hasPrevKv } = watch.group.shape;
+  return {
+    key,
+    rangeEnd: end === OPEN_END ? "\0" : end,
+    startRevision,
+    progressNotify: watch.wantsProgress,
+    filters: [...(dropsPuts ? [FILTER_NOPUT] : []), ...(dropsDeletes ? [FILTER_NODELETE] : [])],
+    prevKv: hasPrevKv,
+    watchId: watch.id,
+    fragment: watch.isFragmenting,
   };
 }

@@ -48,6 +48,18 @@ export interface WatchSink {
   ended(): void;
 }
 
+/** Where a stream stands, so that the hub of another member can continue it. */
+export interface StreamPosition {
+  /** Each open watch, with its ID, and as `startRevision` the first that it has not been sent. */
+  readonly watches: readonly WatchCreateRequest[];
+  /** Automatic IDs continue here. */
+  readonly nextId: number;
+  /** The highest revision that the client has been told of. */
+  readonly sentRevision: number;
+  /** A progress request has not been answered. */
+  readonly awaitsProgress: boolean;
+}
+
 /** The hub's end of one stream. Every method may be called at any time and never throws. */
 export interface WatchStream {
   /** Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. */
@@ -60,6 +72,12 @@ export interface WatchStream {
   ready(): void;
   /** Drops the watches; no sink method is called after it. */
   close(): void;
+  /** Not valid between the fragments of a response. */
+  position(): StreamPosition;
+  /** Adds watches that the client already has, without a response. Their IDs must be unused. */
+  resume(position: StreamPosition): void;
+  /** Every watch has been sent all its events below this revision. Infinity without watches. */
+  readonly nextRevision: number;
   /** No watch would find its revision compacted if the client opened it again. */
   readonly isResumable: boolean;
   readonly watchCount: number;
