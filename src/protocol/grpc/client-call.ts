@@ -42,6 +42,8 @@ export class ClientCall {
   onHeaders: (() => void) | undefined = undefined;
   /** `message` belongs to the receiver. */
   onMessage: ((message: Buffer) => void) | undefined = undefined;
+  /** Gets the response's bytes as they come, with their framing, in place of `onMessage`. */
+  onData: ((chunk: Buffer) => void) | undefined = undefined;
   /** Called when sending may resume after `send` returned false. */
   onDrain: (() => void) | undefined = undefined;
   /** The final event; called once. */
@@ -215,6 +217,7 @@ export class ClientCall {
   }
 
   #read(chunk: Buffer, lo: number, hi: number): void {
+    if (this.onData !== undefined) return this.onData(chunk.subarray(lo, hi));
     if (this.#reader === undefined && this.#readWhole(chunk, lo, hi)) return;
     const { limits, budget } = this.#host;
     this.#reader ??= new MessageReader(limits.receiveMessageBytesMax, budget, this.#encoding);

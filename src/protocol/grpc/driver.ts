@@ -105,6 +105,12 @@ export class Driver implements ConnectionEvents, Flushable {
     this.#options.flushQueue.add(this);
   }
 
+  /** Writes nothing until the returned function is called. Call it before there is any output. */
+  holdOutput(): () => void {
+    this.#isQueued = true;
+    return () => this.flush();
+  }
+
   flush(): void {
     this.#isQueued = false;
     if (this.#isGone) return;

@@ -1,4 +1,4 @@
-export { GRPC_LIMITS_DEFAULT } from "./limits.ts";
+export { GRPC_LIMITS_DEFAULT, type GrpcLimits, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 export { type CallOrigin, LocalCall, type LocalReceiver, wholeMessages } from "./local-call.ts";
 export { INCARNATION_FIELD } from "./metadata.ts";
 export { MethodStats, ServerStats } from "./method-stats.ts";

@@ -56,3 +56,5 @@ export const IDLE_TICK_MS = 500;
 export const CLOSE_GRACE_MS = 5_000;
 /** Calls of a client that wait for the server's stream limit. If exceeded: RESOURCE_EXHAUSTED. */
 export const CLIENT_WAITING_CALLS_MAX = 100_000;
+/** A client that wants a new connection after a GOAWAY has dialed within this time. */
+export const RECONNECT_MS = 500;

@@ -5,11 +5,12 @@
 import { Code } from "#errors";
 import type { CallMeter, CallTrace, PeerInfo } from "#io";
 import type { MethodStats } from "./method-stats.ts";
-import type { Method, ServerStream } from "./types.ts";
+import type { CallConnection, Method, ServerStream } from "./types.ts";
 
 /** On whose behalf a local call is made. */
 export interface CallOrigin {
   readonly peer: PeerInfo;
+  readonly connection?: CallConnection | undefined;
   /** The request's gRPC metadata, with lower-case names. */
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
   /** The call's deadline. The handler can read it, but the caller must enforce it. */
@@ -20,6 +21,8 @@ export interface CallOrigin {
 
 /** Receives what the handler sends. Its methods run inside the handler's own calls. */
 export interface LocalReceiver {
+  /** Response metadata. etcd's services send none. */
+  onHeader?(name: string, value: string): void;
   /** A message starts. At least one chunk follows, and their lengths sum to `lengthBytes`. */
   onMessageStart(lengthBytes: number): void;
   /** `chunk` is borrowed. False asks the handler to wait until `drained` is called. */
@@ -36,12 +39,16 @@ export class LocalCall implements ServerStream {
   readonly deadlineMs: number;
   readonly hasLeft: CallOrigin["hasLeft"];
   readonly queuedBytes = 0;
+  readonly connection: CallConnection | undefined;
   identity = "";
   isOver = false;
+  hasResponded = false;
+  keptRequest: Buffer | undefined = undefined;
   meter: CallMeter | undefined = undefined;
   trace: CallTrace | undefined = undefined;
   /** Set while the handler accepts no request messages. `onResume` is called when that ends. */
   isPaused = false;
+  onPause: (() => void) | undefined = undefined;
   onResume: (() => void) | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;
@@ -65,6 +72,7 @@ export class LocalCall implements ServerStream {
     this.peer = caller.peer;
     this.deadlineMs = caller.deadlineMs;
     this.hasLeft = caller.hasLeft;
+    this.connection = caller.connection;
     this.#method = target.method;
     this.#stats = target.stats;
     this.#metadata = caller.metadata;
@@ -113,8 +121,9 @@ export class LocalCall implements ServerStream {
     return this.#metadata;
   }
 
-  /** Response metadata is dropped: etcd's services send none. */
-  addHeader(): void {}
+  addHeader(name: string, value: string): void {
+    this.#receiver.onHeader?.(name, value);
+  }
 
   canSend(): boolean {
     return !this.isOver;
@@ -137,6 +146,7 @@ export class LocalCall implements ServerStream {
   beginMessage(lengthBytes: number): boolean {
     if (this.isOver) return true;
     if (this.#stats !== undefined) this.#stats.messagesSent += 1;
+    this.hasResponded = true;
     this.#messageBytesLeft = lengthBytes;
     this.#receiver.onMessageStart(lengthBytes);
     if (lengthBytes === 0) this.#deliver(EMPTY);
@@ -182,6 +192,7 @@ export class LocalCall implements ServerStream {
 
   pauseMessages(): void {
     this.isPaused = true;
+    this.onPause?.();
   }
 
   resumeMessages(): void {

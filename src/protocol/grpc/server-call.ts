@@ -20,10 +20,10 @@ import { type BufferBudget, compact, type Gunzip, MessageReader } from "./messag
 import type { MethodEntry, RequestHead } from "./request-head.ts";
 import type { CallEnded } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
-import type { ServerStream } from "./types.ts";
+import type { CallConnection, ServerStream } from "./types.ts";
 
 /** The state that all calls of one connection share. */
-export interface CallHost {
+export interface CallHost extends CallConnection {
   readonly http2: Http2Connection<Exchange>;
   readonly peer: PeerInfo;
   readonly limits: GrpcLimits;
@@ -50,6 +50,7 @@ export class Call implements Exchange, ServerStream {
   readonly deadlineMs: number;
   identity = "";
   isOver = false;
+  keptRequest: Buffer | undefined = undefined;
   meter: CallMeter | undefined = undefined;
   trace: CallTrace | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;
@@ -101,6 +102,14 @@ export class Call implements Exchange, ServerStream {
     return this.#host.peer;
   }
 
+  get connection(): CallConnection {
+    return this.#host;
+  }
+
+  get hasResponded(): boolean {
+    return this.#hasHeaders;
+  }
+
   get awaitsRequest(): boolean {
     return this.#entry.method.kind !== "stream" && !this.#hasRequest && !this.#stream.remoteEnded;
   }
@@ -122,7 +131,9 @@ export class Call implements Exchange, ServerStream {
   addHeader(name: string, value: string): void {
     assert(!this.#hasHeaders, "addHeader after the headers were sent");
     this.#extraHeaders ??= [];
-    this.#extraHeaders.push(name, value);
+    const at = this.#extraHeaders.indexOf(name);
+    if (at < 0) this.#extraHeaders.push(name, value);
+    else this.#extraHeaders[at + 1] = value;
   }
 
   respond(message: Uint8Array): void {
@@ -219,6 +230,13 @@ export class Call implements Exchange, ServerStream {
       return;
     }
     this.#finish(code, message);
+  }
+
+  refuse(): void {
+    if (this.isOver) return;
+    assert(!this.#hasHeaders, "a call must not be refused after its response has begun");
+    this.#done(Code.UNAVAILABLE);
+    this.#host.http2.resetStream(this.#stream, ErrorCode.REFUSED_STREAM);
   }
 
   #sendHeaders(): void {

@@ -13,7 +13,7 @@ import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";
 import { HeldStreams } from "./held-streams.ts";
 import { Keepalive } from "./keepalive.ts";
-import { AWAITED_REQUEST_BYTES, type GrpcLimits, IDLE_TICK_MS } from "./limits.ts";
+import { AWAITED_REQUEST_BYTES, type GrpcLimits, IDLE_TICK_MS, RECONNECT_MS } from "./limits.ts";
 import { BufferBudget, type Gunzip } from "./message-reader.ts";
 import { type Registry, RequestHead } from "./request-head.ts";
 import { Call, type CallHost, newResponseHeaders } from "./server-call.ts";
@@ -31,6 +31,8 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly clock: Clock;
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
+  readonly readyMs: number;
+  readonly #handshakeDelay: ServerShared["handshakeDelay"];
   readonly #registry: Registry;
   readonly #onHttpRequest: HttpHandler | undefined;
   readonly #logger: Logger;
@@ -71,7 +73,12 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
       pauseBytes: this.limits.socketBytesPause,
       onGone: () => onGone(this),
     });
-    this.http2.start(this.#driver.nowMs);
+    const { nowMs } = this.#driver;
+    this.#handshakeDelay = shared.handshakeDelay;
+    const delayMs = nowMs < shared.handshakeDelay.untilMs ? shared.handshakeDelay.ms : 0;
+    this.readyMs = nowMs + delayMs;
+    if (delayMs > 0) options.timers.after(delayMs, this.#driver.holdOutput());
+    this.http2.start(nowMs);
   }
 
   /** The memory of unread responses and partly received requests. Visits every stream. */
@@ -222,6 +229,13 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   /** Sends GOAWAY. The connection closes when its calls are done. */
   drain(): void {
     this.http2.drain();
+  }
+
+  goAway(delayMs: number): void {
+    if (this.http2.isGoingAway) return;
+    this.#handshakeDelay.ms = delayMs;
+    this.#handshakeDelay.untilMs = this.#driver.nowMs + RECONNECT_MS;
+    this.drain();
   }
 
   /** Ends every call and the connection. */

@@ -35,4 +35,6 @@ export interface ServerShared {
   readonly keepalive: KeepaliveOptions;
   readonly flushQueue: FlushQueue;
   readonly stats: ServerStats;
+  /** Connections that arrive before `untilMs` get no response for `ms`. */
+  readonly handshakeDelay: { ms: number; untilMs: number };
 }

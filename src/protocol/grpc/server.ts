@@ -36,6 +36,7 @@ export class GrpcServer {
       keepalive: { ...KEEPALIVE_DEFAULT, ...options.keepalive },
       flushQueue: options.flushQueue ?? new FlushQueue(),
       stats: this.stats,
+      handshakeDelay: { ms: 0, untilMs: Number.NEGATIVE_INFINITY },
     };
     const { clock, timers } = options;
     this.#ticker = timers.every(SERVER_TICK_MS, () => this.tick(clock.monotonicMs()));

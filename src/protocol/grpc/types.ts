@@ -8,6 +8,17 @@
 import type { Code } from "#errors";
 import type { CallMeter, CallTrace, PeerInfo } from "#io";
 
+/** The HTTP/2 connection on which a call arrived. */
+export interface CallConnection {
+  /** Monotonic time at which the server's side of the handshake was sent, or will be. */
+  readonly readyMs: number;
+  /**
+   * Sends GOAWAY. Open calls go on. For a moment, new connections then wait `delayMs` for their
+   * handshake, so that a client with other servers prefers those.
+   */
+  goAway(delayMs: number): void;
+}
+
 export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
@@ -22,6 +33,12 @@ export interface ServerCall {
   readonly isOver: boolean;
   /** See `CallOrigin`. */
   readonly hasLeft?: (() => boolean) | undefined;
+  /** The response has begun. */
+  readonly hasResponded: boolean;
+  /** Undefined for a call that did not come over HTTP/2. */
+  readonly connection: CallConnection | undefined;
+  /** The handler may keep the request here, to start the call over. */
+  keptRequest: Buffer | undefined;
   /** If set, it is told of the bytes that the call sends, and of its end. */
   meter: CallMeter | undefined;
   /** Set only if the call is sampled for tracing. It is told of the call's end. */
@@ -30,7 +47,7 @@ export interface ServerCall {
   metadata(name: string): string | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
-  /** Adds a response header. Call before sending the first message. */
+  /** Sets a response header. Call before sending the first message. */
   addHeader(name: string, value: string): void;
 
   /**
@@ -47,6 +64,8 @@ export interface ServerCall {
   respond(message: Uint8Array): void;
   /** Ends the call with a status other than OK, at any time. */
   fail(code: Code, message: string): void;
+  /** Resets the stream with REFUSED_STREAM, which promises that the call has had no effect. */
+  refuse?(): void;
 
   /** Streaming: sends a copy of one message. False: the queue is full, so wait for `onDrain`. */
   send(message: Uint8Array): boolean;
