@@ -44,7 +44,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   errors: { only: ["base"] },
   wire: { uses: ["errors"], only: ["base"] },
   quorum: { only: ["base"] },
-  "peer-api": { uses: ["errors", "wire"], only: ["base"] },
+  "peer-api": { uses: ["errors", "wire"], only: ["base", "io"] },
   raft: { uses: ["errors", "quorum", "wire"], only: ["base", "io"] },
   http2: { uses: ["errors"], only: ["base", "io"] },
   grpc: { uses: ["errors", "http2", "wire"] },

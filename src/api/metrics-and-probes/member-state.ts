@@ -1,6 +1,7 @@
 /** A member's part of its host's health report. */
 import type { MemberState } from "#assessment";
 import { waitAtMost } from "#io";
+import { isReady } from "#member";
 import type { PeerMetrics } from "#peer-api";
 import { healthProblem } from "./health.ts";
 import { confirmedRead, type Probe } from "./probe.ts";
@@ -43,7 +44,8 @@ export class MemberStateReader {
     return {
       id: member.id.toString(16),
       failure: this.#failure,
-      ...(member.serving.lastingObstacle === "not applying" && { isNotApplying: true }),
+      ...(member.serving.state === "not applying" &&
+        !isReady(member.serving) && { isNotApplying: true }),
       status: {
         version: serverVersion,
         leader: status.leader === 0n ? undefined : status.leader.toString(16),

@@ -1,15 +1,15 @@
 /** The checks that the health endpoints run against a member, each with a time limit. */
 import { errorText } from "#base";
 import { errors } from "#errors";
-import type { Member, Obstacle } from "#member";
+import { isReady, type Member, type ServingState } from "#member";
 import type { Timers } from "#io";
 import { type AlarmMember, emptyRangeRequest } from "#wire";
 
 /** A read that hangs is reported as a timeout before the HTTP client gives up. */
 const READ_TIMEOUT_MS = 5_000;
 
-/** The member's own read is pending already. The other obstacles have checks of their own. */
-const STALL_TEXTS: Partial<Record<Obstacle | "", string>> = {
+/** The member's own read is pending already. The other states have checks of their own. */
+const STALL_TEXTS: Partial<Record<ServingState, string>> = {
   "cut off": "this member hears neither a leader nor a quorum",
   "reads unconfirmed": "the leader does not confirm this member's reads",
   "not applying": "this member does not apply committed writes",
@@ -46,7 +46,8 @@ export function confirmedRead(
   probe: Probe,
   read?: () => string | undefined,
 ): Promise<string | undefined> {
-  const stall = STALL_TEXTS[probe.member.serving.lastingObstacle ?? ""];
+  const { serving } = probe.member;
+  const stall = isReady(serving) ? undefined : STALL_TEXTS[serving.state];
   if (stall !== undefined) return Promise.resolve(`${errors.Timeout.message}: ${stall}`);
   return new Promise((resolve) => {
     const timer = probe.timers.after(READ_TIMEOUT_MS, () => resolve(errors.Timeout.message));

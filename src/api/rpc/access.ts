@@ -9,6 +9,7 @@ import type { ServerCall } from "#grpc";
 import { identityOfPeer } from "#io";
 import type { MemberAuth } from "#member";
 import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
+import { originOf } from "./failover/protocol.ts";
 import type { Policy } from "./policy.ts";
 
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
@@ -55,7 +56,8 @@ export class Access {
   }
 
   #certifiedCallerOf(call: ServerCall): Caller {
-    const username = this.#trustsCertificates ? call.peer.certificateCommonName : undefined;
+    const isTrusted = this.#trustsCertificates && originOf(call)?.trustsCertificate !== false;
+    const username = isTrusted ? call.peer.certificateCommonName : undefined;
     // Behind a JSON gateway the certificate would be the gateway's, not the client's.
     if (username === undefined || call.metadata("grpcgateway-accept") !== undefined) {
       return ANONYMOUS;

@@ -21,6 +21,7 @@ import {
 } from "#wire";
 import { deny } from "./access.ts";
 import { afterReadIndex, attempt, coldHeader, type RpcContext } from "./context.ts";
+import { encodeField, originOf, SESSION_FIELD } from "./failover/protocol.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { asRoot, type Declaration, type Service } from "./service.ts";
 
@@ -32,7 +33,7 @@ const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "
 const POLICY = {
   ...ROOT_ONLY,
   caller: "handler",
-  isSentOn: true,
+  scope: "read",
   inQuarantine: "served if cluster-wide",
 } as const;
 
@@ -41,6 +42,7 @@ export const AUTH: Service = {
   methods: {
     Authenticate: {
       ...POLICY,
+      hasPassword: true,
       // An operator logs in to examine the member.
       inQuarantine: "served",
       handle: (context, call, bytes) =>
@@ -79,6 +81,8 @@ function changing(type: AuthRequestType, path: string): Declaration {
   const hasFields = type !== "enable" && type !== "disable";
   return {
     ...POLICY,
+    scope: "write",
+    hasPassword: type === "userAdd" || type === "userChangePassword",
     handle: asRoot((context, bytes, caller, call) => change(context, decode(bytes), caller, call)),
     audit: denials((bytes) => (hasFields ? authFields(decode(bytes), KEY_BYTES_MAX) : undefined)),
     gateway: [path],
@@ -101,6 +105,9 @@ function reading(read: Read, path: string): Declaration {
 async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
   const token = await context.member.auth.login(name, password, () => call.isOver, call);
+  // The member that forwarded the login may apply nothing, and needs the token for its own calls.
+  const owner = originOf(call) && context.member.auth.ownerOf(token);
+  if (owner && !call.isOver) call.addHeader(SESSION_FIELD, encodeField({ token, owner }));
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
 }
 

@@ -47,7 +47,7 @@ export class InternalCall extends LocalCall {
 
 /** Every method rejects with an EtcdError that has the text that the client would have got. */
 export class CallerClient {
-  /** When the client may repeat its call, so that a step of it may be sent on (failover.ts). */
+  /** When the client may repeat its call, so that a step of it may be redirected. */
   repeatable: "always" | "until it writes" | "never" = "until it writes";
   #hasWritten = false;
   readonly #methods: MethodTable;
@@ -155,9 +155,9 @@ export class CallerClient {
     const path = `/etcdserverpb.${name}`;
     const method = this.#methods.get(path);
     assert(method !== undefined, `${path} is not in the method table`);
-    const { peer, deadlineMs } = this.#call;
+    const { peer, connection, deadlineMs } = this.#call;
     const hasLeft = (): boolean => this.#call.isOver || this.#call.hasLeft?.() === true;
-    const caller = { peer, deadlineMs, hasLeft, metadata: this.#call.metadataAll() };
+    const caller = { peer, connection, deadlineMs, hasLeft, metadata: this.#call.metadataAll() };
     const call = new InternalCall({ path, method }, caller, receiver);
     call.identity = this.#call.identity;
     const { repeatable } = this;

@@ -18,7 +18,8 @@ import {
   MemberUpdateResponseSchema,
 } from "#wire";
 import { tokenOf } from "./access.ts";
-import { afterReadIndex, answering, failCall, type RpcContext } from "./context.ts";
+import { afterReadIndex, answering, type RpcContext } from "./context.ts";
+import { failCall } from "./status.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import type { Service } from "./service.ts";
 
@@ -61,7 +62,8 @@ export const CLUSTER: Service = {
     MemberList: {
       ...POLICY,
       caller: "user",
-      isSentOn: (bytes) => decodeMessage(MemberListRequestSchema, bytes).linearizable,
+      scope: (bytes) =>
+        decodeMessage(MemberListRequestSchema, bytes).linearizable ? "read" : "member",
       handle: memberList,
       audit: denials(),
       gateway: ["cluster/member/list"],

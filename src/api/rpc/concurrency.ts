@@ -56,6 +56,7 @@ export function concurrencyServices(methods: MethodTable): Service[] {
     ...ROOT_ONLY,
     caller: "handler",
     inQuarantine: "served",
+    scope: handler === leader || handler === observe ? "read" : "write",
     audit: { when: "composite" },
     gateway: [path],
     ...own,
@@ -183,7 +184,7 @@ async function withdraw(
   logger.warn("could not delete a waiter's key; it stays until its lease ends", fields);
 }
 
-/** Leaves a waiter that was sent on the time to adopt its key, even if it returns here. */
+/** Leaves a waiter that was redirected the time to adopt its key, even if it returns here. */
 function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
   context.failover.afterRecovery(() => void withdraw(context, key, txn));
 }

@@ -2,43 +2,25 @@
  * What all services share: the member, a scratch writer, the limits and the reported version.
  * Encoding and `call.respond` happen in one synchronous step, so one writer serves all calls.
  */
-import type { Audit } from "#audit";
 import type { Caller } from "#auth";
 import { type ByteWriter, MalformedError, toError } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
-import type { Clock, Logger, Timers } from "#io";
-import type { ClientMemory } from "#scheduler";
-import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
+import type { ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
-import type { Failover } from "./failover.ts";
+import type { Failover } from "./failover/failover.ts";
+import type { Gate } from "./gate.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
-
-export interface RpcOptions {
-  readonly member: Member;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
-  readonly txnOpsMax: number;
-  readonly requestBytesMax: number;
-  /** The etcd version that Status reports, such as "3.7.1". */
-  readonly serverVersion: string;
-  /** Streams that require a leader end after three election timeouts without one (FR-21). */
-  readonly electionTimeoutMs: number;
-  /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
-  readonly trustsCertificates: boolean;
-  /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
-  readonly clientMemory?: ClientMemory | undefined;
-  /** Undefined while the audit log is off. */
-  readonly audit?: Audit | undefined;
-}
+import type { RpcOptions } from "./options.ts";
+import { failCall, quarantineErrorOf, WITHDRAWN } from "./status.ts";
 
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
   readonly access: Access;
   readonly failover: Failover;
+  readonly gate: Gate;
   readonly rangeBuffers: RangeBuffers;
 }
 
@@ -70,23 +52,14 @@ export function proposerOf(
   return audit === undefined ? caller : audit.attribute(caller, call.peer);
 }
 
-export function failCall(call: ServerCall, error: EtcdError): void {
-  call.fail(error.code, error.message);
-}
-
-/**
- * The error for requests to a member quarantined for corruption, or undefined. It is Unavailable if
- * only this member is affected, so clients try another, and otherwise DataLoss, so they give up.
- */
-export function quarantineErrorOf(member: Member): EtcdError | undefined {
-  if (!member.isQuarantined) return undefined;
-  const isClusterWide = ({ alarm, isScoped }: AlarmMember): boolean =>
-    alarm === AlarmType.CORRUPT && isScoped !== true;
-  return member.alarms().some(isClusterWide) ? errors.Corrupt : errors.MemberQuarantined;
-}
-
 /** Fails the call with `error`. On a quarantined member, `quarantineErrorOf` replaces Corrupt. */
-export function refuseCall({ member }: RpcContext, call: ServerCall, error: EtcdError): void {
+export function refuseCall(
+  { member, failover }: RpcContext,
+  call: ServerCall,
+  error: EtcdError,
+): void {
+  if (error === WITHDRAWN) return failover.restart(call);
+  if (error === errors.Corrupt && failover.takesBackRead(call)) return;
   failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
 

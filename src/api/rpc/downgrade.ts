@@ -9,14 +9,8 @@ import {
   DowngradeResponseSchema,
   encodeMessage,
 } from "#wire";
-import {
-  afterReadIndex,
-  answering,
-  attempt,
-  coldHeader,
-  failCall,
-  type RpcContext,
-} from "./context.ts";
+import { afterReadIndex, answering, attempt, coldHeader, type RpcContext } from "./context.ts";
+import { failCall } from "./status.ts";
 
 const VALIDATE = 0;
 const ENABLE = 1;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { errors } from "#errors";
 import { encodeRangeRequest, emptyRangeRequest, marshal } from "#wire";
 import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
+import { Gate } from "./gate.ts";
 
 const EMPTY = Buffer.alloc(0);
 const WANTS_LEADER = ["hasleader", "true"];
@@ -87,7 +88,7 @@ test("Gate: a hasleader stream that its client canceled is closed only once (FR-
 
 test("Gate: stops listening for leader changes at shutdown (FR-21)", () => {
   const rpc = new RpcFixture();
-  assert.equal(rpc.member.leaderListeners, 2, "the gate and the failover");
+  assert.equal(rpc.member.leaderListeners, 1);
   rpc.member.lead(0n);
   rpc.services.drain();
   assert.equal(rpc.member.leaderListeners, 0);
@@ -249,29 +250,73 @@ test("Gate: a learner that will be promoted → any client's watch ends so that 
   assert.deepEqual(watch.end, SENT_ON);
 });
 
-test("Gate: a cut-off member sends on only what needs the cluster, and keeps `no leader`", async () => {
+test("Gate: a cut-off member redirects only what needs the cluster, and keeps `no leader`", async () => {
   const rpc = new RpcFixture();
   rpc.member.stall = "cut off";
   rpc.member.lead(0n);
   const textOf = async (path: string, request: Buffer, metadata = RETRIES) =>
     (await rpc.call(path, request, metadata)).message;
-  assert.equal(await textOf("KV/Range", range(false)), SENT_ON.message);
   assert.equal(await textOf("KV/Put", EMPTY, [...RETRIES, ...WANTS_LEADER]), NO_LEADER.message);
   assert.equal(await textOf("KV/Range", range(true)), "");
   assert.equal(await textOf("Maintenance/Status", EMPTY), "");
   assert.equal(await textOf("Cluster/MemberList", EMPTY), "");
-  assert.equal(rpc.services.sentOn(), 1);
+  assert.equal(rpc.client.isClosed, false);
+  const texts: string[] = [];
+  rpc.client.unary("/etcdserverpb.KV/Range", range(false), (_, text) => texts.push(text), {
+    metadata: RETRIES,
+  });
+  await rpc.settle();
+  await rpc.pass(50);
+  assert.deepEqual(
+    [texts, rpc.client.isClosed, rpc.services.sentOn()],
+    [[SENT_ON.message], true, 1],
+  );
 });
 
-test("Gate: a write keeps returning to a quarantined member → it is sent on, and then told why", async () => {
+for (const [agent, metadata, refusal] of [
+  ["holdfast", RETRIES, SENT_ON.message],
+  ["grpc-go/1.70.0", [], "unprocessed"],
+] as const) {
+  test(`Gate: a write of ${agent} returns to a quarantined member → it was redirected, and is now told why`, async () => {
+    const rpc = new RpcFixture();
+    rpc.member.isQuarantined = true;
+    const texts: string[] = [];
+    const put = async (timeoutMs: number): Promise<void> => {
+      const done = (_code, text, _bytes, call) =>
+        texts.push(call.isUnprocessed ? "unprocessed" : text);
+      rpc.client.unary("/etcdserverpb.KV/Put", EMPTY, done, { metadata, timeoutMs });
+      await rpc.settle();
+      await rpc.pass(50);
+    };
+    rpc.connect(agent);
+    await put(5_000);
+    rpc.connect(agent);
+    await rpc.pass(250);
+    assert.equal(rpc.client.http2.canOpenStream, false, "the next handshake is delayed");
+    await rpc.pass(50);
+    await put(4_650);
+    assert.deepEqual(texts, [refusal, QUARANTINED.message]);
+  });
+}
+
+test("Gate: a client polls a quarantined member without a deadline → each poll is redirected at once", async () => {
   const rpc = new RpcFixture();
   rpc.member.isQuarantined = true;
-  const texts: string[] = [];
-  for (const timeoutMs of [5_000, 4_700, 4_400]) {
-    const options = { metadata: RETRIES, timeoutMs };
-    rpc.client.unary("/etcdserverpb.KV/Put", EMPTY, (_, text) => texts.push(text), options);
-    await rpc.settle();
-    await rpc.pass(300);
+  for (let poll = 0; poll < 5; poll += 1) {
+    assert.equal((await rpc.call("KV/Range", range(false), RETRIES)).message, SENT_ON.message);
+    await rpc.pass(1_000);
   }
-  assert.deepEqual(texts, [SENT_ON.message, SENT_ON.message, QUARANTINED.message]);
+});
+
+test("Gate: a slow election → a stream that requires a leader is no longer invited to reopen", async () => {
+  const { member, time } = new RpcFixture();
+  const gate = new Gate({ member, clock: time, timers: time, electionTimeoutMs: 1_000 });
+  member.lead(0n);
+  time.advance(1_400);
+  assert.equal(gate.mayReopen, true);
+  time.advance(100);
+  assert.equal(gate.mayReopen, false);
+  member.lead(2n);
+  member.lead(0n);
+  assert.equal(gate.mayReopen, true, "the next election has only begun");
 });

@@ -6,8 +6,9 @@
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
 import type { Member } from "#member";
-import type { Timer, Timers } from "#io";
-import { quarantineErrorOf, failCall } from "./context.ts";
+import type { Clock, Timer, Timers } from "#io";
+import { quarantineErrorOf, failCall } from "./status.ts";
+import type { Failover } from "./failover/failover.ts";
 import { type Policy, wantsLeader } from "./policy.ts";
 
 /** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
@@ -17,10 +18,17 @@ const ELECTIONS_WITHOUT_LEADER = 3;
  * etcd takes up to as long to notice the loss, and clients reopen their watches in that time.
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
+/**
+ * After this many, such a stream is no longer redirected. The others may have lost the leader
+ * at the same moment, and would refuse it for good before this one does.
+ */
+const REOPEN_ELECTION_TIMEOUTS = 1.5;
 const NO_REQUEST: Buffer = Buffer.alloc(0);
 
 export interface GateOptions {
   readonly member: Member;
+  readonly failover: Pick<Failover, "keeps" | "linkFor">;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly electionTimeoutMs: number;
 }
@@ -32,7 +40,8 @@ export class Gate {
   #isClosed = false;
   readonly #unsubscribe: () => void;
   #noLeaderTimer: Timer | undefined = undefined;
-  #grace: Timer | undefined = undefined;
+  /** A member that has never had a leader gives no grace. */
+  #leaderLostMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: GateOptions) {
     this.#options = options;
@@ -48,17 +57,32 @@ export class Gate {
 
   /** Like `unary`, for a new stream. An admitted one is tracked, so that it can be ended later. */
   stream(call: ServerStream, policy: Policy, request = NO_REQUEST): EtcdError | undefined {
-    const refusal = this.#refusalOf(policy, request);
-    // Clients give up a stream after a learner's own error, and reopen it after Unavailable.
-    const isEarly = this.#options.member.serving.obstacle === "catching up";
-    if (isEarly && policy.duration === "endless") return errors.NoConnection;
+    const isForwarded = policy.duration === "endless" && this.#options.failover.linkFor(call);
+    const refusal = isForwarded ? undefined : this.#streamRefusalOf(call, policy, request);
     if (refusal !== undefined) return refusal;
-    const isLeaderless = this.#options.member.leader === 0n && this.#grace === undefined;
-    if (isLeaderless && wantsLeader(call)) return errors.NoLeader;
     if (this.#isClosed && policy.duration === "endless") return errors.Stopped;
     this.#streams.set(call, policy);
     call.atEnd(() => this.#streams.delete(call));
     return undefined;
+  }
+
+  #streamRefusalOf(call: ServerCall, policy: Policy, request: Buffer): EtcdError | undefined {
+    // Clients give up a stream after a learner's own error, and reopen it after Unavailable.
+    const isEarly = this.#options.member.serving.state === "catching up";
+    if (isEarly && policy.duration === "endless") return errors.NoConnection;
+    const isLeaderless = this.#isLeaderlessFor(GRACE_ELECTION_TIMEOUTS) && wantsLeader(call);
+    return this.#refusalOf(policy, request) ?? (isLeaderless ? errors.NoLeader : undefined);
+  }
+
+  /** A stream that requires a leader would be admitted again if its client reopened it now. */
+  get mayReopen(): boolean {
+    return !this.#isLeaderlessFor(REOPEN_ELECTION_TIMEOUTS);
+  }
+
+  #isLeaderlessFor(electionTimeouts: number): boolean {
+    const { member, clock, electionTimeoutMs } = this.#options;
+    const forMs = clock.monotonicMs() - this.#leaderLostMs;
+    return member.leader === 0n && forMs >= electionTimeouts * electionTimeoutMs;
   }
 
   #refusalOf(policy: Policy, request: Buffer): EtcdError | undefined {
@@ -72,13 +96,16 @@ export class Gate {
   }
 
   /**
-   * Ends a quarantined member's streams, since watches would stay silent until the repair. Under a
+   * Ends a quarantined member's streams that no peer serves, since they would stay silent. Under a
    * cluster-wide alarm they stay open, because no other member could serve them.
    */
   checkQuarantine(): void {
     const quarantine = quarantineErrorOf(this.#options.member);
     if (quarantine === errors.MemberQuarantined)
-      this.#end(quarantine, (_, policy) => policy.inQuarantine !== "served");
+      this.#end(
+        quarantine,
+        (call, policy) => policy.inQuarantine !== "served" && !this.#options.failover.keeps(call),
+      );
   }
 
   /**
@@ -89,24 +116,21 @@ export class Gate {
     this.#isClosed = true;
     this.#unsubscribe();
     this.#noLeaderTimer?.cancel();
-    this.#endGrace();
     this.#end(errors.Stopped, (_, policy) => policy.duration === "endless");
   }
 
   #onLeader(leader: bigint): void {
     this.#noLeaderTimer?.cancel();
     this.#noLeaderTimer = undefined;
-    this.#endGrace();
     if (leader !== 0n) return;
-    const { timers, electionTimeoutMs } = this.#options;
-    const delayMs = ELECTIONS_WITHOUT_LEADER * electionTimeoutMs;
-    this.#noLeaderTimer = timers.after(delayMs, () => this.#end(errors.NoLeader, wantsLeader));
-    this.#grace = timers.after(GRACE_ELECTION_TIMEOUTS * electionTimeoutMs, () => this.#endGrace());
-  }
-
-  #endGrace(): void {
-    this.#grace?.cancel();
-    this.#grace = undefined;
+    const { clock, timers, failover, electionTimeoutMs } = this.#options;
+    this.#leaderLostMs = clock.monotonicMs();
+    const end = (): void => {
+      // A stream that a peer serves now may lose that peer later.
+      this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, end);
+      this.#end(errors.NoLeader, (call) => wantsLeader(call) && !failover.keeps(call));
+    };
+    this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, end);
   }
 
   #end(error: EtcdError, shouldEnd: (call: ServerStream, policy: Policy) => boolean): void {

@@ -28,16 +28,16 @@ import {
   afterReadIndex,
   answering,
   attempt,
-  failCall,
   failThrown,
   headerOf,
   proposerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
+import { failCall } from "./status.ts";
 import { meterTxn } from "./metering.ts";
 import { emptyResponseTo, namesKey } from "./nested-txn.ts";
-import { ROOT_ONLY } from "./policy.ts";
+import { ROOT_ONLY, type Scope } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { range, rangeStream } from "./range.ts";
 import type { Service } from "./service.ts";
@@ -50,7 +50,7 @@ const HEADER_BYTES_MAX = 128;
 const POLICY = {
   ...ROOT_ONLY,
   caller: "handler",
-  isSentOn: true,
+  scope: "write",
   isRateLimited: true,
   isScheduled: true,
 } as const;
@@ -62,7 +62,7 @@ export const KV: Service = {
     Range: {
       ...POLICY,
       isServedByLearner: (bytes) => decodeRangeRequest(bytes).serializable,
-      isSentOn: (bytes) => !decodeRangeRequest(bytes).serializable,
+      scope: rangeScope,
       handle: range,
       audit: RANGE_AUDIT,
       gateway: ["kv/range"],
@@ -83,14 +83,14 @@ export const KV: Service = {
     },
     Txn: {
       ...POLICY,
-      isSentOn: (bytes) => !isSerializable(decodeTxnRequest(bytes)),
+      scope: txnScope,
       handle: txn,
       audit: denials((bytes) => keysOf({ kind: "txn", txn: decodeTxnRequest(bytes) })),
       gateway: ["kv/txn"],
     },
     Compact: {
       ...ROOT_ONLY,
-      isSentOn: true,
+      scope: "write",
       handle: compact,
       audit: denials((bytes) => ({ compactRevision: decodeCompactionRequest(bytes).revision })),
       gateway: ["kv/compaction"],
@@ -98,14 +98,26 @@ export const KV: Service = {
     RangeStream: {
       ...POLICY,
       kind: "server_stream",
-      // etcd's Go client does not retry it.
-      isSentOn: false,
+      scope: rangeScope,
       handle: rangeStream,
       audit: RANGE_AUDIT,
       gateway: [],
     },
   },
 };
+
+function rangeScope(bytes: Buffer): Scope {
+  const { key, rangeEnd, serializable } = decodeRangeRequest(bytes);
+  // `etcdctl endpoint health` and other probes read this key to check the member itself.
+  if (key === "health" && rangeEnd === "") return "member";
+  return serializable ? "store" : "read";
+}
+
+function txnScope(bytes: Buffer): Scope {
+  const request = decodeTxnRequest(bytes);
+  if (!isReadOnlyTxn(request)) return "write";
+  return isSerializable(request) ? "store" : "read";
+}
 
 /** Sends the response to a write once its log entry has been applied. */
 class WriteCall implements Waiter<ApplyResponse> {

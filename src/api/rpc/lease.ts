@@ -6,42 +6,27 @@ import type { ServerStream } from "#grpc";
 import type { LeaseAnswer } from "#peer-api";
 import {
   decodeLeaseGrantRequest,
-  decodeLeaseKeepAliveRequest,
   decodeLeaseRevokeRequest,
   decodeMessage,
   encodeLeaseGrantResponse,
-  encodeLeaseKeepAliveResponse,
   encodeLeaseRevokeResponse,
   encodeMessage,
   LeaseLeasesResponseSchema,
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
 } from "#wire";
-import {
-  answering,
-  attempt,
-  coldHeader,
-  failCall,
-  headerOf,
-  proposerOf,
-  refuseCall,
-  type RpcContext,
-} from "./context.ts";
-import { holdOpen } from "./open-calls.ts";
+import { answering, coldHeader, headerOf, proposerOf, type RpcContext } from "./context.ts";
+import { failCall } from "./status.ts";
+import { keepAlive } from "./keep-alive.ts";
 import { ENDLESS_STREAM, ROOT_ONLY } from "./policy.ts";
 import type { Service } from "./service.ts";
 
-/**
- * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
- * when it is read, and a follower forwards only a few hundred per second.
- */
-const KEEP_ALIVES_PENDING_MAX = 32;
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
 
 const POLICY = {
   ...ROOT_ONLY,
   caller: "user",
-  isSentOn: true,
+  scope: "write",
   isRateLimited: true,
   isScheduled: true,
   audit: denials(),
@@ -60,12 +45,13 @@ export const LEASE: Service = {
     },
     LeaseTimeToLive: {
       ...POLICY,
+      scope: "read",
       handle: timeToLive,
       gateway: ["lease/timetolive", "kv/lease/timetolive"],
     },
     LeaseLeases: {
       ...POLICY,
-      isSentOn: false,
+      scope: "store",
       handle: leases,
       gateway: ["lease/leases", "kv/lease/leases"],
     },
@@ -117,63 +103,6 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
     proposerOf(context, call),
     call,
   );
-}
-
-function keepAlive(context: RpcContext, call: ServerStream): void {
-  if (holdOpen(context, call) === undefined) return;
-  const { member, writer } = context;
-  let pending = 0;
-  let isHalfClosed = false;
-  /** Set while the client is not reading its responses. */
-  let isFull = false;
-  /** Checks since the last answer. The leader answers renewals even if this member's disk hangs. */
-  let checks = 0;
-  context.failover.moveWhen(call, () => {
-    const { obstacle, patienceTicks } = member.serving;
-    return obstacle !== undefined && pending > 0 && ++checks >= patienceTicks;
-  });
-  const resumeIfReady = () => {
-    if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();
-  };
-  const settled = () => {
-    pending -= 1;
-    checks = 0;
-    resumeIfReady();
-    if (isHalfClosed && pending === 0) call.end();
-  };
-  call.onMessage = (bytes) => {
-    const { id } = decodeLeaseKeepAliveRequest(bytes);
-    context.access.requireLeases(call, "write", [id]);
-    pending += 1;
-    if (pending >= KEEP_ALIVES_PENDING_MAX) call.pauseMessages();
-    // The response header has the revision from before the renewal (LE-04).
-    const header = headerOf(member, member.currentRevision);
-    member.leases.keepAlive(id, {
-      done: (ttlSeconds) => {
-        attempt(context, call, () => {
-          writer.reset();
-          encodeLeaseKeepAliveResponse(writer, header, { id, ttlSeconds });
-          if (call.send(writer.view())) return;
-          isFull = true;
-          call.pauseMessages();
-        });
-        settled();
-      },
-      refused: (error) => {
-        // Send the error before calling `settled`, which ends a half-closed stream with OK (LE-04).
-        refuseCall(context, call, error);
-        settled();
-      },
-    });
-  };
-  call.onDrain = () => {
-    isFull = false;
-    resumeIfReady();
-  };
-  call.onHalfClose = () => {
-    isHalfClosed = true;
-    if (pending === 0) call.end();
-  };
 }
 
 function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): void {

@@ -26,12 +26,12 @@ import {
   answering,
   attempt,
   coldHeader,
-  failCall,
   headerOf,
   proposerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
+import { failCall } from "./status.ts";
 import { downgrade, downgradeFields } from "./downgrade.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import type { Handler, Service } from "./service.ts";

@@ -2,7 +2,7 @@
 import { TOO_MANY_OPEN } from "#errors";
 import { LocalCall, type ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
-import type { RpcOptions } from "./context.ts";
+import type { RpcOptions } from "./options.ts";
 import type { WatchedKeys } from "./watch-permissions.ts";
 
 /** Measured as the growth of the process, without keys and metadata. */

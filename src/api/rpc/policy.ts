@@ -3,10 +3,24 @@
  * gateway read it from there, and keep no list of methods.
  */
 import type { MethodAudit } from "#audit/call-fields";
+import { MalformedError } from "#base";
 import type { Method, ServerCall } from "#grpc";
 
 /** "handler": anyone, unless the handler or the apply step denies it. */
 type Requirement = "handler" | "user" | "root";
+
+/**
+ * What a call needs, and so whether another member can serve it. One that can must have no effect
+ * before its last proposal or linearizable read, since it may start over from there.
+ */
+export type Scope =
+  /** It concerns the member that was dialed, or is administration. It stays there. */
+  | "member"
+  /** Any store can answer it, without a quorum. */
+  | "store"
+  /** It needs a quorum, and may run twice. */
+  | "read"
+  | "write";
 
 export interface Policy {
   /** Who may call it while authentication is on. */
@@ -18,11 +32,9 @@ export interface Policy {
    * "served if cluster-wide": refused only where the client can turn to a healthy member.
    */
   readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
-  /**
-   * A member that cannot serve sends the call to another. Not for what it can answer alone, nor for
-   * a method that has an effect before its last proposal or linearizable read.
-   */
-  readonly isSentOn: boolean | ((request: Buffer) => boolean);
+  readonly scope: Scope | ((request: Buffer) => Scope);
+  /** If it arrived over TLS, it is not forwarded without TLS. */
+  readonly hasPassword?: boolean;
   /**
    * Counts toward its user's request rate. Not for a method that keeps or releases what a client
    * holds, nor for administration.
@@ -47,7 +59,7 @@ export const ROOT_ONLY = {
   caller: "root",
   isServedByLearner: false,
   inQuarantine: "refused",
-  isSentOn: false,
+  scope: "member",
   isRateLimited: false,
   isScheduled: false,
   duration: "short",
@@ -62,7 +74,7 @@ export const ENDLESS_STREAM = {
   caller: "handler",
   isServedByLearner: false,
   inQuarantine: "refused",
-  isSentOn: false,
+  scope: "store",
   isRateLimited: false,
   isScheduled: false,
   duration: "endless",
@@ -75,4 +87,14 @@ export type ServedMethods = ReadonlyMap<string, ServedMethod>;
 
 export function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
+}
+
+export function scopeOf({ scope }: Policy, request: Buffer): Scope {
+  try {
+    return typeof scope === "string" ? scope : scope(request);
+  } catch (error) {
+    // The handler reports it.
+    if (error instanceof MalformedError) return "member";
+    throw error;
+  }
 }

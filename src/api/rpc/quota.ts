@@ -11,6 +11,7 @@ import {
 import { deny } from "./access.ts";
 import { InternalCall } from "./caller-client.ts";
 import { coldHeader, type RpcContext } from "./context.ts";
+import { originOf } from "./failover/protocol.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { asRoot, type Handler, type Service } from "./service.ts";
 
@@ -30,7 +31,7 @@ export const QUOTA: Service = {
 
 /** Counts a call toward its user's request rate. Throws if it is over an enforced limit. */
 export function limitRate({ member, access }: RpcContext, call: ServerCall): void {
-  if (!member.quotas.limitsUsers || call instanceof InternalCall) return;
+  if (!member.quotas.limitsUsers || call instanceof InternalCall || originOf(call)?.isStep) return;
   deny(member.quotas.admit(access.rateLimitedUserOf(call)));
 }
 

@@ -25,7 +25,8 @@ import {
   sizeFramedPair,
   sizeFramedPairs,
 } from "#wire";
-import { failCall, headerOf, type RpcContext, refuseCall } from "./context.ts";
+import { headerOf, type RpcContext, refuseCall } from "./context.ts";
+import { failCall } from "./status.ts";
 import {
   prepared,
   type Selected,

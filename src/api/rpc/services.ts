@@ -4,24 +4,20 @@
  * than its own call.
  */
 import { assert, ByteWriter } from "#base";
-import { errors } from "#errors";
-import { INCARNATION_FIELD, type Method, type ServerStream } from "#grpc";
+import type { Method, ServerStream } from "#grpc";
+import { isReady, isStall } from "#member";
 import { Access } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
-import { Failover } from "./failover.ts";
+import { Failover, type LocalMethod } from "./failover/failover.ts";
+import { PeerServer } from "./failover/peer-server.ts";
 import { Gate } from "./gate.ts";
 import { RangeBuffers } from "./range-buffers.ts";
 import { CLUSTER } from "./cluster.ts";
 import { concurrencyServices } from "./concurrency.ts";
-import {
-  attempt,
-  quarantineErrorOf,
-  failCall,
-  failThrown,
-  type RpcContext,
-  type RpcOptions,
-} from "./context.ts";
+import { attempt, failThrown, type RpcContext } from "./context.ts";
+import type { RpcOptions } from "./options.ts";
+import { addIncarnation, isClusterCorrupt, failCall } from "./status.ts";
 import { HealthService } from "./health.ts";
 import { KV } from "./kv.ts";
 import { LEADERSHIP } from "./leadership.ts";
@@ -38,10 +34,15 @@ export interface Rpc {
   readonly methods: ServedMethods;
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
-  /** How many calls and streams were sent to other members. */
+  /** How many calls and streams were forwarded or redirected. */
   sentOn(): number;
-  /** Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). */
-  drain(): void;
+  /**
+   * Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). Calls
+   * `onIdle` when the calls that other members forwarded here have ended.
+   */
+  drain(onIdle?: () => void): void;
+  /** Closes the connections for forwarded calls, in both directions. */
+  close(): void;
 }
 
 /** `more` are services from outside this module. They get the same guards. */
@@ -49,25 +50,26 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   const access = new Access(options.member.auth, options.trustsCertificates);
   const { member } = options;
   const methods = new Map<string, ServedMethod>();
-  const failover = new Failover(options, methods);
+  const failover = new Failover(options);
+  const gate = new Gate({ ...options, failover });
   const context: RpcContext = {
     ...options,
     failover,
+    gate,
     access,
     writer: new ByteWriter(64 * 1024),
     rangeBuffers: new RangeBuffers(),
   };
   const health = new HealthService({
-    isHealthy: () => member.serving.lastingObstacle === undefined || isClusterCorrupt(member),
-    isStalled: () => member.serving.isStalled,
+    isHealthy: () => isReady(member.serving) || isClusterCorrupt(member),
+    isStalled: () => isStall(member.serving.state),
     clock: options.clock,
   });
   const versions = new ClientVersions();
-  const gate = new Gate(options);
-  const unsubscribe = member.onLeaderChange((leader) => failover.leaderChanged(leader));
-  // It outlives `drain`, since calls that wait at a stop are sent on too.
-  member.serving.onCheck(() => {
-    if (!isClusterCorrupt(member)) failover.check();
+  const peerServer = new PeerServer(options, methods);
+  member.serving.onCheck((isHeartbeat) => {
+    failover.check(isHeartbeat);
+    peerServer.check();
     gate.checkQuarantine();
     health.refresh();
   });
@@ -88,26 +90,25 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
     for (const [name, policy] of Object.entries(service.methods)) {
       const path = `/${service.name}/${name}`;
       assert(!methods.has(path), `${path} is declared twice`);
-      const method = guarded(context, { versions, gate }, policy);
+      const method = guarded(context, versions, path, policy);
       methods.set(path, { ...audited(context, policy, method), policy });
     }
   }
   return {
     methods,
     clientRequests: versions.counts,
-    sentOn: () => failover.count,
-    drain: () => {
-      unsubscribe();
-      failover.close();
+    sentOn: () => failover.forwarder.count + failover.redirected,
+    drain: (onIdle = () => undefined) => {
+      failover.drain();
       gate.close();
       health.stop();
+      peerServer.drain(onIdle);
+    },
+    close: () => {
+      failover.close();
+      peerServer.close();
     },
   };
-}
-
-/** Under a cluster-wide alarm, no other member serves either. */
-function isClusterCorrupt(member: RpcOptions["member"]): boolean {
-  return quarantineErrorOf(member) === errors.Corrupt;
 }
 
 /** Lets the audit log see how each call of `method` ends. */
@@ -119,16 +120,6 @@ function audited({ audit, access }: RpcContext, policy: Policy, method: Method):
     method.handle(call, request as Buffer);
   };
   return { ...method, handle };
-}
-
-interface Guards {
-  readonly versions: ClientVersions;
-  readonly gate: Gate;
-}
-
-function addIncarnation({ member }: RpcContext, call: ServerStream): void {
-  if (call.metadata(INCARNATION_FIELD) === undefined) return;
-  call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");
 }
 
 /** Runs a call's handler after the wait that is needed to resolve its auth token. */
@@ -145,66 +136,83 @@ function afterPreparing(
   });
 }
 
-function guarded(context: RpcContext, { versions, gate }: Guards, method: Declaration): Method {
-  const { access, failover, member } = context;
-  const { caller, isRateLimited, isScheduled } = method;
-  if (method.kind !== "stream") {
-    const { kind, handle } = method;
-    const isUnary = kind === "unary";
-    const admit = (call: ServerStream, request: Buffer): void => {
-      access.admit(call, caller, request);
-      if (isRateLimited) limitRate(context, call);
-      if (!isUnary && holdOpen(context, call, request.length) === undefined) return;
-      if (!isScheduled) return handle(context, call, request);
-      runInTurn(context, call, request.length, () => handle(context, call, request));
-    };
-    const enter = (call: ServerStream, request: Buffer): void => {
-      try {
-        call.identity = access.identityOf(call);
-        const refusal = isUnary
-          ? gate.unary(call, method, request)
-          : gate.stream(call, method, request);
-        // A client that requires a leader has asked to be told, as on etcd.
-        const isFinal = refusal === errors.NoLeader || isClusterCorrupt(member);
-        if (!isFinal && failover.takes(call, method, request, enter)) return;
-        if (refusal !== undefined) return failCall(call, refusal);
-        addIncarnation(context, call);
-        const preparing = access.prepare(call);
-        if (preparing === undefined) admit(call, request);
-        else afterPreparing(context, call, preparing, () => admit(call, request));
-      } catch (error) {
-        failThrown(context, call, error);
-      }
-    };
-    return {
-      kind,
-      handle: (call, request) => {
-        const refusal = versions.note(call, !isUnary);
-        if (refusal === undefined) enter(call, request);
-        else failCall(call, refusal);
-      },
-    };
-  }
-  const handle = method.handle;
-  return {
-    kind: "stream",
-    handle: (call: ServerStream) => {
-      call.identity = access.identityOf(call);
-      const refusal = versions.note(call, true) ?? gate.stream(call, method);
+const NO_REQUEST: Buffer = Buffer.alloc(0);
+
+function guarded(
+  context: RpcContext,
+  versions: ClientVersions,
+  path: string,
+  policy: Declaration,
+): Method {
+  const { access, failover } = context;
+  const { kind } = policy;
+  const serve =
+    policy.kind === "stream" ? streamServer(context, policy) : callServer(context, policy);
+  const local = { policy, serve };
+  failover.methods.set(path, local);
+  const handle = (call: ServerStream, request = NO_REQUEST): void => {
+    const refusal = versions.note(call, kind !== "unary");
+    if (refusal !== undefined) return failCall(call, refusal);
+    call.identity = access.identityOf(call);
+    failover.enter(call, local, request);
+    if (kind === "stream" && call.onMessage === undefined && !call.isOver) call.pauseMessages();
+  };
+  return { kind, handle };
+}
+
+/** Serves a call with one request on this member. */
+function callServer(
+  context: RpcContext,
+  method: Exclude<Declaration, { kind: "stream" }>,
+): LocalMethod["serve"] {
+  const { access, gate } = context;
+  const { caller, handle, isRateLimited, isScheduled } = method;
+  const isUnary = method.kind === "unary";
+  const admit = (call: ServerStream, request: Buffer): void => {
+    access.admit(call, caller, request);
+    if (isRateLimited) limitRate(context, call);
+    if (!isUnary && holdOpen(context, call, request.length) === undefined) return;
+    if (!isScheduled) return handle(context, call, request);
+    runInTurn(context, call, request.length, () => handle(context, call, request));
+  };
+  return (call, request) => {
+    try {
+      const refusal = isUnary
+        ? gate.unary(call, method, request)
+        : gate.stream(call, method, request);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);
-      handle(context, call);
-      const onMessage = call.onMessage;
-      if (onMessage === undefined) return;
-      call.onMessage = (message) =>
-        attempt(context, call, () => {
-          access.admit(call, caller, message);
-          onMessage(message);
-        });
       const preparing = access.prepare(call);
-      if (preparing === undefined) return;
-      call.pauseMessages();
-      afterPreparing(context, call, preparing, () => call.resumeMessages());
-    },
+      if (preparing === undefined) admit(call, request);
+      else afterPreparing(context, call, preparing, () => admit(call, request));
+    } catch (error) {
+      failThrown(context, call, error);
+    }
+  };
+}
+
+function streamServer(
+  context: RpcContext,
+  method: Extract<Declaration, { kind: "stream" }>,
+): LocalMethod["serve"] {
+  const { access, gate } = context;
+  return (call) => {
+    // It has waited in vain for the entry that issued its token. A peer resolves the token instead.
+    if (call.onMessage !== undefined) return call.resumeMessages();
+    const refusal = gate.stream(call, method);
+    if (refusal !== undefined) return failCall(call, refusal);
+    addIncarnation(context, call);
+    method.handle(context, call);
+    const { onMessage } = call as ServerStream;
+    if (onMessage === undefined) return;
+    call.onMessage = (message) =>
+      attempt(context, call, () => {
+        access.admit(call, method.caller, message);
+        onMessage(message);
+      });
+    const preparing = access.prepare(call);
+    if (preparing === undefined) return call.resumeMessages();
+    call.pauseMessages();
+    afterPreparing(context, call, preparing, () => call.resumeMessages());
   };
 }

@@ -11,7 +11,8 @@ import type { ServerCall, ServerStream } from "#grpc";
 import type { Waiter } from "#member";
 import type { Job } from "#scheduler";
 import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
-import { failCall, failThrown, quarantineErrorOf, refuseCall, type RpcContext } from "./context.ts";
+import { failThrown, refuseCall, type RpcContext } from "./context.ts";
+import { failCall, quarantineErrorOf } from "./status.ts";
 
 /** About what one slice of a read allocates, unless it says otherwise. */
 export const READ_SLICE_BYTES = 256 * 1024;
@@ -152,7 +153,7 @@ function runStep(context: RpcContext, call: ServerCall, step: () => void): void 
   try {
     const quarantine = quarantineErrorOf(context.member);
     if (quarantine === undefined) step();
-    else if (quarantine === errors.Corrupt || !context.failover.takesBack(call)) {
+    else if (!context.failover.takesBack(call)) {
       failCall(call, quarantine);
     }
   } catch (error) {

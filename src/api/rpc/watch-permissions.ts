@@ -1,20 +1,33 @@
 /** Remembers who opened each watch of a stream, to find those that a permission change ends. */
 import type { AuthReader } from "#auth";
-import type { Key } from "#base";
+import { assert, type Key } from "#base";
 import type { WatchId } from "#wire";
 
-export interface WatchedKeys {
+export interface Watcher {
   /** The user who opened the watch; empty if authentication was off then. */
   readonly username: string;
+  /** The auth revision that allowed it. A store that is older, after forwarding, cannot deny it. */
+  readonly authRevision: number;
+}
+
+export interface WatchedKeys {
   readonly key: Key;
   readonly rangeEnd: Key;
 }
 
-export class WatchPermissions {
-  readonly #watches = new Map<WatchId, WatchedKeys>();
+type Watched = Watcher & WatchedKeys;
 
-  add(id: WatchId, watched: WatchedKeys): void {
+export class WatchPermissions {
+  readonly #watches = new Map<WatchId, Watched>();
+
+  add(id: WatchId, watched: Watched): void {
     this.#watches.set(id, watched);
+  }
+
+  watcherOf(id: WatchId): Watcher {
+    const watched = this.#watches.get(id);
+    assert(watched !== undefined, "every open watch has its user");
+    return { username: watched.username, authRevision: watched.authRevision };
   }
 
   /** Returns what was added for the watch. */
@@ -24,18 +37,17 @@ export class WatchPermissions {
     return watched;
   }
 
-  /** Whether authentication is on, and a watch is from a time when it was off. */
-  predatesAuth(store: AuthReader): boolean {
-    return store.isEnabled && [...this.#watches.values()].some(({ username }) => username === "");
-  }
-
   /** The watches whose user was deleted or lost permission. An expired token ends no watch. */
   denied(store: AuthReader): WatchId[] {
     if (!store.isEnabled) return [];
-    const ids: WatchId[] = [];
-    for (const [id, { username, key, rangeEnd }] of this.#watches) {
-      if (!store.may(username, "read", key, rangeEnd)) ids.push(id);
-    }
-    return ids;
+    return [...this.#watches].filter(([, watched]) => isDenied(watched, store)).map(([id]) => id);
   }
+}
+
+export function isDenied(
+  { username, authRevision, key, rangeEnd }: Watched,
+  store: AuthReader,
+): boolean {
+  if (!store.isEnabled || store.revision < authRevision) return false;
+  return username === "" || !store.may(username, "read", key, rangeEnd);
 }

@@ -6,7 +6,6 @@ import { denials } from "#audit/call-fields";
 import { Code, EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
 import type { ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
-import type { WatchSink, WatchStream } from "#watch";
 import {
   decodeWatchRequest,
   encodeWatchResponse,
@@ -14,17 +13,23 @@ import {
   type WatchCreateRequest,
   type WatchId,
 } from "#wire";
-import { InternalCall } from "./caller-client.ts";
-import { failCall, headerOf, quarantineErrorOf, type RpcContext } from "./context.ts";
+import { headerOf, type RpcContext } from "./context.ts";
+import { failCall, quarantineErrorOf } from "./status.ts";
+import { decodeNote, encodeNote, ForwardedCall, type WatchNote } from "./failover/protocol.ts";
+import { type MovingSink, WatchSource } from "./failover/watch-source.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { countEvents } from "./metering.ts";
 import { holdOpen, watchBytesOf } from "./open-calls.ts";
 import { ENDLESS_STREAM } from "./policy.ts";
 import type { Service } from "./service.ts";
-import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
+import { isDenied, type WatchedKeys, type Watcher, WatchPermissions } from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
+/** How often a stream that serves a peer reports how far its watches are. */
+const CURSOR_ELECTION_TIMEOUTS = 0.5;
+/** Stands in until the serving member has named the user. It is allowed nothing. */
+const NOBODY: Watcher = { username: "", authRevision: 0 };
 
 /** After UNAVAILABLE, clients open the stream again with credentials, and resume its watches. */
 const AUTH_ENABLED = new EtcdError(
@@ -43,17 +48,16 @@ export function watchService({ member }: RpcContext): Service {
   return { name: "etcdserverpb.Watch", methods: { Watch } };
 }
 
-class WatchCall implements WatchSink {
+class WatchCall implements MovingSink {
+  isInFragments = false;
   readonly #context: RpcContext;
   readonly #headers: HeaderCache;
   readonly #call: ServerStream;
   readonly #holding: Holding;
-  readonly #stream: WatchStream;
-  /** The last fragment of a response is still to come. */
-  #isInFragments = false;
+  readonly #source: WatchSource;
   readonly #permissions = new WatchPermissions();
-  /** The caller and range of the watch that is being created. */
-  #creating: WatchedKeys | undefined;
+  /** The watch that is being created, and its user once that is known. */
+  #creating: { readonly request: WatchCreateRequest; watcher: Watcher } | undefined;
   /** Set while watches are canceled because their permission is gone. */
   #cancelReason = "";
 
@@ -62,7 +66,7 @@ class WatchCall implements WatchSink {
     this.#context = context;
     this.#headers = headers;
     this.#call = call;
-    this.#stream = context.member.kv.openWatchStream(this);
+    this.#source = new WatchSource(context, call, this);
   }
 
   get requester(): ServerStream {
@@ -71,38 +75,37 @@ class WatchCall implements WatchSink {
 
   serve(): void {
     const call = this.#call;
+    const { failover, member } = this.#context;
     call.onMessage = (bytes) => this.#onMessage(bytes);
     call.onDrain = () => {
-      if (!this.#isInFragments) call.resumeMessages();
-      this.#stream.ready();
+      this.#takeRequests();
+      this.#source.stream.ready();
     };
-    this.#context.failover.moveWhen(call, () => this.#gainsByMoving());
-    const unsubscribe = this.#context.member.auth.onChange(() => this.#cancelDenied());
+    failover.track(call, this.#source);
+    const unsubscribe = member.auth.onChange(() => this.#checkPermissions());
     call.atEnd(() => {
       unsubscribe();
-      this.#stream.close();
+      this.#source.stream.close();
     });
+    if (call instanceof ForwardedCall) this.#reportCursors();
   }
 
-  /** Reopening is costly, so watches sit out an election. A replica's outlast its leader. */
-  #gainsByMoving(): boolean {
-    const { serving, replica } = this.#context.member;
-    const obstacle = serving.lastingObstacle;
-    if (replica.isServing && (obstacle === undefined || obstacle === "cut off")) return false;
-    // A waiter for a lock resumes from no revision, but keeps its place only during an obstacle.
-    if (this.#call instanceof InternalCall) return obstacle !== undefined;
-    return (obstacle !== undefined || serving.isStale) && this.#stream.isResumable;
+  #takeRequests(): void {
+    if (!this.isInFragments && this.#creating === undefined) this.#call.resumeMessages();
   }
 
   #onMessage(bytes: Buffer): void {
+    const note = this.#call instanceof ForwardedCall ? decodeNote(bytes) : undefined;
+    if (note !== undefined) return this.#onNote(note);
     const request = decodeWatchRequest(bytes);
+    this.#source.follow(true);
     switch (request.kind) {
       case "create":
         return this.#create(request.create);
       case "cancel":
-        return this.#stream.cancel(request.watchId);
+        return this.#source.stream.cancel(request.watchId);
       case "progress":
-        return this.#stream.requestProgress();
+        return this.#source.stream.requestProgress();
       case "none":
         return;
     }
@@ -110,58 +113,141 @@ class WatchCall implements WatchSink {
 
   /** Creates a watch. If permission is denied, only that watch fails, not the stream (WA-07). */
   #create(request: WatchCreateRequest): void {
-    const { access, member } = this.#context;
+    const { failover, member } = this.#context;
+    const { isLocal, stream } = this.#source;
     // Otherwise the client would later resume from a revision of the wrong history.
-    if (quarantineErrorOf(member) === errors.MemberQuarantined) return this.ended();
-    const range = { key: request.key === "" ? "\0" : request.key, rangeEnd: request.rangeEnd };
+    if (isLocal && quarantineErrorOf(member) === errors.MemberQuarantined) return this.ended();
+    const range = rangeOf(request);
     this.#call.meter?.keys(range.key, range.rangeEnd);
+    const watcher = isLocal ? this.#authorize(range) : NOBODY;
+    if (watcher === undefined) return;
+    if (!this.#holding.take(watchBytesOf(range))) {
+      return void this.refused(statusText(TOO_MANY_OPEN), member.currentRevision);
+    }
+    this.#creating = { request, watcher };
+    if (this.#call instanceof ForwardedCall) this.#call.send(encodeNote({ watcher }));
+    if (!isLocal) this.#call.pauseMessages();
+    // "From now on" begins after every revision that the client may have seen.
+    const seen = failover.forwarder.revisionSeenBy(this.#call);
+    const isAhead = isLocal && request.startRevision === 0 && seen > member.currentRevision;
+    stream.create(isAhead ? { ...request, startRevision: seen + 1 } : request);
+  }
+
+  #authorize(range: WatchedKeys): Watcher | undefined {
+    const { access, audit, member } = this.#context;
     try {
-      this.#creating = { ...range, username: access.requireWatch(this.#call, range).username };
+      const { username } = access.requireWatch(this.#call, range);
+      return { username, authRevision: member.auth.store.revision };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      const caller = { peer: this.#call.peer, user: access.userOf(this.#call) };
-      this.#context.audit?.watchDenied(caller, range, error);
-      this.refused(statusText(error), member.currentRevision);
-      return;
+      audit?.watchDenied({ peer: this.#call.peer, user: access.userOf(this.#call) }, range, error);
+      return void this.refused(statusText(error), member.currentRevision);
     }
-    const bytes = watchBytesOf(this.#creating);
-    if (!this.#holding.take(bytes)) {
-      this.refused(statusText(TOO_MANY_OPEN), member.currentRevision);
-      return;
-    }
-    this.#stream.create(request);
-    // The hub has refused the watch.
-    if (this.#creating !== undefined) this.#holding.give(bytes);
   }
 
   /** Cancels watches that lost permission. Runs during that apply, so they get no later event. */
-  #cancelDenied(): void {
-    const { store } = this.#context.member.auth;
-    if (this.#permissions.predatesAuth(store)) return failCall(this.#call, AUTH_ENABLED);
+  #checkPermissions(): void {
+    if (this.#source.isLocal) this.#deny(this.#permissions.denied(this.#context.member.auth.store));
+  }
+
+  #deny(ids: readonly WatchId[]): void {
+    if (ids.some((id) => this.watcherOf(id).username === ""))
+      return failCall(this.#call, AUTH_ENABLED);
     this.#cancelReason = statusText(errors.PermissionDenied);
-    for (const id of this.#permissions.denied(store)) this.#stream.cancel(id);
+    for (const id of ids) this.#source.stream.cancel(id);
     this.#cancelReason = "";
   }
+
+  /* While a peer serves this stream */
+
+  allowed(watcher: Watcher): void {
+    if (this.#creating !== undefined) this.#creating.watcher = watcher;
+  }
+
+  watcherOf(watchId: WatchId): Watcher {
+    return this.#permissions.watcherOf(watchId);
+  }
+
+  lost(message: string): void {
+    if (message === AUTH_ENABLED.message) failCall(this.#call, AUTH_ENABLED);
+    else this.#source.lost();
+  }
+
+  moved(): void {
+    this.#checkPermissions();
+    const request = this.#abandonCreate();
+    if (request === undefined || this.#call.isOver) return;
+    this.#create(request);
+    if (this.hasCapacity()) this.#takeRequests();
+  }
+
+  /* While this stream serves a peer */
+
+  /** A quiet watch could otherwise not return, once its last event has been compacted. */
+  #reportCursors(): void {
+    const { timers, electionTimeoutMs } = this.#context;
+    const timer = timers.every(CURSOR_ELECTION_TIMEOUTS * electionTimeoutMs, () => {
+      const { nextRevision } = this.#source.stream;
+      if (this.isInFragments || !this.hasCapacity() || !Number.isSafeInteger(nextRevision)) return;
+      this.#call.send(encodeNote({ nextRevision }));
+    });
+    this.#call.atEnd(() => timer.cancel());
+  }
+
+  #onNote({ stream, resume }: WatchNote): void {
+    const { member } = this.#context;
+    const position = { watches: [], nextId: 0, sentRevision: 0, awaitsProgress: false, ...stream };
+    const request = resume && decodeWatchRequest(Buffer.from(resume.request, "base64"));
+    if (resume === undefined || request?.kind !== "create")
+      return this.#source.stream.resume(position);
+    const { create } = request;
+    const watched = { ...rangeOf(create), ...resume.watcher };
+    // The peer then keeps the stream, where the watch can still go on later.
+    if (create.startRevision <= member.compactRevision) throw errors.Compacted;
+    if (!this.#holding.take(watchBytesOf(watched))) throw TOO_MANY_OPEN;
+    this.#permissions.add(create.watchId, watched);
+    this.#source.stream.resume({ ...position, watches: [create] });
+    if (isDenied(watched, member.auth.store)) this.#deny([create.watchId]);
+  }
+
+  /* Responses */
 
   hasCapacity(): boolean {
     return this.#call.hasCapacity();
   }
 
   created(watchId: WatchId, revision: number): boolean {
-    const watched = this.#creating;
+    const creating = this.#creating;
     this.#creating = undefined;
-    if (watched !== undefined) {
-      this.#permissions.add(watchId, watched);
-      this.#call.meter?.watchOpened(watchId, watched.key, watched.rangeEnd);
+    if (creating !== undefined) {
+      const range = rangeOf(creating.request);
+      this.#permissions.add(watchId, { ...range, ...creating.watcher });
+      this.#call.meter?.watchOpened(watchId, range.key, range.rangeEnd);
     }
-    return this.#respond(watchId, revision, { created: true, canceled: false });
+    const seen = this.#source.isLocal
+      ? this.#context.failover.forwarder.revisionSeenBy(this.#call)
+      : 0;
+    return this.#respond(watchId, Math.max(revision, seen), { created: true, canceled: false });
   }
 
   refused(reason: string, revision: number): boolean {
+    this.#abandonCreate();
     return this.#respond(-1, revision, { created: true, canceled: true, cancelReason: reason });
   }
 
-  canceled(watchId: WatchId, revision: number, compactRevision: number): boolean {
+  #abandonCreate(): WatchCreateRequest | undefined {
+    const request = this.#creating?.request;
+    this.#creating = undefined;
+    if (request !== undefined) this.#holding.give(watchBytesOf(rangeOf(request)));
+    return request;
+  }
+
+  canceled(
+    watchId: WatchId,
+    revision: number,
+    compactRevision: number,
+    cancelReason = this.#cancelReason,
+  ): boolean {
     const watched = this.#permissions.delete(watchId);
     if (watched !== undefined) this.#holding.give(watchBytesOf(watched));
     this.#call.meter?.watchClosed(watchId);
@@ -169,7 +255,7 @@ class WatchCall implements WatchSink {
       created: false,
       canceled: true,
       compactRevision,
-      cancelReason: this.#cancelReason,
+      cancelReason,
     });
   }
 
@@ -198,10 +284,10 @@ class WatchCall implements WatchSink {
 
   /** Pauses requests between fragments, since no other response may come before the last one. */
   #sent(hasCapacity: boolean, isFragment: boolean): boolean {
-    const wasInFragments = this.#isInFragments;
-    this.#isInFragments = isFragment;
+    const wasInFragments = this.isInFragments;
+    this.isInFragments = isFragment;
     if (isFragment) this.#call.pauseMessages();
-    else if (wasInFragments && hasCapacity) this.#call.resumeMessages();
+    else if (wasInFragments && hasCapacity) this.#takeRequests();
     return hasCapacity;
   }
 
@@ -230,6 +316,11 @@ class WatchCall implements WatchSink {
     const hasCapacity = this.#call.send(writer.view());
     // Take no more requests from a client that does not read its responses.
     if (!hasCapacity) this.#call.pauseMessages();
+    else if (fields.created && !this.#source.isLocal) this.#takeRequests();
     return this.#sent(hasCapacity, false);
   }
+}
+
+function rangeOf({ key, rangeEnd }: WatchCreateRequest): WatchedKeys {
+  return { key: key === "" ? "\0" : key, rangeEnd };
 }

@@ -13,7 +13,8 @@ export {
   type MemoryBudgets,
   memoryBudgetsOf,
 } from "./core/common/budgets.ts";
-export type { MemberServing, Obstacle } from "./core/replication/serving.ts";
+export { isStall } from "./core/replication/stall-checker.ts";
+export { isReady, type MemberServing, type ServingState } from "./core/replication/serving.ts";
 export type { RaftMember } from "./raft-member.ts";
 export type { AuthSettings, MemberSettings, Retention } from "./core/common/settings.ts";
 export type * from "./core/common/types.ts";

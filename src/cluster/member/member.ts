@@ -20,6 +20,7 @@ import type {
   MemberMaintenance,
   Waiter,
 } from "./core/common/types.ts";
+import type { PeerCalls } from "./core/cluster/peer-calls.ts";
 import type { MemberServing } from "./core/replication/serving.ts";
 import type { Services } from "./features/all.ts";
 
@@ -52,6 +53,7 @@ export interface MemberInfo {
   /** The evidence of a disk rollback; undefined when there is none. */
   readonly rollbackEvidence: string | undefined;
   readonly currentRevision: number;
+  readonly compactRevision: number;
   readonly keyCount: number;
   /** For example "3.7.0"; undefined until the leader has decided it. */
   readonly clusterVersion: string | undefined;
@@ -85,6 +87,7 @@ export interface MemberDiagnostics {
 export interface CoreMember extends MemberInfo, MemberDiagnostics {
   readonly scheduler: Scheduler;
   readonly serving: MemberServing;
+  readonly peerCalls: PeerCalls;
   readonly negotiation: MemberNegotiation;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;

@@ -27,6 +27,7 @@ import type { Feature, Ports } from "./core/feature.ts";
 import type { MemberOwner, RecoveredMember } from "./core/inputs.ts";
 import type { AppliedLog } from "./core/log/applied-log.ts";
 import { coreMetrics } from "./core/metrics.ts";
+import type { PeerCalls } from "./core/cluster/peer-calls.ts";
 import type { MemberServing } from "./core/replication/serving.ts";
 import { Runner } from "./core/runner.ts";
 import type { Maintenance } from "./core/snapshot/maintenance.ts";
@@ -57,6 +58,7 @@ class RunningMember implements CoreMember {
   readonly name: string;
   readonly scheduler: Scheduler;
   readonly serving: MemberServing;
+  readonly peerCalls: PeerCalls;
   readonly negotiation: MemberNegotiation;
   readonly kv: MemberKv;
   readonly cluster: MemberCluster;
@@ -80,6 +82,7 @@ class RunningMember implements CoreMember {
     this.scheduler = core.scheduler;
     this.negotiation = core.negotiation;
     this.serving = core.serving;
+    this.peerCalls = core.peerCalls;
     this.kv = core.reads;
     this.cluster = core.cluster;
     this.maintenance = core.maintenance;
@@ -118,6 +121,10 @@ class RunningMember implements CoreMember {
 
   get currentRevision(): number {
     return this.core.state.current.store.currentRevision;
+  }
+
+  get compactRevision(): number {
+    return this.core.state.current.store.compactRevision;
   }
 
   get keyCount(): number {

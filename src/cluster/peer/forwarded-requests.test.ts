@@ -299,3 +299,29 @@ test("Prober: a delay on either side is no clock skew, and does not hide a large
   const seconds = [0, -4_000, 10_000, -14_000].map((ms) => clockDifferenceSeconds(ms, 4_000));
   assert.deepEqual(seconds, [0, 0, 10, -10]);
 });
+
+test("connectForCalls: a member gets a connection, a stranger none, and an older release has no route", async (t) => {
+  const [a, b] = await startPair(t);
+  const ignored = { onDrain() {}, onClose() {} };
+  b.handler.acceptCalls = (caller, connection) => {
+    const onData = (chunk: Buffer) =>
+      chunk.length > 0 && connection.write(Buffer.from(`${caller.id} ${chunk.toString()}`));
+    connection.events = { ...ignored, onData };
+  };
+  const refused = () => a.peers.network.connectForCalls(b.id, () => assert.fail("no upgrade"));
+  await assert.rejects(refused(), /403.*the sender is not a member/);
+
+  b.peers.network.add(a.id, [a.url]);
+  const echo = Promise.withResolvers<string>();
+  const isSupported = await a.peers.network.connectForCalls(b.id, (connection) => {
+    const onData = (chunk: Buffer) => chunk.length > 0 && echo.resolve(chunk.toString());
+    connection.events = { ...ignored, onData };
+    connection.write(Buffer.from("hello"));
+  });
+  assert.deepEqual([isSupported, await echo.promise], [true, "10 hello"]);
+
+  b.handler.admits = () => false;
+  await assert.rejects(refused(), /412/);
+  b.route = (_request, response) => response.send(404, {}, "404 page not found");
+  assert.equal(await refused(), false);
+});

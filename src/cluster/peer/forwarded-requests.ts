@@ -1,7 +1,8 @@
 /** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
 import { assert } from "#base";
 import { errors, type EtcdError } from "#errors";
-import { readAll, statusText } from "#io";
+import { formatId } from "#datadir";
+import { type Connection, readAll, statusText } from "#io";
 import {
   type LeaseAnswer,
   type LostMember,
@@ -31,6 +32,7 @@ import {
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { TransportMetrics } from "./metrics.ts";
 import type { UrlPicker } from "./url-picker.ts";
+import { HEADER } from "./versions.ts";
 
 interface PeerRequest {
   readonly method: "GET" | "POST";
@@ -56,6 +58,7 @@ interface Answer {
 
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
+export const CALLS_TARGET = "/holdfast/calls";
 export const HISTORY_TARGET = "/holdfast/history";
 export const REPLACE_TARGET = "/holdfast/members/replace";
 export const PREPARE_REMOVAL_TARGET = "/holdfast/members/prepare-removal";
@@ -181,6 +184,27 @@ export class ForwardedRequests {
     // etcd lacks this route, so assume that nothing blocks the removal.
     if (answer.status === 404) return [];
     throw known(text) ?? unexpected(answer);
+  }
+
+  /** Takes no slot, since those may be held by the very requests that cannot be served. */
+  async connectForCalls(id: bigint, onUpgrade: (connection: Connection) => void): Promise<boolean> {
+    const { dialTimeoutMs, http } = this.#context;
+    const url = this.#picker.pick();
+    if (url === undefined) throw new Error("the member has no peer URL");
+    const { status, body } = await http.request({
+      method: "GET",
+      url,
+      target: CALLS_TARGET,
+      headers: { ...requestHeaders(this.#context), [HEADER.raftTo]: formatId(id) },
+      connectTimeoutMs: dialTimeoutMs,
+      answerTimeoutMs: dialTimeoutMs,
+      isAlone: true,
+      onUpgrade,
+    });
+    if (status === 101) return true;
+    const answer = { status, body: await readAll(body, ANSWER_BYTES_MAX, dialTimeoutMs) };
+    if (status === 404) return false;
+    throw unexpected(answer);
   }
 
   /**

@@ -2,7 +2,7 @@
 import { PEER_FEATURES } from "#apply";
 import { afterCallback } from "#base";
 import { formatId } from "#datadir";
-import { sleep, type Timer } from "#io";
+import { type Connection, sleep, type Timer } from "#io";
 import type {
   LeaseAnswer,
   LostMember,
@@ -244,6 +244,10 @@ class Network implements PeerNetwork {
 
   async hashKv(id: bigint, revision: number): Promise<PeerHash> {
     return this.#requestsTo(id).hashKv(revision);
+  }
+
+  async connectForCalls(id: bigint, accept: (connection: Connection) => void): Promise<boolean> {
+    return this.#requestsTo(id).connectForCalls(id, accept);
   }
 
   #requestsTo(id: bigint): ForwardedRequests {

@@ -20,6 +20,7 @@ import {
 } from "#wire";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import {
+  CALLS_TARGET,
   HISTORY_TARGET,
   PREPARE_REMOVAL_TARGET,
   REMOVAL_BLOCKERS_TARGET,
@@ -79,6 +80,7 @@ export class Router {
       ["/raft/snapshot", (request, response) => this.#snapshot(request, response)],
       ["/raft/snapshot/offset", (request, response) => snapshots.offset(request, response)],
       ["/members", (request, response) => this.#members(request, response)],
+      [CALLS_TARGET, (request, response) => this.#calls(request, response)],
       [HISTORY_TARGET, (request, response) => this.#history(request, response)],
       [REPLACE_TARGET, (request, response) => this.#replace(request, response)],
       [REMOVAL_BLOCKERS_TARGET, (request, response) => this.#removalBlockers(request, response)],
@@ -215,6 +217,22 @@ export class Router {
     this.#checkSender(request);
     this.#recordRemote(request);
     await this.#options.snapshots.receive(request, response);
+  }
+
+  /** Like a proposal, a forwarded call names its own user, so only members may send one. */
+  #calls(request: HttpStreamRequest, response: HttpStreamResponse): void {
+    allow(request, "GET");
+    this.#checkSender(request);
+    const { handler } = this.#context;
+    const caller = callerOf(request.headers);
+    if (caller === undefined || this.#options.peerOf(caller.id) === undefined) {
+      throw new Refused(403, "the sender is not a member");
+    }
+    if (parseId(request.headers[HEADER.raftTo]) !== handler.id) {
+      throw new Refused(412, "to field mismatch");
+    }
+    if (response.upgrade === undefined) throw new Refused(400, "the request must be an upgrade");
+    response.upgrade((connection) => handler.acceptCalls(caller, connection));
   }
 
   #probing(request: HttpStreamRequest, response: HttpStreamResponse): void {

@@ -8,7 +8,7 @@ const SEE_MEMBERS = "see the findings about the voters that cannot be reached or
 
 export const CLUSTER_STATES = {
   "no-leader": related(
-    { kind: "outage", explains: ["isolation", "lag"], isClusterWide: true },
+    { kind: "outage", explains: ["isolation", "lag", "forwarding"], isClusterWide: true },
     (_: Facts) =>
       warning(
         "no leader responds; an election may be in progress",
@@ -97,7 +97,7 @@ export const CLUSTER_STATES = {
   "check-failed": related(
     ({ isStalledVoter }) => ({
       kind: "lag",
-      explains: isStalledVoter ? ["lag", "redundancy", "shortage"] : [],
+      explains: isStalledVoter ? ["lag", "forwarding", "redundancy", "shortage"] : ["forwarding"],
     }),
     ({ detail, isJoining }: Facts<{ detail: string; isJoining?: true; isStalledVoter?: true }>) =>
       isJoining

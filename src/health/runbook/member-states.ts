@@ -261,7 +261,7 @@ export const MEMBER_STATES = {
           ", which gives up the writes that no running member has",
       ),
   ),
-  "duplicate-member": related({ ...DATA_LOSS, explains: ["lag"] }, (_: Facts) =>
+  "duplicate-member": related({ ...DATA_LOSS, explains: ["lag", "forwarding"] }, (_: Facts) =>
     error(
       "another process runs as this member and is healthy; this one has a copy of its data, or none",
       "none, since this process takes no part in the cluster",

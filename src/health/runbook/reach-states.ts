@@ -277,7 +277,7 @@ export const REACH_STATES = {
       ),
   ),
   isolated: related(
-    { kind: "isolation", explains: ["lag", "redundancy", "shortage"] },
+    { kind: "isolation", explains: ["lag", "forwarding", "redundancy", "shortage"] },
     (facts: Facts<Pick<Situation, "work">>) =>
       planned(facts) ??
       error(

@@ -21,6 +21,7 @@ export const KINDS = [
   "link",
   "isolation",
   "lag",
+  "forwarding",
   "quota-setting",
   "quota-use",
   "index-use",
@@ -53,7 +54,7 @@ export interface Relations {
 }
 
 /** What follows when a host without a vote drops out, and when a voter does. */
-export const HOST_EFFECTS: readonly Kind[] = ["link", "isolation", "lag"];
+export const HOST_EFFECTS: readonly Kind[] = ["link", "isolation", "lag", "forwarding"];
 export const VOTER_EFFECTS: readonly Kind[] = [...HOST_EFFECTS, "redundancy", "shortage"];
 /** What follows when the others refuse a host's certificate. */
 export const REFUSAL_EFFECTS: readonly Kind[] = [

@@ -55,12 +55,32 @@ function moreDescriptors(place: Place | undefined): string {
 }
 
 export const RESOURCE_STATES = {
-  lagging: related({ kind: "lag" }, ({ entries }: Facts<{ entries: number }>) =>
+  forwarding: related(
+    { kind: "forwarding" },
+    ({ to, waitsFor }: Facts<{ to: string; waitsFor: "disk" | "leader" }>) =>
+      warning(
+        `it cannot serve, and forwards its clients' calls to ${to}`,
+        `its clients also depend on ${to}`,
+        waitsFor === "disk"
+          ? "check whether its disk hangs"
+          : "check its network link to the leader",
+      ),
+  ),
+  "slow-member": related({ kind: "forwarding" }, ({ to }: Facts<{ to?: string }>) =>
     warning(
-      `${entries} entries behind the leader`,
-      "its serializable reads are stale",
-      "`holdfast health --watch` should show it catching up",
+      "its linearizable reads are slow, or its link to the leader loses packets",
+      to === undefined ? "its clients wait longer" : `it forwards its clients' calls to ${to}`,
+      "check its disk, its CPU load and its network link to the leader",
     ),
+  ),
+  lagging: related(
+    { kind: "lag", explains: ["forwarding"] },
+    ({ entries }: Facts<{ entries: number }>) =>
+      warning(
+        `${entries} entries behind the leader`,
+        "its serializable reads are stale",
+        "`holdfast health --watch` should show it catching up",
+      ),
   ),
   "quota-nearly-used": related(
     { kind: "quota-use", explains: ["quota-use"], isClusterWide: true },

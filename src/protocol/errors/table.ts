@@ -89,7 +89,7 @@ const rows = {
   Unhealthy: [Code.UNAVAILABLE, "etcdserver: unhealthy cluster"],
   Corrupt: [Code.DATA_LOSS, "etcdserver: corrupt cluster"],
   MemberQuarantined: [Code.UNAVAILABLE, "etcdserver: member is quarantined, its data is in doubt"],
-  // After this text, etcd's Go client repeats even a write. See api/rpc/failover.ts.
+  // After this text, etcd's Go client repeats even a write. See api/rpc/failover/.
   NoConnection: [Code.UNAVAILABLE, "there is no connection available"],
   BadLeaderTransferee: [Code.FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
 

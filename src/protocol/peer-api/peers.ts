@@ -4,6 +4,7 @@
  */
 import type { Counter, Histogram } from "#base";
 import { Code, EtcdError } from "#errors";
+import type { Connection } from "#io";
 import type { Message } from "#wire";
 
 /**
@@ -209,6 +210,11 @@ export interface PeerNetwork {
   removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]>;
   /** Asks member `id` to finish its writes, because it is about to be removed. */
   prepareRemoval(id: bigint): Promise<void>;
+  /**
+   * Opens a connection on which member `id` serves clients' calls, and gives it to `accept`.
+   * Resolves to false if the member is etcd or a release before 0.7.0.
+   */
+  connectForCalls(id: bigint, accept: (connection: Connection) => void): Promise<boolean>;
   /** Waits briefly for queued messages to be sent, then closes all connections. */
   close(): Promise<void>;
 }
@@ -274,6 +280,8 @@ export interface PeerHandler {
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
   /** This member is about to be removed. Resolves when it has no write in flight. */
   prepareRemoval(): Promise<void>;
+  /** Takes over a connection from `connectForCalls`. The caller is a member of this cluster. */
+  acceptCalls(caller: PeerCaller, connection: Connection): void;
   /** Another process answers at this member's peer URL. The peer network has already shut down. */
   duplicated(): void;
   /** The last message to the member could not be sent. */

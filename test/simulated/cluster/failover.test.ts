@@ -1,101 +1,36 @@
-/** What a client that retries as etcd's Go client does sees while members cannot serve. */
+/** What clients see while members cannot serve. forwarding.test.ts has more on that route. */
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
-import { EtcdError } from "#errors";
+import { test } from "node:test";
 import { SimulatedNetwork } from "#fakes";
 import { sleep } from "#io";
+import { isReady } from "#member";
 import {
-  decodeKeyValue,
   decodeLeaseKeepAliveResponse,
   decodeWatchResponse,
-  emptyPutRequest,
-  emptyRangeRequest,
   encodeLeaseKeepAliveRequest,
   encodeMessage,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeWatchRequest,
   marshal,
 } from "#wire";
 import { LockRequestSchema } from "../../../src/api/rpc/concurrency-schemas.ts";
-import { GoClient } from "./go-client.ts";
-import { SimulatedCluster } from "./harness.ts";
+import { EndpointNetwork } from "../../support/fakes/simulated-network.ts";
+import {
+  getOf,
+  hangDisk,
+  PUT,
+  putOf,
+  RANGE,
+  RENEW,
+  revisionsOf,
+  setUp,
+  versionOf,
+  WATCH,
+  WATCH_K,
+  watchFrom,
+  type World,
+} from "./failover-world.ts";
 import type { ClusterNode } from "./node.ts";
-import { RpcCaller } from "./rpc-caller.ts";
 
-const PUT = "/etcdserverpb.KV/Put";
-const RANGE = "/etcdserverpb.KV/Range";
-const WATCH = "/etcdserverpb.Watch/Watch";
-const RENEW = "/etcdserverpb.Lease/LeaseKeepAlive";
-const putOf = (key: string) => marshal(encodePutRequest, { ...emptyPutRequest(), key });
-const getOf = (serializable: boolean) =>
-  marshal(encodeRangeRequest, { ...emptyRangeRequest(), key: "k", serializable });
-const watchFrom = (startRevision: number) =>
-  marshal(encodeWatchRequest, {
-    kind: "create",
-    create: {
-      key: "k",
-      rangeEnd: "",
-      startRevision,
-      filters: [],
-      watchId: 0,
-      progressNotify: false,
-      prevKv: false,
-      fragment: false,
-    },
-  });
-const WATCH_K = watchFrom(0);
-
-async function setUp(t: TestContext, seed = 1, size = 3) {
-  const cluster = await SimulatedCluster.start({ seed, size });
-  t.after(() => cluster.abandon());
-  const leader = await cluster.untilLeader();
-  await cluster.untilApplied();
-  const caller = new RpcCaller(cluster);
-  const [follower, other] = cluster.followers() as [ClusterNode, ClusterNode];
-  let puts = 0;
-  return {
-    ...{ cluster, caller, leader, follower, other },
-    clientOf: (...nodes: ClusterNode[]) => new GoClient(cluster, caller, nodes),
-    isolate: (node: ClusterNode) => {
-      for (const peer of cluster.nodes)
-        if (peer !== node) cluster.network.cut(node.host, peer.host);
-    },
-    grant: (id: bigint) =>
-      cluster.settled(
-        cluster.propose(leader, { kind: "leaseGrant", leaseGrant: { id, ttlSeconds: 600 } }),
-      ),
-    /** Starts 20 puts of new keys and 20 reads a second. */
-    load: async (client: GoClient, forMs: number, timeoutMs?: number) => {
-      const calls: Promise<string>[] = [];
-      for (let ms = 0; ms < forMs; ms += 50) {
-        calls.push(client.call(PUT, putOf(`p/${puts++}`), timeoutMs));
-        calls.push(client.call(RANGE, getOf(false), timeoutMs));
-        await cluster.run(50);
-      }
-      return calls;
-    },
-    failuresOf: async (calls: Promise<string>[]) =>
-      (await cluster.settled(Promise.all(calls))).filter((outcome) => outcome !== "ok"),
-  };
-}
-
-type World = Awaited<ReturnType<typeof setUp>>;
-
-/** Returns the function that ends the hang. */
-function hangDisk({ disk }: ClusterNode): () => void {
-  const { delay } = disk;
-  const { promise, resolve } = Promise.withResolvers<void>();
-  Object.defineProperty(disk, "delay", { value: () => promise.then(delay), configurable: true });
-  return resolve;
-}
-
-/** How often the key has been written. */
-function versionOf({ running }: ClusterNode, key: string): number {
-  const found = running.kv.range({ ...emptyRangeRequest(), key });
-  if (found instanceof EtcdError) throw found;
-  return found.kvs.map((kv) => decodeKeyValue(kv).version)[0] ?? 0;
-}
+const NEEDS_LEADER = { metadata: { hasleader: "true" } };
 
 /** A fault that the network's healing does not end returns its own remedy. */
 type Fault = (world: World, victim: ClusterNode) => (() => void) | void;
@@ -116,28 +51,77 @@ const FAULTS: readonly (readonly ["leader" | "follower", string, Fault])[] = [
   ["follower", "has a hung disk", (_, victim) => hangDisk(victim)],
 ];
 
+const SETTINGS = {
+  "etcd's client": {},
+  "bare gRPC": { isBare: true },
+  "peers that take no forwarded calls": { hasOldPeers: true },
+};
+
 for (const [role, what, fault] of FAULTS) {
-  test(`failover: a ${role} ${what} → only the writes in flight fail, and its watch moves`, async (t) => {
-    const world = await setUp(t);
-    const { cluster, clientOf, other, [role]: victim } = world;
-    const watch = clientOf(victim, other).stream(WATCH, WATCH_K);
-    const client = clientOf(...cluster.nodes);
-    const remedy = fault(world, victim);
-    const early = await world.load(client, 600);
-    const late = await world.load(client, 2_200);
-    assert.deepEqual(watch.hosts.slice(0, 2), [victim.host, other.host]);
-    assert.deepEqual(await world.failuresOf(late), []);
-    assert.deepEqual(await world.failuresOf(early.filter((_, at) => at % 2 === 1)), [], "reads");
-    assert.notEqual(victim.running.serving.lastingObstacle, undefined);
-    assert.equal(await cluster.settled(clientOf(victim).call(RANGE, getOf(true))), "ok");
-    remedy?.();
+  for (const [setting, { isBare, hasOldPeers }] of Object.entries(SETTINGS)) {
+    test(`failover: a ${role} ${what}, with ${setting} → only the writes in flight fail, and a watch goes on`, async (t) => {
+      if (hasOldPeers) {
+        const { connectForCalls } = EndpointNetwork.prototype;
+        t.mock.method(EndpointNetwork.prototype, "connectForCalls", function (id) {
+          return connectForCalls.call(this, id, (connection) => connection.end()).then(() => false);
+        });
+      }
+      const world = await setUp(t);
+      const { cluster, clientOf, clientWith, other, [role]: victim } = world;
+      const watch = clientWith(NEEDS_LEADER, victim, other).stream(WATCH, WATCH_K);
+      const client = clientWith({ isBare }, ...cluster.nodes);
+      const remedy = fault(world, victim);
+      const early = await world.load(client, 600);
+      const late = await world.load(client, 2_200);
+      const revision = await cluster.settled(cluster.putOn(other, "k", "1"));
+      await cluster.run(100);
+      assert.deepEqual(revisionsOf(watch), [revision]);
+      assert.deepEqual(await world.failuresOf(late), []);
+      assert.deepEqual(await world.failuresOf(early.filter((_, at) => at % 2 === 1)), [], "reads");
+      assert.equal(isReady(victim.running.serving), false);
+      assert.equal(await cluster.settled(clientOf(victim).call(RANGE, getOf(true))), "ok");
+      remedy?.();
+      cluster.network.heal();
+      await cluster.until(() => isReady(victim.running.serving), "recovery", 2_000);
+    });
+  }
+}
+
+for (const options of [{ attemptsMax: 1 }, { attemptsMax: 2 }, { isBare: true }]) {
+  test(`failover: one endpoint, cut off for 5 s, and ${JSON.stringify(options)} → the calls wait, and succeed`, async (t) => {
+    const { cluster, clientWith, follower, isolate, load, failuresOf } = await setUp(t);
+    isolate(follower);
+    await cluster.run(500);
+    const client = clientWith(options, follower);
+    const calls = await load(client, 4_500, 10_000);
     cluster.network.heal();
-    await cluster.until(() => victim.running.serving.obstacle === undefined, "recovery", 2_000);
+    assert.deepEqual(await failuresOf(calls), []);
+    assert.ok(client.redirected > 0, "the member must have tried to move the client");
+  });
+
+  test(`failover: an election, and ${JSON.stringify(options)} → no call is refused`, async (t) => {
+    const { clientWith, leader, follower, other, isolate, load, failuresOf, cluster } =
+      await setUp(t);
+    isolate(leader);
+    await cluster.run(500);
+    const client = clientWith(options, follower, other);
+    assert.deepEqual(await failuresOf(await load(client, 3_000)), []);
+    assert.equal(client.redirected, 0);
   });
 }
 
-test("failover: random faults → no write that was sent on takes effect twice", async (t) => {
-  let sentOn = 0;
+test("failover: a library that repeats nothing, at a cut-off member → no call is refused", async (t) => {
+  const { cluster, clientWith, follower, isolate, load, failuresOf } = await setUp(t);
+  isolate(follower);
+  await cluster.run(500);
+  const client = clientWith({ isBare: true, metadata: { "user-agent": "tonic/0.12.3" } }, follower);
+  const calls = await load(client, 3_000);
+  cluster.network.heal();
+  assert.deepEqual([await failuresOf(calls), client.redirected], [[], 0]);
+});
+
+test("failover: random faults → no write takes effect twice", async (t) => {
+  let redirected = 0;
   for (let seed = 1; seed <= 4; seed += 1) {
     const world = await setUp(t, seed, seed % 2 === 0 ? 5 : 3);
     const { cluster } = world;
@@ -160,9 +144,9 @@ test("failover: random faults → no write that was sent on takes effect twice",
       const isRight = outcomes[2 * put] === "ok" ? version === 1 : version <= 1;
       assert.ok(isRight, `seed ${seed}: put ${put} was applied ${version} times`);
     }
-    sentOn += client.sentOn;
+    redirected += client.redirected;
   }
-  assert.ok(sentOn > 100, `only ${sentOn} calls were sent on`);
+  assert.ok(redirected > 20, `only ${redirected} calls were redirected`);
 });
 
 test("failover: a minute without a quorum → calls wait, with one endpoint or all, and succeed", async (t) => {
@@ -186,7 +170,7 @@ test("failover: another library's write during an election → it waits, and goe
   const { cluster, caller, leader, follower, isolate } = await setUp(t);
   isolate(leader);
   await cluster.run(500);
-  assert.equal(follower.running.serving.obstacle, "cut off");
+  assert.equal(follower.running.serving.state, "cut off");
   assert.ok("response" in (await cluster.settled(caller.call(follower, PUT, putOf("k"), 5_000))));
 });
 
@@ -222,25 +206,22 @@ test("failover: a follower whose results come seconds apart → the others serve
   const failures = await failuresOf(calls);
   assert.ok(failures.length <= 25, `${failures.length} of ${calls.length} calls failed`);
   Object.defineProperty(disk, "delay", { value: delay });
-  await cluster.until(() => !follower.running.serving.isUnsteady, "recovery", 10_000);
+  await cluster.until(() => follower.running.serving.state === "serving", "recovery", 10_000);
 });
 
 test("failover: a follower has learned to wait for slow results → its watch still moves in time", async (t) => {
-  const { cluster, clientOf, leader, follower, other, load } = await setUp(t);
+  const { cluster, clientOf, leader, follower, load } = await setUp(t);
   const resume = hangDisk(follower);
   void (await load(clientOf(leader, follower), 4_000));
   resume();
   await cluster.run(1_000);
-  const watch = clientOf(follower, other).stream(WATCH, WATCH_K);
-  const alone = clientOf(follower).stream(WATCH, WATCH_K);
+  const watch = clientOf(follower).stream(WATCH, WATCH_K);
   hangDisk(follower);
+  const revision = await cluster.settled(cluster.putOn(leader, "k", "1"));
   void (await load(clientOf(leader, follower), 1_800));
-  assert.deepEqual(watch.hosts, [follower.host]);
-  void (await load(clientOf(leader, follower), 1_000));
-  assert.deepEqual(watch.hosts, [follower.host, other.host]);
+  assert.deepEqual([revisionsOf(watch), watch.hosts], [[revision], [follower.host]]);
   await cluster.run(2_000);
-  assert.equal(follower.running.serving.obstacle, undefined, "a slow member stays ready");
-  assert.ok(alone.hosts.length <= 10, `opened ${alone.hosts.length} times`);
+  assert.ok(isReady(follower.running.serving), "a slow member stays ready");
 });
 
 test("failover: a link loses packets, but there is nothing to apply → the watch stays", async (t) => {
@@ -251,55 +232,62 @@ test("failover: a link loses packets, but there is nothing to apply → the watc
   const { cluster, clientOf, follower, other } = await setUp(t);
   const watch = clientOf(follower, other).stream(WATCH, WATCH_K);
   await cluster.run(10_000);
-  assert.ok(follower.running.serving.isUnsteady);
+  assert.equal(follower.running.serving.state, "slow");
   assert.deepEqual(watch.hosts, [follower.host]);
 });
 
-test("failover: a flood of a healthy cluster → nothing is sent on", async (t) => {
+test("failover: a flood of a healthy cluster → nothing is redirected", async (t) => {
   const { cluster, clientOf, failuresOf } = await setUp(t);
   for (const node of cluster.nodes) node.diskDelayMaxMs = 80;
   const client = clientOf(...cluster.nodes);
   const calls = Array.from({ length: 5_000 }, (_, at) => client.call(PUT, putOf(`p/${at}`)));
   assert.deepEqual(await failuresOf(calls), []);
-  assert.equal(client.sentOn, 0);
+  assert.equal(client.redirected, 0);
 });
 
 test("failover: a watch that could not resume after a compaction → it stays, and goes on later", async (t) => {
-  const { cluster, clientOf, leader, follower, isolate } = await setUp(t);
-  const watch = clientOf(follower).stream(WATCH, WATCH_K);
+  const { cluster, clientWith, compact, leader, follower, isolate } = await setUp(t);
+  const watch = clientWith(NEEDS_LEADER, follower).stream(WATCH, WATCH_K);
   await cluster.put("other", "1");
-  const compaction = { revision: await cluster.put("other", "2"), physical: false };
-  await cluster.settled(cluster.propose(follower, { kind: "compaction", compaction }));
+  await compact(follower, await cluster.put("other", "2"));
   isolate(follower);
-  await cluster.settled(cluster.putOn(leader, "k", "1"));
-  await cluster.run(5_000);
+  const revision = await cluster.settled(cluster.putOn(leader, "k", "1"));
+  await cluster.run(3_000);
   await cluster.heal();
-  assert.deepEqual(watch.hosts, [follower.host]);
-  assert.equal(watch.messages.flatMap((bytes) => decodeWatchResponse(bytes).events).length, 1);
+  assert.deepEqual([watch.hosts, revisionsOf(watch)], [[follower.host], [revision]]);
 });
 
-// docs/known-issues.md lists this. The watch should go on, as it does in the previous test.
-test("failover: known defect: a compaction that the cut-off member has missed → its watch moves, and ends", async (t) => {
-  const { cluster, clientOf, leader, follower, other, isolate } = await setUp(t);
-  const watch = clientOf(follower, other).stream(WATCH, watchFrom(await cluster.put("other", "1")));
-  const compaction = { revision: await cluster.put("other", "2"), physical: false };
+test("failover: a compaction that the cut-off member has missed → its watch stays, and goes on later", async (t) => {
+  const { cluster, clientOf, compact, leader, follower, other, isolate, load } = await setUp(t);
+  const client = clientOf(follower, other);
+  const watch = client.stream(WATCH, watchFrom(await cluster.put("other", "1")));
+  const compacted = await cluster.put("other", "2");
   await cluster.untilApplied();
   isolate(follower);
-  await cluster.settled(cluster.propose(leader, { kind: "compaction", compaction }));
-  await cluster.run(5_000);
-  assert.deepEqual(watch.hosts, [follower.host, other.host]);
-  const { canceled, compactRevision } = decodeWatchResponse(watch.messages.at(-1) as Buffer);
-  assert.deepEqual([canceled, compactRevision], [true, compaction.revision]);
+  await compact(leader, compacted);
+  const revision = await cluster.settled(cluster.putOn(leader, "k", "1"));
+  void (await load(client, 3_000));
+  await cluster.heal();
+  assert.deepEqual([watch.hosts, revisionsOf(watch)], [[follower.host], [revision]]);
 });
 
-test("failover: a watch with one endpoint, which is cut off → it is created, and seldom reopened", async (t) => {
+test("failover: a watch with a token, whose client has not been seen to leave → it stays", async (t) => {
+  const { cluster, clientWith, follower, isolate } = await setUp(t);
+  const client = clientWith({ metadata: { hasleader: "true", token: "a.1" } }, follower);
+  const watch = client.stream(WATCH, WATCH_K);
+  isolate(follower);
+  await cluster.run(3_500);
+  assert.deepEqual(watch.hosts, [follower.host]);
+});
+
+test("failover: a watch with one endpoint, which is cut off → it is created, and stays", async (t) => {
   const { cluster, clientOf, follower, isolate } = await setUp(t);
   isolate(follower);
   await cluster.run(3_000);
   const watch = clientOf(follower).stream(WATCH, WATCH_K);
   assert.equal(decodeWatchResponse(watch.messages[0] as Buffer).created, true);
   await cluster.run(20_000);
-  assert.ok(watch.hosts.length < 20, `opened ${watch.hosts.length} times`);
+  assert.deepEqual(watch.hosts, [follower.host]);
 });
 
 test("failover: a renewal at a cut-off member → another member answers within a second", async (t) => {

@@ -160,6 +160,7 @@ export class Service {
       requestBytesMax: settings.requestBytesMax,
       serverVersion: "3.7.1",
       electionTimeoutMs: settings.electionTimeoutMs,
+      heartbeatMs: settings.heartbeatMs,
     });
     this.server = new GrpcServer({
       methods: this.rpc.methods,

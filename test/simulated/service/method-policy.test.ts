@@ -121,6 +121,7 @@ class Probe {
       requestBytesMax: 1_000,
       serverVersion: "3.7.1",
       electionTimeoutMs: 1_000,
+      heartbeatMs: 100,
     };
     this.rpc = openRpc(options, [fleetService(undefined as never)]);
     this.methods = meteredMethods(this.rpc.methods, new ClientLoad({ ...world, slowMs: 1 }));

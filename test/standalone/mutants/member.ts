@@ -43,16 +43,44 @@ export const MEMBER: readonly Mutant[] = [
     trial: { kind: "test", file: "test/simulated/cluster/failover.test.ts", name: "random faults" },
   },
   {
-    name: "retries-not-paced",
-    story: "A member that cannot serve refuses at once, so its client runs out of attempts.",
+    name: "retry-not-recognized",
+    story: "A cut-off member refuses a call again that has come back, so its client gives up.",
     patches: [
-      { file: "src/api/rpc/failover.ts", search: "HOLD_SHARE = 0.25", replace: "HOLD_SHARE = 0" },
+      {
+        file: "src/api/rpc/failover/redirects.ts",
+        search: "if (earlier.length === 0) return;",
+        replace: "return;",
+      },
     ],
     trial: {
       kind: "test",
       file: "test/simulated/cluster/failover.test.ts",
-      name: "without a quorum",
+      name: "cut off for 5 s",
     },
+  },
+  {
+    name: "forwarded-twice",
+    story: "A member forwards a call that was forwarded to it, so calls can go in a loop.",
+    patches: [
+      {
+        file: "src/api/rpc/failover/failover.ts",
+        search: 'originOf(call) === undefined ? this.#search.reach : "nobody"',
+        replace: "this.#search.reach",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/cluster/forwarding.test.ts", name: "second hop" },
+  },
+  {
+    name: "forwarded-without-identity",
+    story: "A forwarded call loses its client's token.",
+    patches: [
+      {
+        file: "src/api/rpc/failover/forwarder.ts",
+        search: '["token", "authorization",',
+        replace: '["authorization",',
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/cluster/forwarding.test.ts", name: "real caller" },
   },
   {
     name: "read-before-applied",

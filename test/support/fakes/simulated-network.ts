@@ -7,7 +7,7 @@
  */
 import { PEER_FEATURES } from "#apply";
 import type { Prng } from "#base";
-import type { Digests } from "#io";
+import type { Connection, Digests } from "#io";
 import type { PeerHandler, PeerNetwork, PeerRelease, SnapshotSource } from "#peer-api";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
 import type { ManualTime } from "./manual-time.ts";
@@ -20,6 +20,7 @@ import {
   type OpenEndpointOptions,
   SimulatedLink,
 } from "./network-fabric.ts";
+import { connectForCalls } from "./simulated-connection.ts";
 import { askPeer, callerOf } from "./simulated-request.ts";
 import { sendSimulatedSnapshot } from "./simulated-snapshot.ts";
 
@@ -447,6 +448,10 @@ export class EndpointNetwork implements PeerNetwork {
     this.history = (id) => ask(id, (peer) => peer.history?.());
     this.replace = (id, lost) =>
       ask(id, (peer) => peer.replaceForPeer(lost, this.#endpoint.handler.id));
+  }
+
+  connectForCalls(id: bigint, accept: (connection: Connection) => void): Promise<boolean> {
+    return connectForCalls(this.#network, this.#endpoint, id, accept);
   }
 
   add(id: bigint, urls: readonly string[]): void {

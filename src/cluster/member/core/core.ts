@@ -37,6 +37,7 @@ import { Serving } from "./replication/serving.ts";
 import { Maintenance } from "./snapshot/maintenance.ts";
 import { Snapshots } from "./snapshot/snapshots.ts";
 import { StateRef } from "./store/state-ref.ts";
+import { PeerCalls } from "./cluster/peer-calls.ts";
 import type { MemberEnvironment } from "./common/environment.ts";
 
 /** What exists before Raft does. */
@@ -82,6 +83,7 @@ interface Membership extends Replication {
 export interface Core extends Membership {
   readonly barrier: ReadBarrier;
   readonly serving: Serving;
+  readonly peerCalls: PeerCalls;
   readonly blockedLeader: BlockedLeader;
   readonly obsoleteEntries: ObsoleteEntries;
   readonly snapshots: Snapshots;
@@ -121,6 +123,7 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     reads,
     barrier: new ReadBarrier(parts),
     serving: new Serving({ ...parts, snapshots, isCatchingUp: () => isCatchingUp(parts) }),
+    peerCalls: new PeerCalls(parts),
     blockedLeader: new BlockedLeader(parts),
     obsoleteEntries: new ObsoleteEntries({ ...parts, durable }),
     maintenance: new Maintenance({ ...parts, snapshots }),

@@ -1,5 +1,6 @@
 /** Handles requests from peers (peer-api) by routing each to the component that serves it. */
 import { EtcdError, errors } from "#errors";
+import type { Connection } from "#io";
 import { abridged } from "#lineage";
 import type {
   ClusterOrigin,
@@ -189,6 +190,10 @@ export class PeerSide implements PeerHandler {
 
   prepareRemoval(): Promise<void> {
     return this.#core.cluster.departures.prepare(this.#core.id);
+  }
+
+  acceptCalls(caller: PeerCaller, connection: Connection): void {
+    this.#core.peerCalls.accept(caller, connection);
   }
 
   duplicated(): void {

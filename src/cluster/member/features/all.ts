@@ -11,6 +11,7 @@ import { openMemory } from "./memory/feature.ts";
 import { openPriorities } from "./priority/feature.ts";
 import { openQuotas } from "./quotas/feature.ts";
 import { openReplica } from "./replica/feature.ts";
+import { openServingReport } from "./serving/feature.ts";
 
 /** Events reach the features in this order. The return type is inferred to give `Services`. */
 export function openFeatures(core: Core) {
@@ -30,6 +31,7 @@ export function openFeatures(core: Core) {
     compaction: openCompaction(core),
     fleet: openFleet(core, priorities.port, { files: files.service, capacity: capacity.service }),
     replica: openReplica(core),
+    servingReport: openServingReport(core),
   } satisfies Record<string, Feature>;
   const ports: Ports = {
     memory: memory.port,

@@ -85,6 +85,8 @@ function startGrpc(
     requestBytesMax: flags["max-request-bytes"],
     serverVersion: serverVersionOf(config.minorVersion),
     electionTimeoutMs: flags["election-timeout"],
+    heartbeatMs: flags["heartbeat-interval"],
+    grpcLimits: grpcLimitsOf(config),
   };
   const rpc = openRpc(options, extension?.services);
   const methods = meteredMethods(tracing?.traced(rpc.methods) ?? rpc.methods, load);
@@ -97,7 +99,7 @@ function startGrpc(
     timers: systemTimers,
     logger: logger.child("grpc"),
     ...(config.listenClientHttpUrls.length === 0 && { onHttpRequest: ports.clientListener.http }),
-    limits: grpcLimitsOf(config),
+    limits: options.grpcLimits,
     keepalive: config.keepalive,
     gunzip,
     onCallEnded: calls.onCallEnded,
@@ -105,8 +107,9 @@ function startGrpc(
   member.onBatchApplied(() => grpc.flush());
   const endCalls = async (): Promise<void> => {
     // Watches and other streams would otherwise last until their clients end them.
-    rpc.drain();
-    await waitAtMost(systemTimers, drainMs(), new Promise<void>((resolve) => grpc.drain(resolve)));
+    const ended = [rpc, grpc].map((one) => new Promise<void>((resolve) => one.drain(resolve)));
+    await waitAtMost(systemTimers, drainMs(), Promise.all(ended));
+    rpc.close();
     grpc.close();
   };
   return {

@@ -119,6 +119,11 @@ export class StateRepair {
     return this.consistency.isSuspect || this.#isFaulty;
   }
 
+  /** A record has failed its checksum. Unlike a divergence, that has made no response wrong. */
+  get isCorrupt(): boolean {
+    return this.#damage !== undefined;
+  }
+
   /** Whether this member is waiting for a peer's store. */
   get wantsStore(): boolean {
     return this.needsStore && !this.hasGivenUp;

@@ -12,29 +12,32 @@ import type { Lifecycle } from "../common/lifecycle.ts";
 import { electionTicksOf, type MemberSettings, requestTimeoutMsOf } from "../common/settings.ts";
 import type { Driver } from "./driver.ts";
 import type { RaftStatus } from "./raft-status.ts";
-import { type Stall, StallChecker, type Waits } from "./stall-checker.ts";
+import { isStall, type Stall, StallChecker, type Waits } from "./stall-checker.ts";
 
-export type Obstacle = Stall | "stopping" | "halted" | "quarantined" | "catching up";
+export type ServingState =
+  | "serving"
+  /** This follower loses packets or gets its results late, so another member may serve better. */
+  | "slow"
+  | Stall
+  /** A learner that will get its vote without an operator. */
+  | "catching up"
+  /** Quarantined until it has a peer's store, after a bad checksum or a digest mismatch. */
+  | "corrupt"
+  | "inconsistent"
+  /** Quarantined because its writes may not be the cluster's, as after a disk rollback. */
+  | "quarantined"
+  | "halted"
+  | "stopping";
 
 export interface MemberServing {
-  /** Why this member cannot serve; undefined if it can. */
-  readonly obstacle: Obstacle | undefined;
-  /** The same, but a stall counts only once it has outlasted an ordinary election. */
-  readonly lastingObstacle: Obstacle | undefined;
-  /** The obstacle is a stall. Every other obstacle has its own error for clients. */
-  readonly isStalled: boolean;
-  /** This follower loses packets or gets its results late, so another member may serve better. */
-  readonly isUnsteady: boolean;
-  /** It is unsteady, and for longer than an election has neither advanced nor proved current. */
-  readonly isStale: boolean;
+  readonly state: ServingState;
+  /** For how many election timeouts it has been stalled, or else slow. Otherwise 0. */
+  readonly age: number;
   /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
-  readonly patienceTicks: number;
-  /**
-   * Calls `run` at each heartbeat with an obstacle or a stale store, and when either ends. Returns
-   * the unsubscriber.
-   */
-  onCheck(run: () => void): () => void;
-  /** Refuses the chosen clients' waiting reads, and those writes that Raft has never seen. */
+  readonly thresholdTicks: number;
+  /** Calls `run` at each heartbeat, and at once when the member recovers or stops. */
+  onCheck(run: (isHeartbeat: boolean) => void): void;
+  /** Refuses the chosen clients' waiting reads, and those writes that can never take effect. */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void;
 }
 
@@ -45,7 +48,11 @@ export interface ServingOptions {
   readonly network: Pick<PeerNetwork, "isLossy">;
   readonly lifecycle: Pick<Lifecycle, "isHalted" | "isStopped">;
   readonly cluster: { readonly voters: readonly bigint[]; readonly isRemoved: boolean };
-  readonly repair: { readonly isQuarantined: boolean };
+  readonly repair: {
+    readonly isQuarantined: boolean;
+    readonly rollbackEvidence: string | undefined;
+  };
+  readonly stateRepair: { readonly isQuarantined: boolean; readonly isCorrupt: boolean };
   readonly snapshots: { readonly isArriving: boolean };
   /** This member is a learner that will get its vote without an operator. */
   readonly isCatchingUp: () => boolean;
@@ -54,11 +61,16 @@ export interface ServingOptions {
 }
 
 /** A result is overdue after the longer of these, plus the round trips of a request. */
-const PATIENCE_HEARTBEATS = 3;
-const PATIENCE_ELECTION_TIMEOUTS = 0.3;
+const THRESHOLD_HEARTBEATS = 3;
+const THRESHOLD_ELECTION_TIMEOUTS = 0.3;
 /** Followers of a silent leader campaign within this many election timeouts. */
 const LASTING_ELECTION_TIMEOUTS = 2;
 const PROBE = internalRequester("serving probe");
+
+/** What the probes report. A stall counts only once it has outlasted an ordinary election. */
+export function isReady({ state, age }: Pick<MemberServing, "age" | "state">): boolean {
+  return isStall(state) ? age < LASTING_ELECTION_TIMEOUTS : state === "serving" || state === "slow";
+}
 
 /** A count of results, as seen at each heartbeat. */
 class Results {
@@ -78,21 +90,17 @@ export class Serving implements MemberServing {
   readonly #options: ServingOptions;
   readonly #checker: StallChecker;
   readonly #electionTicks: number;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners: ((isHeartbeat: boolean) => void)[] = [];
   readonly #contacts = new Results();
   readonly #rounds = new Results();
   readonly #applies = new Results();
-  readonly #advances = new Results();
   readonly #writes = new Results();
   /** On the leader: who has responded since a quorum last did. */
   readonly #answered = new Set<bigint>();
-  #isLossy = false;
   /** A result has been late, and no linearizable read has completed in time since. */
-  #isSlow = false;
-  /** While unsteady: heartbeats since the store advanced, or a read began that has completed. */
-  #staleTicks = 0;
+  #isLate = false;
+  #slowTicks = 0;
   #isProbing = false;
-  #wasImpaired = false;
   #hasWarned = false;
 
   constructor(options: ServingOptions) {
@@ -102,42 +110,25 @@ export class Serving implements MemberServing {
     this.#checker = new StallChecker(requestTimeoutMsOf(settings) / settings.heartbeatMs);
   }
 
-  get obstacle(): Obstacle | undefined {
-    return this.#condition ?? this.#checker.stall;
-  }
-
-  get lastingObstacle(): Obstacle | undefined {
-    return this.#condition ?? this.#lastingStall;
-  }
-
-  get isStalled(): boolean {
-    return this.#condition === undefined && this.#checker.stall !== undefined;
-  }
-
-  get isUnsteady(): boolean {
-    return this.#isLossy || (this.#isSlow && !this.#options.raft.isLeader);
-  }
-
-  get isStale(): boolean {
-    return this.#staleTicks >= LASTING_ELECTION_TIMEOUTS * this.#electionTicks;
-  }
-
-  get #condition(): Obstacle | undefined {
-    const { lifecycle, cluster, repair, isCatchingUp } = this.#options;
-    if (repair.isQuarantined) return "quarantined";
+  get state(): ServingState {
+    const { lifecycle, cluster, repair, stateRepair, isCatchingUp } = this.#options;
+    if (repair.isQuarantined) {
+      const isRepairable = repair.rollbackEvidence === undefined && !lifecycle.isStopped;
+      if (!isRepairable || !stateRepair.isQuarantined) return "quarantined";
+      return stateRepair.isCorrupt ? "corrupt" : "inconsistent";
+    }
     if (lifecycle.isHalted) return "halted";
     if (lifecycle.isStopped || cluster.isRemoved) return "stopping";
-    return isCatchingUp() ? "catching up" : undefined;
+    if (isCatchingUp()) return "catching up";
+    return this.#checker.stall ?? (this.#slowTicks > 0 ? "slow" : "serving");
   }
 
-  get #lastingStall(): Stall | undefined {
-    const { stall, stalledTicks } = this.#checker;
-    return stalledTicks >= LASTING_ELECTION_TIMEOUTS * this.#electionTicks ? stall : undefined;
+  get age(): number {
+    return (this.#checker.stalledTicks || this.#slowTicks) / this.#electionTicks;
   }
 
-  onCheck(run: () => void): () => void {
-    this.#listeners.add(run);
-    return () => void this.#listeners.delete(run);
+  onCheck(run: (isHeartbeat: boolean) => void): void {
+    this.#listeners.push(run);
   }
 
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
@@ -153,41 +144,47 @@ export class Serving implements MemberServing {
   leaderChanged(): void {
     const { raft } = this.#options;
     this.#answered.clear();
-    if (raft.leader === NONE) return;
+    if (raft.leader === NONE) return this.#checker.leaderLost();
     raft.isCutOff = false;
     this.#checker.leaderElected();
     if (this.#checker.stall !== undefined) this.#probe();
   }
 
   heartbeat(): void {
-    const { driver, raft, network } = this.#options;
-    this.#isLossy = network.isLossy?.(raft.leader) === true;
-    const isStill = this.#advances.isMissing(raft.applied + driver.reads.slices, true);
-    this.#staleTicks = isStill && this.isUnsteady ? this.#staleTicks + 1 : 0;
     // The clients of an only member have nowhere else to go.
-    if (driver.node.raft.tracker.ids.length === 1) return this.#recovered();
+    if (this.#options.driver.node.raft.tracker.ids.length > 1) this.#observe();
+    else {
+      this.#slowTicks = 0;
+      this.#recovered();
+    }
+    this.#announce(true);
+  }
+
+  #observe(): void {
+    const { driver, raft, network } = this.#options;
     const waits = this.#waits();
-    this.#checker.tick(waits, this.patienceTicks);
+    this.#checker.tick(waits, this.thresholdTicks);
     const { stall, waitedTicks } = this.#checker;
-    this.#isSlow = !raft.isLeader && (this.#isSlow || waitedTicks >= this.patienceTicks);
+    this.#isLate = !raft.isLeader && (this.#isLate || waitedTicks >= this.thresholdTicks);
+    const isSlow = this.#isLate || network.isLossy?.(raft.leader) === true;
+    this.#slowTicks = isSlow ? this.#slowTicks + 1 : 0;
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
     // A read makes the leader send heartbeats, which would keep a silent one from being replaced.
-    const isInDoubt = (this.#isSlow || this.#staleTicks >= this.patienceTicks) && !waits["cut off"];
+    const isInDoubt = this.#isLate && !waits["cut off"];
     if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
-    this.#announce();
   }
 
   /** Call it before the member refuses or awaits its last requests. */
   stopping(): void {
     this.withdraw((requester) => requester === PROBE, errors.Stopped);
-    this.#announce();
+    this.#announce(false);
   }
 
-  get patienceTicks(): number {
+  get thresholdTicks(): number {
     const { driver, settings } = this.#options;
-    const local = Math.max(PATIENCE_HEARTBEATS, PATIENCE_ELECTION_TIMEOUTS * this.#electionTicks);
+    const local = Math.max(THRESHOLD_HEARTBEATS, THRESHOLD_ELECTION_TIMEOUTS * this.#electionTicks);
     return Math.round(local + (2 * driver.distance.roundTrips.requestMs) / settings.heartbeatMs);
   }
 
@@ -217,13 +214,10 @@ export class Serving implements MemberServing {
     if (this.#isProbing || raft.leader === NONE || lifecycle.isStopped) return;
     this.#isProbing = true;
     const refused = (): void => void (this.#isProbing = false);
-    const startMs = driver.nowMs;
-    const lateMs = startMs + this.patienceTicks * settings.heartbeatMs;
+    const lateMs = driver.nowMs + this.thresholdTicks * settings.heartbeatMs;
     const done = (): void => {
       this.#isProbing = false;
-      this.#isSlow &&= driver.nowMs >= lateMs;
-      const ageTicks = Math.floor((driver.nowMs - startMs) / settings.heartbeatMs);
-      this.#staleTicks = Math.min(this.#staleTicks, ageTicks);
+      this.#isLate &&= driver.nowMs >= lateMs;
       this.#recovered();
     };
     driver.reads.add({ done, refused }, driver.nowMs, true, PROBE);
@@ -231,26 +225,23 @@ export class Serving implements MemberServing {
   }
 
   #recovered(): void {
+    const wasStalled = this.#checker.stall !== undefined;
     this.#options.raft.isCutOff = false;
     this.#checker.recovered();
-    this.#announce();
+    if (wasStalled) this.#announce(false);
   }
 
-  #announce(): void {
+  #announce(isHeartbeat: boolean): void {
     const { logger, snapshots } = this.#options;
-    const isObstructed = this.obstacle !== undefined;
-    const isImpaired = isObstructed || this.isStale;
-    if (!isImpaired && !this.#wasImpaired) return;
-    this.#wasImpaired = isImpaired;
-    const reason = this.#lastingStall;
-    // Waiting for a snapshot is ordinary work.
-    if (reason !== undefined && !this.#hasWarned && !snapshots.isArriving) {
+    const reason = this.state;
+    if (isReady(this)) {
+      if (this.#hasWarned) logger.info("this member serves again");
+      this.#hasWarned = false;
+    } else if (isStall(reason) && !this.#hasWarned && !snapshots.isArriving) {
+      // Waiting for a snapshot is ordinary work.
       logger.warn("this member cannot serve; sending its clients to other members", { reason });
       this.#hasWarned = true;
-    } else if (!isObstructed && this.#hasWarned) {
-      logger.info("this member serves again");
-      this.#hasWarned = false;
     }
-    for (const run of this.#listeners) run();
+    for (const run of this.#listeners) run(isHeartbeat);
   }
 }

@@ -17,6 +17,10 @@ export type Waits = Readonly<Record<Stall, boolean>>;
 const STALLS: readonly Stall[] = ["cut off", "reads unconfirmed", "not applying"];
 const SLOW_MARGIN = 1.5;
 
+export function isStall(state: string): state is Stall {
+  return STALLS.includes(state as Stall);
+}
+
 export class StallChecker {
   stall: Stall | undefined;
   /** During a stall: the heartbeats since the wait began that led to it. Otherwise 0. */
@@ -61,6 +65,11 @@ export class StallChecker {
     for (const kind of STALLS) this.#endWait(kind);
     this.stall = undefined;
     this.stalledTicks = 0;
+  }
+
+  /** Without a leader no result will come, however slow the last ones were. */
+  leaderLost(): void {
+    this.#slowTicks = 0;
   }
 
   /** The wait for an election says nothing about the speed of the new leader. */

@@ -21,6 +21,13 @@ import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./sim
 
 const SWEEP_INTERVAL_MS = 30_000;
 
+/** What one member tells another about a simple token that it accepts. */
+export interface TokenOwner {
+  readonly username: string;
+  /** The user's password hash. A new password revokes the token. */
+  readonly passwordHash: string;
+}
+
 /** Authentication. Promises reject with an EtcdError. */
 export interface MemberAuth {
   /** Users and roles as applied on this member. */
@@ -30,6 +37,10 @@ export interface MemberAuth {
   callerOf(token: string, remoteAddress: string): Caller | undefined;
   /** The user of a valid token. Unlike `callerOf`, it neither logs nor counts as a use. */
   userOf(token: string): string | undefined;
+  /** The owner of a valid simple token. It counts as a use. */
+  ownerOf(token: string): TokenOwner | undefined;
+  /** Accepts a simple token that is in use on another member, unless the password differs here. */
+  adopt(token: string, owner: TokenOwner): void;
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
   /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
@@ -120,6 +131,18 @@ export class AuthService implements MemberAuth {
     const found = this.#signed?.callerOf(token);
     if (found === undefined) return this.#simple.userOf(token, this.#options.driver.nowMs);
     return "cause" in found ? undefined : found.username;
+  }
+
+  ownerOf(token: string): TokenOwner | undefined {
+    const user = this.store.user(this.#simple.use(token, this.#options.driver.nowMs) ?? "");
+    return user && { username: user.name, passwordHash: user.passwordHash.toString("latin1") };
+  }
+
+  adopt(token: string, { username, passwordHash }: TokenOwner): void {
+    const { nowMs } = this.#options.driver;
+    if (!this.store.isEnabled || this.#simple.use(token, nowMs) !== undefined) return;
+    if (!this.#hasPassword(username, Buffer.from(passwordHash, "latin1"))) return;
+    this.#simple.add(token, username, nowMs);
   }
 
   #simpleCallerOf(token: string): Caller | TokenRejection {

@@ -1,6 +1,7 @@
 /** What a member tells its fleet about its fitness to be a voter. */
 import { storePassMsMax } from "#base";
 import type { Core } from "../../core/core.ts";
+import { isReady } from "../../core/replication/serving.ts";
 import { StallClock } from "./stall-clock.ts";
 
 type DiskFault = "unwritable" | "slow";
@@ -17,7 +18,8 @@ export interface DiskChecks {
   readonly capacity: { readonly isDiskSlow: boolean };
 }
 
-type FitnessOptions = DiskChecks & Pick<Core, "raft" | "serving" | "snapshots" | "state">;
+type FitnessOptions = DiskChecks &
+  Pick<Core, "raft" | "repair" | "serving" | "snapshots" | "state">;
 
 const DISK_CHECK_MS = 1_000;
 
@@ -45,16 +47,16 @@ export class Fitness {
   }
 
   report(): FitnessReport {
-    const { serving, state } = this.#options;
-    const obstacle = serving.lastingObstacle;
+    const { repair, serving, state } = this.#options;
+    const reason = isReady(serving) ? undefined : serving.state;
     // Maintenance that passes over the whole store may hold back applying for that long.
     const passMs = storePassMsMax(state.current.backend.sizeBytes().total);
     const stalledMs = Math.max(this.#wal.stalledMs, this.#store.stalledMs - passMs);
     const fault = this.#fault;
     return {
       // A quarantined member may wait for its repair, and not for its disk.
-      diskStalledMs: obstacle === "quarantined" ? 0 : Math.floor(stalledMs),
-      ...((obstacle === "not applying" || obstacle === "reads unconfirmed") && { isStalled: true }),
+      diskStalledMs: repair.isQuarantined ? 0 : Math.floor(stalledMs),
+      ...((reason === "not applying" || reason === "reads unconfirmed") && { isStalled: true }),
       ...(fault && {
         diskFault: { kind: fault.kind, forMs: Math.floor(this.#checkedMs - fault.sinceMs) },
       }),

@@ -1,0 +1,380 @@
+/** Gathers the facts for `routeOf`, and carries out its decision (docs/design/failover.md). */
+import { assert } from "#base";
+import { errors } from "#errors";
+import type { ClientCall, ServerCall, ServerStream } from "#grpc";
+import type { Timer } from "#io";
+import { isStall } from "#member";
+import { hasGone, type Requester } from "#scheduler";
+import type { RpcOptions } from "../options.ts";
+import { failCall, isClusterCorrupt, WITHDRAWN } from "../status.ts";
+import { tokenOf } from "../access.ts";
+import { type Policy, type Scope, scopeOf, wantsLeader } from "../policy.ts";
+import { Forwarder } from "./forwarder.ts";
+import type { PeerLink } from "./peer-link.ts";
+import { PeerSearch } from "./peer-search.ts";
+import { originOf } from "./protocol.ts";
+import { Redirects, SETTLE_MS } from "./redirects.ts";
+import { retriesNoConnection } from "./retries.ts";
+import { type Reach, type Route, routeOf, wantsPeer } from "./route.ts";
+
+/** Memory of the calls that wait or are forwarded. If exceeded: calls are served as on etcd. */
+export const TAKEN_BYTES_MAX = 32 * 1024 * 1024;
+const TAKEN_CALL_BYTES = 4_096;
+/** The longest wait: by default, etcd's timeout for a request. */
+const WAIT_ELECTION_TIMEOUTS_MAX = 7;
+/** Watches and streams that change their source in one iteration of the event loop. */
+const MOVES_PER_SLICE = 500;
+
+/** A method, as far as this member serves it itself. */
+export interface LocalMethod {
+  readonly policy: Policy;
+  /** A bidirectional stream has an empty `request`. */
+  serve(call: ServerStream, request: Buffer): void;
+}
+
+/** A bidirectional stream. It stays on this member, and gets its responses from here or a peer. */
+export interface MovableStream {
+  /** Called at each check during an outage and after it. Returns how many watches it has moved. */
+  check(): number;
+  /** A peer serves it, or is about to. */
+  readonly isForwarded: boolean;
+}
+
+/** A call that waits or is forwarded. */
+interface Taken {
+  readonly method: LocalMethod;
+  readonly request: Buffer;
+  readonly scope: Scope;
+  readonly sinceMs: number;
+  forwarded?: { readonly link: PeerLink; readonly remote: ClientCall } | undefined;
+}
+
+export class Failover {
+  /** Calls and streams that were redirected. */
+  redirected = 0;
+  isClosed = false;
+  readonly forwarder: Forwarder;
+  readonly methods = new Map<string, LocalMethod>();
+  readonly #options: RpcOptions;
+  readonly #search: PeerSearch;
+  readonly #taken = new Map<ServerStream, Taken>();
+  #takenBytes = 0;
+  readonly #streams = new Map<ServerCall, MovableStream>();
+  #redirects: Redirects | undefined;
+  readonly #afterRecovery: (() => void)[] = [];
+  #isReviewDue = false;
+  #settleTimer: Timer | undefined;
+
+  constructor(options: RpcOptions) {
+    this.#options = options;
+    this.forwarder = new Forwarder(options);
+    this.#search = new PeerSearch(options, () => this.#reviewSoon());
+  }
+
+  /** Routes a new call. */
+  enter(call: ServerStream, method: LocalMethod, request: Buffer): void {
+    if (method.policy.duration !== "long") call.keptRequest = request;
+    if (this.#options.member.serving.state === "serving" && !this.#isBehind(call)) {
+      return method.serve(call, request);
+    }
+    this.#redirects?.arrived(call, request);
+    this.#route(call, this.#takenOf(method, request));
+  }
+
+  /** Starts a call over that has had no effect, if it is better off elsewhere. Returns whether. */
+  takesBack(call: ServerCall): boolean {
+    if (this.#routeOfAdmitted(call) === "serve") return false;
+    this.restart(call);
+    return true;
+  }
+
+  /** The same for a call that has met corruption. If it is a write, it may have been applied. */
+  takesBackRead(call: ServerCall): boolean {
+    const [method, request] = [this.methods.get(call.path), call.keptRequest];
+    if (method === undefined || request === undefined) return false;
+    const isRead =
+      method.policy.duration === "short" && scopeOf(method.policy, request) !== "write";
+    return isRead && this.takesBack(call);
+  }
+
+  /** Routes a call again that the member has given back, but not from inside the member's loop. */
+  restart(call: ServerCall): void {
+    const [method, request] = [this.methods.get(call.path), call.keptRequest];
+    assert(method !== undefined && request !== undefined, "only a kept call can start over");
+    const taken = this.#takenOf(method, request);
+    this.#options.timers.soon(() => this.#route(call as ServerStream, taken));
+  }
+
+  /* Streams */
+
+  track(call: ServerStream, stream: MovableStream): void {
+    this.#streams.set(call, stream);
+    call.atEnd(() => this.#streams.delete(call));
+  }
+
+  /** The link over which the stream's work can be forwarded now. */
+  linkFor(call: ServerCall): PeerLink | undefined {
+    return this.#reachOf(call) === "peer" ? this.#search.link : undefined;
+  }
+
+  /** Whether a peer serves the stream, or may in a moment, so that it need not be ended. */
+  keeps(call: ServerCall): boolean {
+    const stream = this.#streams.get(call);
+    if (stream === undefined) return this.#taken.has(call as ServerStream);
+    return this.#reachOf(call) === "searching" || stream.isForwarded;
+  }
+
+  /** See `Redirects.redirectStream`. It does nothing unless this member reaches nobody. */
+  redirectStream(call: ServerCall, isHarmless: boolean): void {
+    if (!isStall(this.#options.member.serving.state) || this.#reachOf(call) !== "nobody") return;
+    if (originOf(call) !== undefined) {
+      if (isHarmless) this.#refuse(call);
+    } else if (this.#outage.redirectStream(call, isHarmless)) this.redirected += 1;
+  }
+
+  /** Runs `task` an election timeout after the member serves again, when retries have come in. */
+  afterRecovery(task: () => void): void {
+    this.#afterRecovery.push(task);
+  }
+
+  /* Checks */
+
+  /** Call it at each of the member's checks. */
+  check(isHeartbeat: boolean): void {
+    const { member, timers, electionTimeoutMs } = this.#options;
+    const { state } = member.serving;
+    this.#updateSearch();
+    if (state === "serving" || state === "slow") {
+      this.#redirects = undefined;
+      for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
+      if (this.#search.isIdle && this.#taken.size === 0) return;
+    }
+    if (isHeartbeat) {
+      this.#search.heartbeat();
+      this.#redirects?.heartbeat();
+    }
+    // A member that stops refuses what is still queued as soon as this returns.
+    if (state === "stopping") this.#withdraw();
+    this.#reviewSoon();
+  }
+
+  /** The member is stopping, so nothing waits for it to recover. Short forwarded calls finish. */
+  drain(): void {
+    this.isClosed = true;
+    for (const task of this.#afterRecovery.splice(0)) task();
+    for (const [call, { method, forwarded }] of [...this.#taken]) {
+      if (forwarded !== undefined && method.policy.duration === "short") continue;
+      if (forwarded === undefined && retriesNoConnection(call)) this.#refuse(call);
+      else failCall(call, errors.Stopped);
+    }
+    for (const stream of [...this.#streams.values()]) stream.check();
+  }
+
+  close(): void {
+    this.#settleTimer?.cancel();
+    this.#search.close();
+  }
+
+  #reviewSoon(): void {
+    if (this.#isReviewDue) return;
+    this.#isReviewDue = true;
+    this.#options.timers.soon(() => {
+      this.#isReviewDue = false;
+      this.#withdraw();
+      this.#reviewCalls();
+      let moves = 0;
+      for (const stream of this.#streams.values()) {
+        moves += stream.check();
+        if (moves >= MOVES_PER_SLICE) return this.#reviewSoon();
+      }
+    });
+  }
+
+  #withdraw(): void {
+    const { serving } = this.#options.member;
+    if (serving.state === "serving") return;
+    serving.withdraw((requester) => {
+      const route = isCall(requester) ? this.#routeOfAdmitted(requester) : "serve";
+      return route === "forward" || route === "redirect";
+    }, WITHDRAWN);
+  }
+
+  #reviewCalls(): void {
+    for (const [call, taken] of [...this.#taken]) {
+      const { forwarded, scope } = taken;
+      if (forwarded === undefined) this.#route(call, taken);
+      else if (scope !== "write" && !call.hasResponded && !this.#search.isHeard(forwarded.link)) {
+        forwarded.remote.cancel();
+      }
+    }
+  }
+
+  /* Facts */
+
+  #updateSearch(): void {
+    const { member } = this.#options;
+    const { state } = member.serving;
+    // A learner that an operator added serves nothing, as on etcd.
+    const hasClients = (): boolean =>
+      !member.isLearner || member.replica.isServing || state === "catching up";
+    this.#search.want(
+      wantsPeer(state) && !this.isClosed && hasClients() && !isClusterCorrupt(member),
+    );
+  }
+
+  /** A call is forwarded at most once, and takes no secret out of TLS. */
+  #reachOf(call: ServerCall): Reach {
+    this.#updateSearch();
+    if (call.peer.isTls && this.#search.link?.isTls === false && this.#hasSecret(call))
+      return "nobody";
+    return originOf(call) === undefined ? this.#search.reach : "nobody";
+  }
+
+  /** A password or a JWT. A simple token is no secret to the peer network: the log carries it. */
+  #hasSecret(call: ServerCall): boolean {
+    const isSigned = (tokenOf(call)?.split(".").length ?? 0) > 2;
+    return isSigned || this.methods.get(call.path)?.policy.hasPassword === true;
+  }
+
+  #isBehind(call: ServerCall): boolean {
+    return this.#options.member.currentRevision < this.forwarder.revisionSeenBy(call);
+  }
+
+  get #outage(): Redirects {
+    const { member, clock } = this.#options;
+    return (this.#redirects ??= new Redirects(member.serving, clock));
+  }
+
+  #takenOf(method: LocalMethod, request: Buffer): Taken {
+    const sinceMs = this.#options.clock.monotonicMs();
+    return { method, request, sinceMs, scope: scopeOf(method.policy, request) };
+  }
+
+  #routeOfAdmitted(call: ServerCall): Route {
+    const method = this.methods.get(call.path);
+    if (method === undefined || call.keptRequest === undefined) return "serve";
+    if (call.isOver || call.hasResponded) return "serve";
+    return this.#routeOf(call, this.#takenOf(method, call.keptRequest));
+  }
+
+  #routeOf(call: ServerCall, { method: { policy }, scope }: Taken): Route {
+    const { member } = this.#options;
+    if (isClusterCorrupt(member)) return "serve";
+    const hasSpace = this.#hasSpaceFor(call);
+    return routeOf({
+      state: member.serving.state,
+      reach: hasSpace ? this.#reachOf(call) : "nobody",
+      scope,
+      // A watch can begin ahead of the store.
+      isBehind: policy.duration !== "endless" && this.#isBehind(call),
+      mayMove: hasSpace && this.#mayMove(call, policy),
+    });
+  }
+
+  #hasSpaceFor(call: ServerCall): boolean {
+    return this.#takenBytes < TAKEN_BYTES_MAX || this.#taken.has(call as ServerStream);
+  }
+
+  #mayMove(call: ServerCall, { inQuarantine }: Policy): boolean {
+    const { member } = this.#options;
+    if (originOf(call) !== undefined) return retriesNoConnection(call);
+    // A client that requires a leader has asked to be told, as on etcd.
+    if (member.leader === 0n && wantsLeader(call)) return false;
+    // An operator must still be able to log in to such a member, and examine it.
+    const needsOperator = member.isQuarantined || member.serving.state === "halted";
+    if (needsOperator && inQuarantine === "served") return false;
+    if (this.#refusesAtOnce(call)) return retriesNoConnection(call);
+    return this.#redirects?.mayMove(call) ?? call.connection !== undefined;
+  }
+
+  /** Waiting gains nothing, or a retry could not be told from a new call and would get an error. */
+  #refusesAtOnce(call: ServerCall): boolean {
+    const { state } = this.#options.member.serving;
+    if (originOf(call) !== undefined || state === "stopping" || this.isClosed) return true;
+    return !isStall(state) && !Number.isFinite(call.deadlineMs) && retriesNoConnection(call);
+  }
+
+  /* Actions */
+
+  #route(call: ServerStream, taken: Taken): void {
+    if (hasGone(call, this.#options.clock.monotonicMs()))
+      return failCall(call, errors.DeadlineExceeded);
+    switch (this.#routeOf(call, taken)) {
+      case "serve":
+        return this.#serve(call, taken);
+      case "forward":
+        return this.#forward(call, taken);
+      case "redirect":
+        return this.#redirect(call, taken);
+      case "wait":
+        return this.#wait(call, taken);
+    }
+  }
+
+  #serve(call: ServerStream, { method, request }: Taken): void {
+    this.#release(call);
+    method.serve(call, request);
+  }
+
+  #forward(call: ServerStream, taken: Taken): void {
+    // Its handler forwards its watches or renewals.
+    if (taken.method.policy.duration === "endless") return this.#serve(call, taken);
+    const { link } = this.#search;
+    assert(link !== undefined, "a call is forwarded only over a link");
+    this.#take(call, taken);
+    const again = (): void => {
+      taken.forwarded = undefined;
+      this.#reviewSoon();
+    };
+    const remote = this.forwarder.relay(link, call, taken.request, taken.scope === "write", again);
+    taken.forwarded = { link, remote };
+  }
+
+  #redirect(call: ServerStream, taken: Taken): void {
+    if (this.#refusesAtOnce(call)) return this.#refuse(call);
+    const outcome = this.#outage.redirect(call, taken.request, taken.scope === "write");
+    if (outcome === "stays") return this.#serve(call, taken);
+    if (outcome === "refused") return void (this.redirected += 1);
+    this.#take(call, taken);
+    this.#settleTimer ??= this.#options.timers.after(SETTLE_MS + 1, () => {
+      this.#settleTimer = undefined;
+      this.#reviewCalls();
+    });
+  }
+
+  #wait(call: ServerStream, taken: Taken): void {
+    const { clock, electionTimeoutMs } = this.#options;
+    if (!this.#hasSpaceFor(call)) return failCall(call, errors.TooManyRequests);
+    if (
+      clock.monotonicMs() - taken.sinceMs >= WAIT_ELECTION_TIMEOUTS_MAX * electionTimeoutMs &&
+      taken.method.policy.duration === "short"
+    ) {
+      return failCall(call, errors.Timeout);
+    }
+    this.#take(call, taken);
+  }
+
+  #refuse(call: ServerCall): void {
+    this.redirected += 1;
+    failCall(call, errors.NoConnection);
+  }
+
+  #take(call: ServerStream, taken: Taken): void {
+    if (this.#taken.has(call)) return;
+    this.#taken.set(call, taken);
+    this.#takenBytes += TAKEN_CALL_BYTES + taken.request.length;
+    call.atEnd(() => this.#release(call));
+  }
+
+  #release(call: ServerStream): void {
+    const taken = this.#taken.get(call);
+    if (taken === undefined) return;
+    this.#taken.delete(call);
+    this.#takenBytes -= TAKEN_CALL_BYTES + taken.request.length;
+    assert(this.#taken.size > 0 || this.#takenBytes === 0, "only taken calls count as memory");
+  }
+}
+
+function isCall(requester: Requester): requester is ServerCall {
+  return "path" in requester;
+}

@@ -1,0 +1,89 @@
+/** A connection to one other member, over which this one forwards its clients' calls. */
+import { errorText } from "#base";
+import { type ClientCall, type ClientGroup, GRPC_LIMITS_DEFAULT, type GrpcClient } from "#grpc";
+import type { Connection } from "#io";
+import { parseAs } from "#schema";
+import type { RpcOptions } from "../options.ts";
+import { PEER_STATUS, type PeerStatus, STATUS_PATH } from "./protocol.ts";
+
+/** How much of a response can arrive after its client has stopped reading. */
+const STREAM_WINDOW_BYTES = 256 * 1024;
+const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREAM_WINDOW_BYTES } };
+
+export class PeerLink {
+  readonly id: bigint;
+  /** "unsupported": it is etcd or an older release. "ended": calls that are open may finish. */
+  phase: "dialing" | "open" | "unsupported" | "ended" = "dialing";
+  status: PeerStatus | undefined;
+  /** Heartbeats since the last status or change of phase. */
+  silentTicks = 0;
+  /** Heartbeats that the dial took. */
+  dialTicks = 0;
+  isTls = false;
+  readonly #onChange: () => void;
+  #client: GrpcClient | undefined;
+  #statusCall: ClientCall | undefined;
+
+  constructor(
+    { member, logger }: RpcOptions,
+    group: ClientGroup,
+    id: bigint,
+    onChange: () => void,
+  ) {
+    this.id = id;
+    this.#onChange = onChange;
+    member.peerCalls
+      .connect(id, (connection) => this.#open(group, connection))
+      .then(
+        (isSupported) => void (isSupported || this.#enter("unsupported")),
+        (error: unknown) => {
+          const fields = { "remote-peer-id": id.toString(16), error: errorText(error) };
+          logger.debug("cannot connect to a member to forward calls", fields);
+          this.#enter("ended");
+        },
+      );
+  }
+
+  #open(group: ClientGroup, connection: Connection): void {
+    if (this.phase !== "dialing") return connection.destroy();
+    this.dialTicks = this.silentTicks;
+    this.isTls = connection.peer.isTls;
+    this.#client = group.open(connection, { authority: "peer", limits: LIMITS });
+    const call = this.#client.stream(STATUS_PATH);
+    this.#statusCall = call;
+    call.onMessage = (message) => this.#enter("open", parseAs(PEER_STATUS, message.toString()));
+    call.onEnd = () => this.#enter("ended");
+    this.#enter("open");
+  }
+
+  #enter(phase: PeerLink["phase"], status?: PeerStatus): void {
+    if (this.phase === "ended") return;
+    this.phase = phase;
+    this.status = status;
+    this.silentTicks = 0;
+    this.#onChange();
+  }
+
+  /** Only while the link is open. */
+  stream(path: string, options: Parameters<GrpcClient["stream"]>[1]): ClientCall {
+    return (this.#client as GrpcClient).stream(path, options);
+  }
+
+  /** The member has refused a call, so it does not count as serving until its next status. */
+  refused(): void {
+    if (this.status?.isServing !== true) return;
+    this.status = { ...this.status, isServing: false };
+    this.#onChange();
+  }
+
+  get hasCalls(): boolean {
+    return (this.#client?.http2.streamCount ?? 0) > (this.#statusCall?.isDone === false ? 1 : 0);
+  }
+
+  /** Ends the open calls with Unavailable. */
+  close(): void {
+    this.phase = "ended";
+    this.status = undefined;
+    this.#client?.close();
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Finds a member to forward to, by connecting to all voters. A healthy member has no such
+ * connection. Time is counted in heartbeats, so that a pause of this process is no evidence.
+ */
+import { ClientGroup } from "#grpc";
+import { isReady, isStall } from "#member";
+import { quorumSize } from "#quorum";
+import type { RpcOptions } from "../options.ts";
+import { PeerLink } from "./peer-link.ts";
+import type { Reach } from "./route.ts";
+
+/** All in election timeouts. */
+const TIMES = {
+  /** How long calls wait for a search. In a repair, they would otherwise fail at once. */
+  search: { stall: 0.4, repair: 2 },
+  /** A member that has sent no status for this long gets no more calls. */
+  silent: 1,
+  /** After this long, its open calls fail too. It is also when an older release is asked again. */
+  dead: 5,
+  redial: 0.3,
+  /** Links outlast a recovery by this long, since a slow member needs them on and off. */
+  linger: 2,
+} as const;
+
+export class PeerSearch {
+  reach: Reach = "nobody";
+  /** Set exactly while `reach` is "peer". */
+  link: PeerLink | undefined;
+  readonly #options: RpcOptions;
+  readonly #group: ClientGroup;
+  readonly #onChange: () => void;
+  readonly #links = new Map<bigint, PeerLink>();
+  #isWanted = false;
+  /** Heartbeats since the search began or ended, or since it last had a member that served. */
+  #ticks = 0;
+
+  /** `onChange` is called when `reach` or `link` has changed. */
+  constructor(options: RpcOptions, onChange: () => void) {
+    this.#options = options;
+    this.#group = new ClientGroup(options);
+    this.#onChange = onChange;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isWanted && this.#links.size === 0;
+  }
+
+  want(isWanted: boolean): void {
+    if (isWanted === this.#isWanted) return;
+    this.#isWanted = isWanted;
+    this.#ticks = 0;
+    this.#dial();
+    this.#choose();
+  }
+
+  heartbeat(): void {
+    this.#ticks = this.link === undefined ? this.#ticks + 1 : 0;
+    const isUnneeded = !this.#isWanted && this.#isPast(this.#ticks, TIMES.linger);
+    for (const link of [...this.#links.values()]) {
+      link.silentTicks += 1;
+      const hasEnded = link.phase === "ended" && this.#isPast(link.silentTicks, TIMES.redial);
+      const isDone = (hasEnded || isUnneeded) && !link.hasCalls;
+      if (!isDone && !this.#isPast(link.silentTicks, TIMES.dead)) continue;
+      this.#links.delete(link.id);
+      link.close();
+    }
+    this.#dial();
+    this.#choose();
+  }
+
+  /** Whether the member at the other end is known to be alive. */
+  isHeard({ status, silentTicks }: PeerLink): boolean {
+    return status !== undefined && !this.#isPast(silentTicks, TIMES.silent);
+  }
+
+  close(): void {
+    this.want(false);
+    for (const link of this.#links.values()) link.close();
+    this.#links.clear();
+  }
+
+  #isPast(ticks: number, electionTimeouts: number): boolean {
+    const { heartbeatMs, electionTimeoutMs } = this.#options;
+    return ticks * heartbeatMs >= electionTimeouts * electionTimeoutMs;
+  }
+
+  #dial(): void {
+    if (!this.#isWanted) return;
+    const { member } = this.#options;
+    for (const id of member.peerCalls.voters) {
+      if (id === member.id || this.#links.has(id)) continue;
+      this.#links.set(id, new PeerLink(this.#options, this.#group, id, () => this.#choose()));
+    }
+  }
+
+  /** Takes the first member that serves, which is usually the nearest, and keeps it. */
+  #choose(): void {
+    const { member, logger } = this.#options;
+    const { peerCalls, serving } = member;
+    // A member that is only slow gains nothing from a link that is slow too.
+    const isPoor = ({ id, dialTicks }: PeerLink): boolean =>
+      peerCalls.isLossy(id) || dialTicks > serving.thresholdTicks;
+    const serves = (one: PeerLink | undefined): boolean =>
+      one?.status?.isServing === true &&
+      this.isHeard(one) &&
+      !(serving.state === "slow" && isPoor(one));
+    const link = this.#isWanted ? [this.link, ...this.#links.values()].find(serves) : undefined;
+    const reach = link === undefined ? this.#reachWithoutPeer() : "peer";
+    if (link === this.link && reach === this.reach) return;
+    if (link !== undefined) {
+      const fields = { reason: serving.state, "remote-peer-id": link.id.toString(16) };
+      logger.info("forwarding client calls to another member", fields);
+    } else if (this.link !== undefined) logger.info("stopped forwarding client calls");
+    this.link = link;
+    this.reach = reach;
+    peerCalls.forwardsTo = link?.id;
+    this.#onChange();
+  }
+
+  #reachWithoutPeer(): Reach {
+    if (!this.#isWanted) return "nobody";
+    const { id, peerCalls, serving } = this.#options.member;
+    const links = [...this.#links.values()];
+    const mayServe = links.some(({ phase }) => phase === "dialing" || phase === "open");
+    const limit = isStall(serving.state) ? TIMES.search.stall : TIMES.search.repair;
+    if (mayServe && !this.#isPast(this.#ticks, limit)) return "searching";
+    // An older release does not say whether it serves. It does not during an election.
+    const mayBeElection = serving.state === "cut off" && isReady(serving);
+    const waiting = links.filter((one) =>
+      one.phase === "unsupported" ? mayBeElection : this.isHeard(one),
+    );
+    const { voters } = peerCalls;
+    const count = waiting.length + Number(voters.includes(id));
+    return count >= quorumSize(voters.length) ? "quorum" : "nobody";
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Serves the calls that other members forward. Each runs through the method table as a call
+ * of its real client, so permissions, quotas and the audit log apply as usual.
+ */
+import { GRPC_OVERHEAD_BYTES } from "#base";
+import { Code, errors } from "#errors";
+import {
+  GRPC_LIMITS_DEFAULT,
+  GrpcServer,
+  type Method,
+  type MethodTable,
+  type ServerStream,
+} from "#grpc";
+import type { PeerInfo } from "#io";
+import type { RpcOptions } from "../options.ts";
+import { failCall } from "../status.ts";
+import {
+  decodeField,
+  ForwardedCall,
+  type ForwardedPeer,
+  ORIGIN,
+  ORIGIN_FIELD,
+  type PeerStatus,
+  STATUS_PATH,
+} from "./protocol.ts";
+
+/** A call that took longer to get here is refused, since its client may have given up. */
+const DELAY_ELECTION_TIMEOUTS_MAX = 2;
+/** A member that answers no ping within this many election timeouts loses its connection. */
+const KEEPALIVE_ELECTION_TIMEOUTS = 5;
+
+/** How far this member is in proving to one peer that it serves that peer's cluster. */
+type Proof = "due" | "pending" | "given";
+
+export class PeerServer {
+  readonly #options: RpcOptions;
+  readonly #methods: MethodTable;
+  /** By connection. See `PeerCalls`. */
+  readonly #isForked = new WeakMap<PeerInfo, () => boolean>();
+  readonly #statusCalls = new Map<ServerStream, Proof>();
+  /** Made for the first connection. */
+  #server: GrpcServer | undefined;
+
+  constructor(options: RpcOptions, methods: MethodTable) {
+    this.#options = options;
+    this.#methods = methods;
+    options.member.peerCalls.onConnection = (connection, isForked) => {
+      this.#isForked.set(connection.peer, isForked);
+      this.#server ??= this.#openServer();
+      this.#server.serve(connection);
+    };
+  }
+
+  /** Call it at each of the member's checks. */
+  check(): void {
+    for (const [call, proof] of this.#statusCalls) {
+      if (proof === "due") this.#prove(call);
+      this.#sendStatus(call);
+    }
+  }
+
+  /** Accepts no more calls, and calls `onIdle` when the open ones have ended. */
+  drain(onIdle: () => void): void {
+    this.#options.member.peerCalls.onConnection = undefined;
+    for (const call of [...this.#statusCalls.keys()]) failCall(call, errors.Stopped);
+    if (this.#server === undefined) onIdle();
+    else this.#server.drain(onIdle);
+  }
+
+  close(): void {
+    this.#server?.close();
+  }
+
+  #openServer(): GrpcServer {
+    const { clock, timers, logger, electionTimeoutMs, requestBytesMax } = this.#options;
+    const methods = new Map<string, Method>();
+    for (const [path, method] of this.#methods) {
+      const handle = (outer: ServerStream, request?: Buffer): void =>
+        this.#serve(method, outer, request);
+      methods.set(path, { kind: method.kind, handle });
+    }
+    methods.set(STATUS_PATH, { kind: "stream", handle: (call) => this.#openStatus(call) });
+    const given = this.#options.grpcLimits ?? GRPC_LIMITS_DEFAULT;
+    // One connection carries many clients. The other member has applied the limits of each.
+    const http2 = {
+      ...given.http2,
+      concurrentStreamsMax: GRPC_LIMITS_DEFAULT.http2.concurrentStreamsMax,
+      rapidResetsMax: Number.POSITIVE_INFINITY,
+      overheadFramesMax: Number.POSITIVE_INFINITY,
+    };
+    // A resumed watch comes in base64.
+    const receiveMessageBytesMax = 2 * (requestBytesMax + GRPC_OVERHEAD_BYTES);
+    const limits = { ...given, http2, receiveMessageBytesMax };
+    const timeMs = KEEPALIVE_ELECTION_TIMEOUTS * electionTimeoutMs;
+    const keepalive = { timeMs, timeoutMs: timeMs };
+    return new GrpcServer({ methods, clock, timers, logger, limits, keepalive });
+  }
+
+  #openStatus(call: ServerStream): void {
+    call.atEnd(() => this.#statusCalls.delete(call));
+    this.#prove(call);
+    this.#sendStatus(call);
+  }
+
+  /** This member may have lost the leader at the same moment as its peer, and not know it yet. */
+  #prove(call: ServerStream): void {
+    this.#statusCalls.set(call, "pending");
+    this.#options.member.readIndex({
+      done: () => {
+        if (call.isOver) return;
+        if (this.#isForked.get(call.peer)?.() !== false) {
+          return call.fail(Code.FAILED_PRECONDITION, "this member lacks the caller's writes");
+        }
+        this.#statusCalls.set(call, "given");
+        this.#sendStatus(call);
+      },
+      refused: () => void (call.isOver || this.#statusCalls.set(call, "due")),
+    });
+  }
+
+  #sendStatus(call: ServerStream): void {
+    const { member, clock } = this.#options;
+    if (call.queuedBytes > 0) return;
+    const isProved = this.#statusCalls.get(call) === "given";
+    const status: PeerStatus = {
+      isServing: isProved && member.serving.state === "serving" && !member.isLearner,
+      compactRevision: member.compactRevision,
+      sentMs: Math.floor(clock.monotonicMs()),
+    };
+    call.send(Buffer.from(JSON.stringify(status)));
+  }
+
+  #serve(method: Method, outer: ServerStream, request: Buffer | undefined): void {
+    const { member, clock, electionTimeoutMs } = this.#options;
+    const origin = decodeField(ORIGIN, outer.metadata(ORIGIN_FIELD));
+    if (origin === undefined) {
+      return outer.fail(Code.INVALID_ARGUMENT, "holdfast: a forwarded call must name its client");
+    }
+    const { address, isTls, commonName, session, statusMs } = origin;
+    if (clock.monotonicMs() - statusMs > DELAY_ELECTION_TIMEOUTS_MAX * electionTimeoutMs) {
+      return failCall(outer, errors.NoConnection);
+    }
+    if (session !== undefined) member.auth.adopt(session.token, session.owner);
+    const certificate = commonName !== undefined && { certificateCommonName: commonName };
+    const peer: ForwardedPeer = { address, isTls, ...certificate, origin };
+    const call = new ForwardedCall(
+      { path: outer.path, method },
+      { peer, metadata: outer.metadataAll(), deadlineMs: outer.deadlineMs },
+      {
+        onHeader: (name, value) => outer.addHeader(name, value),
+        onMessageStart: (lengthBytes) => void outer.beginMessage(lengthBytes),
+        onChunk: (chunk) => outer.sendChunk(chunk),
+        onStatus: (code, message) => (code === Code.OK ? outer.end() : outer.fail(code, message)),
+      },
+    );
+    call.identity = origin.identity;
+    // The last chunk of a unary response ends the outer call first.
+    outer.onStatus = (code) => void (code === Code.OK || call.cancel());
+    outer.onDrain = () => call.drained();
+    call.start();
+    if (request !== undefined) return call.request(request);
+    call.onPause = () => outer.pauseMessages();
+    call.onResume = () => outer.resumeMessages();
+    outer.onMessage = (message) => call.request(message);
+    outer.onHalfClose = () => call.halfClose();
+    if (call.isPaused) outer.pauseMessages();
+  }
+}

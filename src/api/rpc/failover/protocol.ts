@@ -1,0 +1,92 @@
+/**
+ * What members add to gRPC when they forward calls. All of it is JSON, and is read only on
+ * connections that came through the peer port. Later releases may add fields.
+ */
+import { LocalCall } from "#grpc";
+import type { PeerInfo } from "#io";
+import { boolean, count, type Infer, number, object, parseAs, type Schema, string } from "#schema";
+
+/** A stream on which the serving member sends a `PeerStatus` at each heartbeat. */
+export const STATUS_PATH = "/holdfastpb.Forwarding/Status";
+/** The request metadata that holds an `Origin`. */
+export const ORIGIN_FIELD = "holdfast-origin";
+/** The metadata of a login's response that holds a `Session`. */
+export const SESSION_FIELD = "holdfast-session";
+
+export const PEER_STATUS = object({
+  isServing: boolean,
+  compactRevision: number,
+  /** By the serving member's monotonic clock. */
+  sentMs: number,
+});
+export type PeerStatus = Infer<typeof PEER_STATUS>;
+
+/** A simple token that the sender accepts. Each member keeps a token's idle time by itself. */
+export const SESSION = object({
+  token: string,
+  owner: object({ username: string, passwordHash: string }),
+});
+export type Session = Infer<typeof SESSION>;
+
+/** Who made a forwarded call. The serving member decides what that caller may do. */
+export const ORIGIN = object({
+  address: string,
+  isTls: boolean,
+  commonName: string.optional(),
+  /** The forwarding member takes a certificate's common name for a user. */
+  trustsCertificate: boolean,
+  identity: string,
+  session: SESSION.optional(),
+  /** It is a step of a lock's call, which has been counted toward the request rate already. */
+  isStep: boolean,
+  /** The client may have seen this revision. */
+  revision: count,
+  /** `sentMs` of the last status, from which the serving member tells a call that was delayed. */
+  statusMs: number,
+});
+export type Origin = Infer<typeof ORIGIN>;
+
+/** The client of a forwarded call. The steps of that call have the same one. */
+export interface ForwardedPeer extends PeerInfo {
+  readonly origin: Origin;
+}
+
+/** A call as it came from the forwarding member. */
+export class ForwardedCall extends LocalCall {}
+
+/** Undefined unless another member has forwarded this call, or the one that it is a step of. */
+export function originOf({ peer }: { readonly peer: PeerInfo }): Origin | undefined {
+  return (peer as Partial<ForwardedPeer>).origin;
+}
+
+export function encodeField(value: Origin | Session): string {
+  return Buffer.from(JSON.stringify(value)).toString("base64");
+}
+
+export function decodeField<T>(schema: Schema<T>, text: string | undefined): T | undefined {
+  return text === undefined ? undefined : parseAs(schema, Buffer.from(text, "base64").toString());
+}
+
+const WATCHER = object({ username: string, authRevision: count });
+
+/** A message between the requests or responses of a forwarded Watch stream. */
+const WATCH_NOTE = object({
+  /** To the serving member: where the stream stands. */
+  stream: object({ nextId: count, sentRevision: count }).optional(),
+  /** To the serving member: a watch that the client already has, as a WatchRequest in base64. */
+  resume: object({ request: string, watcher: WATCHER }).optional(),
+  /** From it: who was allowed the watch that the next response creates. */
+  watcher: WATCHER.optional(),
+  /** From it: every watch has been sent its events below this revision. */
+  nextRevision: count.optional(),
+});
+export type WatchNote = Infer<typeof WATCH_NOTE>;
+
+/** A note begins with a zero byte, which no protobuf message can. */
+export function encodeNote(note: WatchNote): Buffer {
+  return Buffer.from(`\0${JSON.stringify(note)}`);
+}
+
+export function decodeNote(message: Buffer): WatchNote | undefined {
+  return message[0] === 0 ? parseAs(WATCH_NOTE, message.toString("utf8", 1)) : undefined;
+}

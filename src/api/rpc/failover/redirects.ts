@@ -1,0 +1,157 @@
+/**
+ * Moves clients away from a member that reaches nobody. It lives for one such outage.
+ *
+ * A connection gets GOAWAY, and its waiting calls are refused so that their client repeats them.
+ * The next handshake is delayed, so a client with another member takes that one. A call that comes
+ * back shows that its client has none: it is not refused again, and waits as on etcd.
+ *
+ * Invariant: only a call that can never take effect is refused.
+ */
+import { errors } from "#errors";
+import type { CallConnection, ServerCall } from "#grpc";
+import type { Clock } from "#io";
+import { isReady, isStall, type MemberServing } from "#member";
+import { failCall } from "../status.ts";
+import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
+import { retriesNoConnection, retriesRefusedStream } from "./retries.ts";
+
+/** Longer than the skew, so that a new call on the next connection does not look like a retry. */
+const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
+/** A new connection gets this long after its first call, for the retries to arrive. */
+export const SETTLE_MS = 30;
+/** A client that came back stays for as long as the outage has lasted, within these bounds. */
+const STAY_MS = { min: 500, max: 30_000 } as const;
+/** A client that repeats nothing gets GOAWAY at most this often, for a balancer to move it. */
+const GOAWAY_PERIOD_MS = 5_000;
+
+/** What is known of one connection. */
+interface Client {
+  readonly firstCallMs: number;
+  goAwayMs: number;
+  /** "left": its calls were refused, and none has come back so far. */
+  verdict: "unknown" | "left" | "came back";
+  staysUntilMs: number;
+}
+
+export class Redirects {
+  readonly #serving: Pick<MemberServing, "age" | "state">;
+  readonly #clock: Clock;
+  readonly #startMs: number;
+  readonly #clients = new WeakMap<CallConnection, Client>();
+  readonly #refusals = new Refusals<Client>();
+  readonly #staying = new WeakSet<ServerCall>();
+
+  constructor(serving: Pick<MemberServing, "age" | "state">, clock: Clock) {
+    this.#serving = serving;
+    this.#clock = clock;
+    this.#startMs = clock.monotonicMs();
+  }
+
+  heartbeat(): void {
+    this.#refusals.expire(this.#clock.monotonicMs());
+  }
+
+  /** Call it once for each new call. */
+  arrived(call: ServerCall, request: Buffer): void {
+    const { connection } = call;
+    if (connection === undefined) return;
+    const earlier = this.#refusals
+      .connectionsOf(call, request)
+      .filter(({ goAwayMs }) => goAwayMs < connection.readyMs);
+    if (earlier.length === 0) return;
+    this.#staying.add(call);
+    const nowMs = this.#clock.monotonicMs();
+    const stayMs = Math.min(Math.max(nowMs - this.#startMs, STAY_MS.min), STAY_MS.max);
+    for (const client of [...earlier, this.#clientOf(connection)]) {
+      client.verdict = "came back";
+      client.staysUntilMs = nowMs + stayMs;
+    }
+  }
+
+  mayMove(call: ServerCall): boolean {
+    if (call.connection === undefined || this.#staying.has(call)) return false;
+    const client = this.#clients.get(call.connection);
+    return client === undefined || client.staysUntilMs <= this.#clock.monotonicMs();
+  }
+
+  /** Redirects a call for which `mayMove` holds. After "later", ask again. */
+  redirect(call: ServerCall, request: Buffer, isWrite: boolean): "refused" | "later" | "stays" {
+    const connection = call.connection as CallConnection;
+    const client = this.#clientOf(connection);
+    const nowMs = this.#clock.monotonicMs();
+    const means = this.#meansOf(call, request, isWrite, client);
+    if (means === "none") {
+      if (nowMs - connection.readyMs >= GOAWAY_PERIOD_MS && !isReady(this.#serving)) {
+        this.#goAway(connection);
+      }
+      this.#staying.add(call);
+      return "stays";
+    }
+    if (!this.#isDue(call, client, means, nowMs)) return "later";
+    this.#goAway(connection);
+    // A later retry may find this member's next connection ready, and so proves nothing.
+    if (means === "reset" || nowMs - client.goAwayMs < HANDSHAKE_DELAY_MS) {
+      this.#refusals.add(call, request, client, nowMs);
+      if (client.verdict === "unknown") client.verdict = "left";
+    }
+    if (means === "reset") call.refuse?.();
+    else failCall(call, errors.NoConnection);
+    return "refused";
+  }
+
+  /**
+   * Ends a stream for its client to open it elsewhere, and returns whether it did. Unless
+   * `isHarmless` says that it could as well be reopened here, the client must have left already.
+   */
+  redirectStream(call: ServerCall, isHarmless: boolean): boolean {
+    if (call.connection === undefined) return false;
+    const { verdict, goAwayMs } = this.#clientOf(call.connection);
+    const isPending = this.#clock.monotonicMs() - goAwayMs < 2 * HANDSHAKE_DELAY_MS;
+    if (isHarmless ? verdict === "came back" : verdict !== "left" || isPending) return false;
+    this.#goAway(call.connection);
+    failCall(call, errors.NoConnection);
+    return true;
+  }
+
+  /** A second reset, by another member in the same state, would fail a write of etcd's client. */
+  #meansOf(
+    call: ServerCall,
+    request: Buffer,
+    isWrite: boolean,
+    client: Client,
+  ): "reset" | "status" | "none" {
+    if (this.#refusals.isFull) return "none";
+    const takesStatus = retriesNoConnection(call);
+    if (retriesRefusedStream(call, request) && !(isWrite && takesStatus)) return "reset";
+    return takesStatus && client.verdict !== "came back" ? "status" : "none";
+  }
+
+  /**
+   * A short stall is sat out. Resets come first, since they cost a client none of its own attempts,
+   * and show whether it has another member.
+   */
+  #isDue(call: ServerCall, client: Client, means: "reset" | "status", nowMs: number): boolean {
+    if (nowMs - client.firstCallMs < SETTLE_MS) return false;
+    const { state, age } = this.#serving;
+    const isHalfOver = call.deadlineMs - nowMs <= nowMs - (call.startMs ?? nowMs);
+    if (!isStall(state) || isHalfOver) return true;
+    return means === "reset" ? age >= 1 || client.goAwayMs <= nowMs : !isReady(this.#serving);
+  }
+
+  #goAway(connection: CallConnection): void {
+    const client = this.#clientOf(connection);
+    client.goAwayMs = Math.min(client.goAwayMs, this.#clock.monotonicMs());
+    connection.goAway(HANDSHAKE_DELAY_MS);
+  }
+
+  #clientOf(connection: CallConnection): Client {
+    let client = this.#clients.get(connection);
+    if (client === undefined) {
+      const firstCallMs = this.#clock.monotonicMs();
+      const goAwayMs = Number.POSITIVE_INFINITY;
+      client = { firstCallMs, goAwayMs, verdict: "unknown", staysUntilMs: 0 };
+      this.#clients.set(connection, client);
+    }
+    return client;
+  }
+}

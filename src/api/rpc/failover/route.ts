@@ -1,0 +1,45 @@
+/** Decides where a call is served (docs/design/failover.md). */
+import { isStall, type ServingState } from "#member";
+import type { Scope } from "../policy.ts";
+
+/** Whom a member that cannot serve has found. */
+export type Reach =
+  /** A member that serves, and accepts forwarded calls. */
+  | "peer"
+  | "searching"
+  /** A quorum, none of which serves. No member is better off, as in an election. */
+  | "quorum"
+  | "nobody";
+
+/** "serve" is what etcd does: a stalled member queues the call, a quarantined one refuses it. */
+export type Route = "serve" | "forward" | "redirect" | "wait";
+
+export interface RouteFacts {
+  readonly state: ServingState;
+  readonly reach: Reach;
+  readonly scope: Scope;
+  /** The store is older than a forwarded response that the client may have seen. */
+  readonly isBehind: boolean;
+  /** The client may have another member to turn to. */
+  readonly mayMove: boolean;
+}
+
+export function routeOf({ state, reach, scope, isBehind, mayMove }: RouteFacts): Route {
+  if (scope === "member") return "serve";
+  if (wantsPeer(state) && reach === "peer") return "forward";
+  const isWorking = state === "serving" || state === "slow";
+  if (scope === "store" && (isWorking || isStall(state))) return isBehind ? "wait" : "serve";
+  if (isWorking) return "serve";
+  if (wantsPeer(state) && reach === "searching") return "wait";
+  if (scope === "store" || (isStall(state) && reach === "quorum")) return "serve";
+  return mayMove ? "redirect" : "serve";
+}
+
+/** In the other states the member serves, is leaving, or may hold writes that its peers lack. */
+export function wantsPeer(state: ServingState): boolean {
+  return isStall(state) || state === "slow" || state === "catching up" || isUnderRepair(state);
+}
+
+function isUnderRepair(state: ServingState): boolean {
+  return state === "corrupt" || state === "inconsistent";
+}

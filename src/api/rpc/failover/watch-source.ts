@@ -1,0 +1,130 @@
+/** Chooses who serves a Watch stream, this member's hub or a peer's, and moves it between them. */
+import { errors } from "#errors";
+import type { ServerStream } from "#grpc";
+import { isReady, isStall } from "#member";
+import type { WatchSink, WatchStream } from "#watch";
+import { tokenOf } from "../access.ts";
+import { InternalCall } from "../caller-client.ts";
+import type { RpcContext } from "../context.ts";
+import { failCall } from "../status.ts";
+import { wantsLeader } from "../policy.ts";
+import type { MovableStream } from "./failover.ts";
+import { type ForwardedSink, ForwardedWatches } from "./forwarded-watches.ts";
+import type { PeerLink } from "./peer-link.ts";
+import { retriesNoConnection } from "./retries.ts";
+
+/** A slow member keeps its watches for this many election timeouts, since moving them is costly. */
+const SLOW_AGE_MAX = 1;
+
+export interface MovingSink extends ForwardedSink, Omit<WatchSink, "canceled"> {
+  canceled(...response: [...Parameters<WatchSink["canceled"]>, reason?: string]): boolean;
+  /** The last fragment of a response is still to come. */
+  readonly isInFragments: boolean;
+  /** The stream has a new source, which lacks the request for a watch that was being created. */
+  moved(): void;
+}
+
+export class WatchSource implements MovableStream {
+  stream: WatchStream | ForwardedWatches;
+  readonly #context: RpcContext;
+  readonly #call: ServerStream;
+  readonly #sink: MovingSink;
+  /** Undefined while this member serves the stream. */
+  #link: PeerLink | undefined;
+  /** After a peer has ended the stream, none is asked again before this time. */
+  #retryMs = 0;
+
+  constructor(context: RpcContext, call: ServerStream, sink: MovingSink) {
+    this.#context = context;
+    this.#call = call;
+    this.#sink = sink;
+    this.stream = context.member.kv.openWatchStream(sink);
+  }
+
+  get isLocal(): boolean {
+    return this.#link === undefined;
+  }
+
+  get isForwarded(): boolean {
+    return !this.isLocal || this.#choose(false) !== undefined;
+  }
+
+  check(): number {
+    const moves = this.follow(false);
+    if (this.isLocal) this.#redirect();
+    return moves;
+  }
+
+  /** Moves the stream if it should. `hasRequest`: its client waits for a response. */
+  follow(hasRequest: boolean): number {
+    const link = this.#choose(hasRequest);
+    return link === this.#link ? 0 : this.#move(link);
+  }
+
+  /** The peer has ended the stream. */
+  lost(): void {
+    const { clock, heartbeatMs } = this.#context;
+    if (this.#sink.isInFragments) return failCall(this.#call, errors.TimeoutDueToConnectionLost);
+    this.#retryMs = clock.monotonicMs() + heartbeatMs;
+    this.#move(undefined);
+  }
+
+  /** A watch never moves to where its next revision is compacted: it would end there. */
+  #choose(hasRequest: boolean): PeerLink | undefined {
+    const { failover, member, clock } = this.#context;
+    const link = failover.linkFor(this.#call);
+    if (link === this.#link || this.#sink.isInFragments) return this.#link;
+    const { state, age } = member.serving;
+    const { nextRevision } = this.stream;
+    if (link === undefined) {
+      const canReturn = !member.isQuarantined && nextRevision > member.compactRevision;
+      return canReturn ? undefined : this.#link;
+    }
+    if (this.isLocal) {
+      if (state === "slow" && age < SLOW_AGE_MAX && !hasRequest) return undefined;
+      // The cursors of an inconsistent store may have skipped events.
+      if (state === "inconsistent" && Number.isFinite(nextRevision)) return undefined;
+      if (clock.monotonicMs() < this.#retryMs) return undefined;
+    }
+    return nextRevision > (link.status?.compactRevision ?? 0) ? link : this.#link;
+  }
+
+  #move(link: PeerLink | undefined): number {
+    const {
+      member,
+      failover: { forwarder },
+    } = this.#context;
+    const before = this.stream;
+    const position = before.position();
+    before.close();
+    this.#link = link;
+    this.stream =
+      link === undefined
+        ? member.kv.openWatchStream(this.#sink)
+        : new ForwardedWatches(forwarder.open(link, this.#call), this.#sink, forwarder.sawRevision);
+    this.stream.resume(position);
+    if (before instanceof ForwardedWatches)
+      for (const id of before.canceling) this.stream.cancel(id);
+    this.#sink.moved();
+    return 1 + position.watches.length;
+  }
+
+  /**
+   * A member that reaches nobody cannot know whether a watch could resume elsewhere. So it moves
+   * only the streams that require a leader, which etcd would end, and the waiters for a lock.
+   */
+  #redirect(): void {
+    const { failover, gate, member } = this.#context;
+    const { serving, replica } = member;
+    const call = this.#call;
+    const isWaiter = call instanceof InternalCall;
+    if (isWaiter && !retriesNoConnection(call)) return;
+    if (isWaiter && failover.isClosed) return failCall(call, errors.NoConnection);
+    if (!isStall(serving.state) || isReady(serving)) return;
+    if (replica.isServing && serving.state === "cut off") return;
+    if (isWaiter) return failover.redirectStream(call, true);
+    if (!wantsLeader(call) || !gate.mayReopen || !(this.stream as WatchStream).isResumable) return;
+    // A client with a token may have to log in to reopen the stream, and cannot do that here.
+    failover.redirectStream(call, retriesNoConnection(call) && tokenOf(call) === undefined);
+  }
+}

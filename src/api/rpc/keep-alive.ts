@@ -1,0 +1,155 @@
+/** Lease.LeaseKeepAlive. A renewal may be made twice, so one that waits is also sent to a peer. */
+import { Code, type EtcdError } from "#errors";
+import type { ClientCall, ServerStream } from "#grpc";
+import {
+  decodeHeaderOf,
+  decodeLeaseKeepAliveRequest,
+  decodeLeaseKeepAliveResponse,
+  encodeLeaseKeepAliveRequest,
+  encodeLeaseKeepAliveResponse,
+  marshal,
+} from "#wire";
+import { attempt, headerOf, refuseCall, type RpcContext } from "./context.ts";
+import type { MovableStream } from "./failover/failover.ts";
+import type { PeerLink } from "./failover/peer-link.ts";
+import { retriesNoConnection } from "./failover/retries.ts";
+import { holdOpen } from "./open-calls.ts";
+
+/**
+ * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
+ * when it is read, and a follower forwards only a few hundred per second.
+ */
+const PENDING_MAX = 32;
+
+interface Renewal {
+  readonly id: bigint;
+  readonly sinceMs: number;
+  /** This member is asking the leader. */
+  isAskedHere: boolean;
+  forwarded: { readonly link: PeerLink; readonly remote: ClientCall } | undefined;
+}
+
+export function keepAlive(context: RpcContext, call: ServerStream): void {
+  if (holdOpen(context, call) !== undefined)
+    context.failover.track(call, new KeepAliveCall(context, call));
+}
+
+class KeepAliveCall implements MovableStream {
+  readonly #context: RpcContext;
+  readonly #call: ServerStream;
+  /** Oldest first. */
+  readonly #pending: Renewal[] = [];
+  #isHalfClosed = false;
+  /** Set while the client is not reading its responses. */
+  #isFull = false;
+
+  constructor(context: RpcContext, call: ServerStream) {
+    this.#context = context;
+    this.#call = call;
+    call.onMessage = (bytes) => {
+      const { id } = decodeLeaseKeepAliveRequest(bytes);
+      const sinceMs = context.clock.monotonicMs();
+      const renewal = { id, sinceMs, isAskedHere: false, forwarded: undefined };
+      if (this.#pending.push(renewal) >= PENDING_MAX) call.pauseMessages();
+      this.#ask(renewal);
+    };
+    call.onDrain = () => {
+      this.#isFull = false;
+      this.#goOn();
+    };
+    call.onHalfClose = () => {
+      this.#isHalfClosed = true;
+      this.#goOn();
+    };
+    call.atEnd(() => {
+      for (const { forwarded } of this.#pending.splice(0)) forwarded?.remote.cancel();
+    });
+  }
+
+  get isForwarded(): boolean {
+    return this.#context.failover.linkFor(this.#call) !== undefined;
+  }
+
+  check(): number {
+    const { clock, failover, member, heartbeatMs } = this.#context;
+    const call = this.#call;
+    for (const renewal of [...this.#pending])
+      attempt(this.#context, call, () => this.#ask(renewal));
+    // The leader answers renewals even if this member's disk hangs.
+    const overdueMs = clock.monotonicMs() - member.serving.thresholdTicks * heartbeatMs;
+    const isOverdue = this.#pending.some(({ sinceMs }) => sinceMs <= overdueMs);
+    if (isOverdue && retriesNoConnection(call)) failover.redirectStream(call, true);
+    return 0;
+  }
+
+  #ask(renewal: Renewal): void {
+    const { access, failover, member } = this.#context;
+    const call = this.#call;
+    if (call.isOver) return;
+    const link = failover.linkFor(call);
+    if (link !== undefined)
+      return void (link === renewal.forwarded?.link || this.#forward(renewal, link));
+    // A quarantined member cannot check permissions. The gate ends the stream if no peer is found.
+    if (renewal.isAskedHere || (member.isQuarantined && failover.keeps(call))) return;
+    access.requireLeases(call, "write", [renewal.id]);
+    renewal.isAskedHere = true;
+    // The response header has the revision from before the renewal (LE-04).
+    const revision = Math.max(member.currentRevision, failover.forwarder.revisionSeenBy(call));
+    member.leases.keepAlive(renewal.id, {
+      done: (ttlSeconds) =>
+        attempt(this.#context, call, () => this.#answer(renewal, revision, ttlSeconds)),
+      refused: (error) => this.#refused(renewal, error),
+    });
+  }
+
+  #refused(renewal: Renewal, error: EtcdError): void {
+    renewal.isAskedHere = false;
+    if (renewal.forwarded === undefined && this.#pending.includes(renewal)) {
+      refuseCall(this.#context, this.#call, error);
+    }
+  }
+
+  #forward(renewal: Renewal, link: PeerLink): void {
+    const { forwarder } = this.#context.failover;
+    renewal.forwarded?.remote.cancel();
+    const remote = forwarder.open(link, this.#call);
+    renewal.forwarded = { link, remote };
+    remote.onMessage = (bytes) => {
+      const header = decodeHeaderOf(bytes);
+      const { ttlSeconds } = decodeLeaseKeepAliveResponse(bytes);
+      forwarder.sawRevision(header.revision);
+      this.#answer(renewal, header.revision, ttlSeconds);
+    };
+    remote.onEnd = (code, message) => {
+      renewal.forwarded = undefined;
+      // After any other failure, the next check asks again.
+      const isDenied =
+        remote.trailers !== undefined && code !== Code.OK && code !== Code.UNAVAILABLE;
+      if (isDenied) this.#call.fail(code, message);
+    };
+    remote.send(marshal(encodeLeaseKeepAliveRequest, { id: renewal.id }));
+    remote.halfClose();
+  }
+
+  #answer(renewal: Renewal, revision: number, ttlSeconds: number): void {
+    const at = this.#pending.indexOf(renewal);
+    if (at < 0) return;
+    this.#pending.splice(at, 1);
+    const { member, writer } = this.#context;
+    writer.reset();
+    encodeLeaseKeepAliveResponse(writer, headerOf(member, revision), {
+      id: renewal.id,
+      ttlSeconds,
+    });
+    if (!this.#call.send(writer.view())) {
+      this.#isFull = true;
+      this.#call.pauseMessages();
+    }
+    this.#goOn();
+  }
+
+  #goOn(): void {
+    if (!this.#isFull && this.#pending.length < PENDING_MAX) this.#call.resumeMessages();
+    if (this.#isHalfClosed && this.#pending.length === 0) this.#call.end();
+  }
+}

@@ -1,0 +1,35 @@
+/** The status and metadata of a call's response, where they depend only on the member. */
+import { Code, EtcdError, errors } from "#errors";
+import { INCARNATION_FIELD, type ServerCall } from "#grpc";
+import type { Member } from "#member";
+import { type AlarmMember, AlarmType } from "#wire";
+import type { RpcOptions } from "./options.ts";
+
+export function failCall(call: ServerCall, error: EtcdError): void {
+  call.fail(error.code, error.message);
+}
+
+/**
+ * The error for requests to a member quarantined for corruption, or undefined. It is Unavailable if
+ * only this member is affected, so clients try another, and otherwise DataLoss, so they give up.
+ */
+export function quarantineErrorOf(member: Member): EtcdError | undefined {
+  if (!member.isQuarantined) return undefined;
+  const isClusterWide = ({ alarm, isScoped }: AlarmMember): boolean =>
+    alarm === AlarmType.CORRUPT && isScoped !== true;
+  return member.alarms().some(isClusterWide) ? errors.Corrupt : errors.MemberQuarantined;
+}
+
+/** Under a cluster-wide alarm, no other member serves either. */
+export function isClusterCorrupt(member: Member): boolean {
+  return quarantineErrorOf(member) === errors.Corrupt;
+}
+
+/** The member gives a call back with this, for it to be routed again. No client sees it. */
+export const WITHDRAWN = new EtcdError("Withdrawn", Code.UNAVAILABLE, errors.NoConnection.message);
+
+/** Tells a client that asks for it which bootstrap of the cluster answers its call. */
+export function addIncarnation({ member }: RpcOptions, call: ServerCall): void {
+  if (call.metadata(INCARNATION_FIELD) === undefined) return;
+  call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");
+}

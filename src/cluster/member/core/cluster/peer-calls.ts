@@ -1,0 +1,46 @@
+/** Connections over which members serve each other's clients (docs/design/failover.md). */
+import type { Connection } from "#io";
+import { isWithout, parseLineage } from "#lineage";
+import type { PeerCaller, PeerNetwork } from "#peer-api";
+import type { OwnWrites } from "../log/own-writes.ts";
+
+export interface PeerCallsOptions {
+  readonly network: Pick<PeerNetwork, "connectForCalls" | "isLossy">;
+  readonly cluster: { readonly voters: readonly bigint[] };
+  readonly writes: Pick<OwnWrites, "applied">;
+}
+
+/** `isForked` is true if this member, once it is current, lacks writes of the one that dialed. */
+type Acceptor = (connection: Connection, isForked: () => boolean) => void;
+
+export class PeerCalls {
+  /** Set by the API layer. Until then, connections are closed. */
+  onConnection: Acceptor | undefined;
+  /** Set by the API layer: the member that serves this one's clients at the moment. */
+  forwardsTo: bigint | undefined;
+  readonly #options: PeerCallsOptions;
+
+  constructor(options: PeerCallsOptions) {
+    this.#options = options;
+  }
+
+  /** The voters, which may include this member. */
+  get voters(): readonly bigint[] {
+    return this.#options.cluster.voters;
+  }
+
+  isLossy(id: bigint): boolean {
+    return this.#options.network.isLossy?.(id) === true;
+  }
+
+  /** As `PeerNetwork.connectForCalls`. */
+  connect(id: bigint, accept: (connection: Connection) => void): Promise<boolean> {
+    return this.#options.network.connectForCalls(id, accept);
+  }
+
+  accept({ lineage }: PeerCaller, connection: Connection): void {
+    if (this.onConnection === undefined) return connection.destroy();
+    const { writes } = this.#options;
+    this.onConnection(connection, () => isWithout(writes.applied, parseLineage(lineage)));
+  }
+}
