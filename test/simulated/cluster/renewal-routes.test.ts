@@ -70,3 +70,9 @@ test("renewal: its message is lost → repeated; the leader ignores all → time
   messages.toLose = Number.POSITIVE_INFINITY;
   assert.equal(await cluster.refusal(renew(), 8_000), errors.Timeout);
 });
+
+test("renewal: the dial hangs, and the leader ignores the messages → it fails at the request timeout", async (t) => {
+  const { cluster, messages, renew } = await setUp(t, 60_000);
+  messages.toLose = Number.POSITIVE_INFINITY;
+  await assert.rejects(cluster.settled(renew(), 7_200), errors.Timeout);
+});

@@ -174,6 +174,7 @@ export class Runner {
     driver.changes.expire(deadlineMs);
     driver.reads.tick(nowMs, deadlineMs, (atMs) => cluster.leadership.timeoutError(atMs));
     cluster.tick(nowMs, deadlineMs);
+    core.forwarder.tick(nowMs);
     core.blockedLeader.tick(nowMs);
     // Before repair, which must not clear a NOSPACE alarm that the memory limit needs.
     this.#ports.memory?.tick();

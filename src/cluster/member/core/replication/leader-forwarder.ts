@@ -27,11 +27,17 @@ export interface LeaderRequest<T> {
   readonly isRepeatable?: boolean;
 }
 
+interface Sent {
+  readonly leader: bigint;
+  readonly deadlineMs: number;
+  readonly retry: () => void;
+}
+
 export class LeaderForwarder {
   readonly #options: LeaderForwarderOptions;
   #open = 0;
   /** The repeatable requests that await a response, each with the leader that has it. */
-  readonly #repeatable = new Set<{ readonly leader: bigint; readonly retry: () => void }>();
+  readonly #repeatable = new Set<Sent>();
 
   constructor(options: LeaderForwarderOptions) {
     this.#options = options;
@@ -51,23 +57,23 @@ export class LeaderForwarder {
       refused: (error) => {
         const final = isAboutLeadership(error) ? this.#end(deadlineMs) : error;
         if (final === undefined) {
-          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(request, answer));
+          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(request, answer, deadlineMs));
           return;
         }
         this.#open -= 1;
         waiter.refused(final);
       },
     };
-    this.#attempt(request, answer);
+    this.#attempt(request, answer, deadlineMs);
   }
 
-  #attempt<T>(request: LeaderRequest<T>, answer: Waiter<T>): void {
+  #attempt<T>(request: LeaderRequest<T>, answer: Waiter<T>, deadlineMs: number): void {
     if (this.#options.isStopped()) return answer.refused(errors.Stopped);
     if (hasGone(answer.call, this.#options.nowMs())) return answer.refused(errors.DeadlineExceeded);
     if (request.here(answer)) return;
     const leader = this.#options.leader();
     if (leader === NONE || leader === this.#options.id) return answer.refused(errors.NoLeader);
-    const sent = { leader, retry: () => answer.refused(errors.NotLeader) };
+    const sent = { leader, deadlineMs, retry: () => answer.refused(errors.NotLeader) };
     if (request.isRepeatable) this.#repeatable.add(sent);
     const isAwaited = (): boolean => !request.isRepeatable || this.#repeatable.delete(sent);
     request.there(leader).then(
@@ -87,6 +93,13 @@ export class LeaderForwarder {
       if (sent.leader === leader) continue;
       this.#repeatable.delete(sent);
       sent.retry();
+    }
+  }
+
+  /** Ends overdue requests, so that a client can renew its lease through another member in time. */
+  tick(nowMs: number): void {
+    for (const sent of this.#repeatable) {
+      if (sent.deadlineMs <= nowMs && this.#repeatable.delete(sent)) sent.retry();
     }
   }
 
