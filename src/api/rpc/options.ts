@@ -1,7 +1,7 @@
 /** What the services of the client port are given. */
 import type { Audit } from "#audit";
 import type { GrpcLimits } from "#grpc";
-import type { Clock, Logger, Timers } from "#io";
+import type { Clock, HttpRequest, HttpResponse, Logger, Timers } from "#io";
 import type { Member } from "#member";
 import type { ClientMemory } from "#scheduler";
 
@@ -23,6 +23,8 @@ export interface RpcOptions {
   readonly trustsCertificates: boolean;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
+  /** Serves the plain HTTP requests that other members forward, or returns undefined. */
+  readonly serveHttp?: (request: HttpRequest) => Promise<HttpResponse> | undefined;
   /** Undefined while the audit log is off. */
   readonly audit?: Audit | undefined;
 }

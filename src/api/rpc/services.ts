@@ -5,11 +5,13 @@
  */
 import { assert, ByteWriter } from "#base";
 import type { Method, ServerStream } from "#grpc";
+import type { HttpRequest } from "#io";
 import { isReady, isStall } from "#member";
 import { Access } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Failover, type LocalMethod } from "./failover/failover.ts";
+import { forwardHttp } from "./failover/forwarded-http.ts";
 import { PeerServer } from "./failover/peer-server.ts";
 import { Gate } from "./gate.ts";
 import { RangeBuffers } from "./range-buffers.ts";
@@ -24,7 +26,7 @@ import { LEADERSHIP } from "./leadership.ts";
 import { LEASE } from "./lease.ts";
 import { maintenanceService } from "./maintenance.ts";
 import { holdOpen } from "./open-calls.ts";
-import type { Policy, ServedMethod, ServedMethods } from "./policy.ts";
+import type { Policy, Scope, ServedMethod, ServedMethods } from "./policy.ts";
 import { limitRate, QUOTA } from "./quota.ts";
 import type { Declaration, Service } from "./service.ts";
 import { runInTurn } from "./turns.ts";
@@ -36,6 +38,7 @@ export interface Rpc {
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
   /** How many calls and streams were forwarded or redirected. */
   sentOn(): number;
+  readonly forwardHttp: (request: HttpRequest, scope: Scope) => ReturnType<typeof forwardHttp>;
   /**
    * Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). Calls
    * `onIdle` when the calls that other members forwarded here have ended.
@@ -98,6 +101,7 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
     methods,
     clientRequests: versions.counts,
     sentOn: () => failover.forwarder.count + failover.redirected,
+    forwardHttp: (request, scope) => forwardHttp(failover, request, scope),
     drain: (onIdle = () => undefined) => {
       failover.drain();
       gate.close();

@@ -6,12 +6,12 @@ import { KeysApi } from "./keys.ts";
 import { MEMBERS_PATH, machines, members } from "./members.ts";
 import { jsonResponse, methodNotAllowed } from "./render.ts";
 import { MemberStats, StoreStats, type V2Counts } from "./stats.ts";
-import type { V2Options } from "./types.ts";
+import type { Forward, V2Options } from "./types.ts";
 import { V2Writer } from "./writer.ts";
 
 export interface V2Api {
   /** Undefined if the path is not one of the v2 API's, or the API is not served. */
-  handle(request: HttpRequest): Promise<HttpResponse> | undefined;
+  handle(request: HttpRequest, forward?: Forward): Promise<HttpResponse> | undefined;
   readonly counts: () => V2Counts;
   /** Ends waiting requests and stops expiring keys. */
   close(): void;
@@ -31,11 +31,11 @@ export function openV2Api(options: V2Options): V2Api {
     ["/v2/stats/leader", () => memberStats.leader()],
   ]);
   return {
-    handle: (request) => {
+    handle: (request, forward) => {
       const { path } = request;
       // Do not serve WebSocket requests: the response would never open, and its watcher would leak.
       if (request.isWebSocket) return undefined;
-      if (isAtOrBelow(path, KEYS_PATH)) return keys.handle(request);
+      if (isAtOrBelow(path, KEYS_PATH)) return keys.handle(request, forward);
       if (isAtOrBelow(path, MEMBERS_PATH)) return members(member, access, request);
       if (path === "/v2/machines") return Promise.resolve(machines(member, request));
       const page = pages.get(path);

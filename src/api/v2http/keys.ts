@@ -18,7 +18,7 @@ import { KEYS_PATH, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { meteredKeyOf, meteredResponse } from "./metered.ts";
 import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";
 import type { StoreStats } from "./stats.ts";
-import type { V2Options } from "./types.ts";
+import type { Forward, V2Options } from "./types.ts";
 import { type Watcher, V2WatchHub } from "./watch-hub.ts";
 import { WaitResponse } from "./wait-response.ts";
 import type { V2Writer } from "./writer.ts";
@@ -46,6 +46,9 @@ export class KeysApi {
   #store: V2Reader;
   #hub: V2WatchHub;
   #authRevision: number;
+  /** The highest index in a forwarded response. No later read may be older. */
+  #forwardedIndex = 0;
+  #wasForwarding = false;
   #isClosed = false;
 
   constructor(options: V2Options, writer: V2Writer, stats: StoreStats, access: V2Access) {
@@ -74,14 +77,19 @@ export class KeysApi {
     this.#hub.end();
   }
 
-  async handle(http: HttpRequest): Promise<HttpResponse> {
+  async handle(http: HttpRequest, forward?: Forward): Promise<HttpResponse> {
     if (!METHODS.includes(http.method)) return methodNotAllowed(METHODS);
     const call = { path: `${http.method} ${KEYS_PATH}`, ...requesterOf(http.peer) };
     const meter = new Meter(this.#options.load, call, true);
     meter.received(http.target.length + http.body.length);
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
-    let result =
-      request instanceof V2Failure ? request : await this.#serve(http, request, call, meter);
+    let result: Result | undefined;
+    if (request instanceof V2Failure) result = request;
+    else {
+      const isServing = this.#options.member.serving.state === "serving";
+      if (forward !== undefined && !isServing) result = await this.#forward(http, request, forward);
+      result ??= await this.#serve(http, request, call, meter);
+    }
     const isOverLimit =
       result instanceof EtcdError &&
       (result.id === "RateQuotaExceeded" || result === TOO_MANY_OPEN);
@@ -94,6 +102,14 @@ export class KeysApi {
     const response =
       result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
     return meteredResponse(isOverLimit ? { ...response, status: 429 } : response, meter);
+  }
+
+  async #forward(http: HttpRequest, { quorum }: KeyRequest, forward: Forward): ReturnType<Forward> {
+    const isRead = http.method === "GET" || http.method === "HEAD";
+    const result = await forward(http, isRead ? (quorum ? "read" : "store") : "write");
+    const index = result instanceof EtcdError ? 0 : Number(result?.headers["X-Etcd-Index"] ?? 0);
+    this.#forwardedIndex = Math.max(this.#forwardedIndex, index);
+    return result;
   }
 
   async #serve(
@@ -166,7 +182,7 @@ export class KeysApi {
   ): Promise<Result> {
     const { member, clock } = this.#options;
     const later: Later = (run) => member.scheduler.later(requester, run);
-    if (request.quorum) {
+    if (request.quorum || member.v2.index < this.#forwardedIndex) {
       const refusal = await this.#catchUp(requester);
       if (refusal !== undefined) return refusal;
     }
@@ -256,7 +272,7 @@ export class KeysApi {
 
   /**
    * Ends the waits if a snapshot skipped events, if the member is quarantined, or if users changed:
-   * a password may no longer be valid.
+   * a password may no longer be valid. Also when forwarding begins, so that they are forwarded.
    */
   #followStore(): void {
     const { member } = this.#options;
@@ -264,6 +280,9 @@ export class KeysApi {
     const haveUsersChanged = isEnabled && revision !== this.#authRevision;
     this.#authRevision = revision;
     if (member.v2 !== this.#store || member.isQuarantined || haveUsersChanged) this.#hub.end();
+    const isForwarding = member.peerCalls.forwardsTo !== undefined;
+    if (isForwarding && !this.#wasForwarding) this.#hub.end();
+    this.#wasForwarding = isForwarding;
     if (member.v2 === this.#store) return;
     this.#store = member.v2;
     this.#hub = this.#subscribe();

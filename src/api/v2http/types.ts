@@ -1,9 +1,16 @@
 import type { Audit } from "#audit";
-import type { Clock, Logger, Timers } from "#io";
+import type { EtcdError } from "#errors";
+import type { Clock, HttpRequest, HttpResponse, Logger, Timers } from "#io";
 import type { ClientLoad } from "#load";
 import type { Member } from "#member";
 import type { PeerTraffic } from "#peer-api";
 import type { ClientMemory } from "#scheduler";
+
+/** Has another member serve a request. Resolves to undefined if this one should. */
+export type Forward = (
+  request: HttpRequest,
+  scope: "store" | "read" | "write",
+) => Promise<HttpResponse | EtcdError | undefined>;
 
 export interface V2Options {
   readonly member: Member;

@@ -1,4 +1,5 @@
 /** Gathers the facts for `routeOf`, and carries out its decision (docs/design/failover.md). */
+import { parseBasicAuth } from "#auth";
 import { assert } from "#base";
 import { errors } from "#errors";
 import type { ClientCall, ServerCall, ServerStream } from "#grpc";
@@ -232,8 +233,9 @@ export class Failover {
 
   /** A password or a JWT. A simple token is no secret to the peer network: the log carries it. */
   #hasSecret(call: ServerCall): boolean {
-    const isSigned = (tokenOf(call)?.split(".").length ?? 0) > 2;
-    return isSigned || this.methods.get(call.path)?.policy.hasPassword === true;
+    const token = tokenOf(call) ?? "";
+    if (token.split(".").length > 2 || parseBasicAuth(token) !== undefined) return true;
+    return this.methods.get(call.path)?.policy.hasPassword === true;
   }
 
   #isBehind(call: ServerCall): boolean {

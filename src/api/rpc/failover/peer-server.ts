@@ -14,6 +14,7 @@ import {
 import type { PeerInfo } from "#io";
 import type { RpcOptions } from "../options.ts";
 import { failCall } from "../status.ts";
+import { HTTP_PATH, httpMethod } from "./forwarded-http.ts";
 import {
   decodeField,
   ForwardedCall,
@@ -74,7 +75,10 @@ export class PeerServer {
   #openServer(): GrpcServer {
     const { clock, timers, logger, electionTimeoutMs, requestBytesMax } = this.#options;
     const methods = new Map<string, Method>();
-    for (const [path, method] of this.#methods) {
+    for (const [path, method] of [
+      ...this.#methods,
+      [HTTP_PATH, httpMethod(this.#options)] as const,
+    ]) {
       const handle = (outer: ServerStream, request?: Buffer): void =>
         this.#serve(method, outer, request);
       methods.set(path, { kind: method.kind, handle });

@@ -1,10 +1,10 @@
 /** Connects a member's client ports to gRPC, the gateway, and what the features serve over HTTP. */
 import { GrpcServer } from "#grpc";
 import { systemClock, systemTimers } from "#host";
-import { type HttpHandler, waitAtMost } from "#io";
+import { type HttpHandler, type HttpRequest, waitAtMost } from "#io";
 import { meteredMethods } from "#load";
 import { openMonitoring } from "#metrics-and-probes";
-import { openRpc, type ServedMethods, type Service } from "#rpc";
+import { openRpc, type Rpc, type ServedMethods, type Service } from "#rpc";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import type { Services } from "../features/all.ts";
 import type { Feature, Parts } from "../features/feature.ts";
@@ -36,9 +36,9 @@ export function serveClientApi(
 ): () => void {
   const { config, member, ports } = running;
   const { clientListener, metricsListener } = ports;
-  const { audit, health, load, profiles, v2 } = services;
+  const { audit, health, load, profiles } = services;
   const { minorVersion, flags } = config;
-  const { grpc, methods } = parts.add(startGrpc(running, services, extension, drainMs));
+  const { grpc, methods, rpc } = parts.add(startGrpc(running, services, extension, drainMs));
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -56,6 +56,7 @@ export function serveClientApi(
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
   const { scheduler } = member;
+  const v2 = { handle: (request: HttpRequest) => services.v2?.handle(request, rpc.forwardHttp) };
   const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods, scheduler };
   clientListener.answer(
     clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
@@ -68,10 +69,10 @@ export function serveClientApi(
 
 function startGrpc(
   { config, logger, member, ports }: Running,
-  { audit, load, tracing }: Services,
+  { audit, load, tracing, v2 }: Services,
   extension: ApiExtension | undefined,
   drainMs: () => number,
-): Feature<{ readonly grpc: GrpcServer; readonly methods: ServedMethods }> {
+): Feature<{ readonly grpc: GrpcServer; readonly methods: ServedMethods; readonly rpc: Rpc }> {
   const { flags } = config;
   const options = {
     clientMemory: ports.memories.calls,
@@ -86,6 +87,7 @@ function startGrpc(
     serverVersion: serverVersionOf(config.minorVersion),
     electionTimeoutMs: flags["election-timeout"],
     heartbeatMs: flags["heartbeat-interval"],
+    serveHttp: (request: HttpRequest) => v2?.handle(request),
     grpcLimits: grpcLimitsOf(config),
   };
   const rpc = openRpc(options, extension?.services);
@@ -113,7 +115,7 @@ function startGrpc(
     grpc.close();
   };
   return {
-    service: { grpc, methods },
+    service: { grpc, methods, rpc },
     close: { stage: "calls", run: endCalls },
     findings: undefined,
     metrics: [
