@@ -320,3 +320,17 @@ test("Gate: a slow election → a stream that requires a leader is no longer inv
   member.lead(0n);
   assert.equal(gate.mayReopen, true, "the next election has only begun");
 });
+
+test("Gate: calls of gRPC's C core at a cut-off member → GOAWAY refuses those after the last that stays", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.stall = "cut off";
+  rpc.connect("grpc-c/29.0.0");
+  const read = () => rpc.client.unary("/etcdserverpb.KV/Range", range(false), () => undefined);
+  const calls = [read(), rpc.stream("Watch/Watch").call, read(), read()];
+  for (let step = 0; step < 5; step += 1) await rpc.pass(40);
+  assert.deepEqual(
+    calls.map((call) => call.isUnprocessed),
+    [false, false, true, true],
+  );
+  assert.deepEqual([calls[1].isDone, rpc.services.sentOn()], [false, 2]);
+});

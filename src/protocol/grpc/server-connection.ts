@@ -238,6 +238,10 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.drain();
   }
 
+  refuseNewest(calls: { has(call: Call): boolean }): boolean {
+    return this.http2.refuseNewest(({ context }) => context instanceof Call && calls.has(context));
+  }
+
   /** Ends every call and the connection. */
   close(): void {
     this.http2.fail(ErrorCode.NO_ERROR, "");

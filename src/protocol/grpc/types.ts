@@ -17,6 +17,11 @@ export interface CallConnection {
    * handshake, so that a client with other servers prefers those.
    */
   goAway(delayMs: number): void;
+  /**
+   * After `goAway`: ends those of `calls` that are newer than all other open calls, with a GOAWAY
+   * which promises that they have had no effect. False: it is too early, so ask again.
+   */
+  refuseNewest(calls: { has(call: ServerCall): boolean }): boolean;
 }
 
 export interface ServerCall {

@@ -736,6 +736,26 @@ export class Http2Connection<C> {
     this.#closeIfDrained();
   }
 
+  /**
+   * After `drain`: sends a GOAWAY which says that the newest open streams were not processed, and
+   * ends them with `onReset`. It goes back until one is not `isChosen`. Returns false, and does
+   * nothing, while the peer may still open streams.
+   */
+  refuseNewest(isChosen: (stream: Stream<C>) => boolean): boolean {
+    if (!this.#isDrained) return false;
+    const open = this.#streams.select().sort((a, b) => a.id - b.id);
+    const refused = open.slice(open.findLastIndex((one) => one.headersSent || !isChosen(one)) + 1);
+    const [oldest] = refused;
+    if (oldest === undefined) return true;
+    this.#peerStreamIdMax = Math.max(0, oldest.id - 2);
+    this.#writeGoaway(this.#peerStreamIdMax, ErrorCode.NO_ERROR, "");
+    for (const stream of refused) {
+      this.#remove(stream);
+      this.#events.onReset(stream, ErrorCode.REFUSED_STREAM);
+    }
+    return true;
+  }
+
   #closeIfDrained(): void {
     if (this.#streams.size > 0 || this.isClosed) return;
     if (this.#isDrained || (this.#refusesNewStreams && !this.#isServer)) {
@@ -746,7 +766,7 @@ export class Http2Connection<C> {
   /** Ends the connection: GOAWAY with `code`, every stream reset, `onClose`. */
   fail(code: number, reason: string): void {
     if (this.isClosed) return;
-    this.#writeGoaway(this.#lastPeerStreamId, code, reason);
+    this.#writeGoaway(Math.min(this.#lastPeerStreamId, this.#peerStreamIdMax), code, reason);
     this.#close(code, reason);
   }
 

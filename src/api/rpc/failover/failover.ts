@@ -201,6 +201,12 @@ export class Failover {
   }
 
   #reviewCalls(): void {
+    if (this.#redirects === undefined) return this.#routeTaken();
+    const refused = this.#redirects.inOnePass(() => this.#routeTaken());
+    this.redirected += refused;
+  }
+
+  #routeTaken(): void {
     for (const [call, taken] of [...this.#taken]) {
       const { forwarded, scope } = taken;
       if (forwarded === undefined) this.#route(call, taken);

@@ -13,7 +13,7 @@ import type { Clock } from "#io";
 import { isReady, isStall, type MemberServing } from "#member";
 import { failCall } from "../status.ts";
 import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
-import { retriesNoConnection, retriesRefusedStream } from "./retries.ts";
+import { type Refusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
 
 /** Longer than the skew, so that a new call on the next connection does not look like a retry. */
 const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
@@ -40,6 +40,8 @@ export class Redirects {
   readonly #clients = new WeakMap<CallConnection, Client>();
   readonly #refusals = new Refusals<Client>();
   readonly #staying = new WeakSet<ServerCall>();
+  /** During `inOnePass`: the calls that a GOAWAY is to refuse, with their requests. */
+  #batch: Map<ServerCall, Buffer> | undefined;
 
   constructor(serving: Pick<MemberServing, "age" | "state">, clock: Clock) {
     this.#serving = serving;
@@ -89,14 +91,42 @@ export class Redirects {
     }
     if (!this.#isDue(call, client, means, nowMs)) return "later";
     this.#goAway(connection);
+    if (means === "goaway") {
+      this.#batch?.set(call, request);
+      return "later";
+    }
     // A later retry may find this member's next connection ready, and so proves nothing.
     if (means === "reset" || nowMs - client.goAwayMs < HANDSHAKE_DELAY_MS) {
-      this.#refusals.add(call, request, client, nowMs);
-      if (client.verdict === "unknown") client.verdict = "left";
+      this.#remember(call, request, client);
     }
     if (means === "reset") call.refuse?.();
     else failCall(call, errors.NoConnection);
     return "refused";
+  }
+
+  /**
+   * One GOAWAY refuses many calls, so `pass` must offer all waiting ones to `redirect`. Returns how
+   * many were refused afterwards.
+   */
+  inOnePass(pass: () => void): number {
+    const batch = (this.#batch = new Map<ServerCall, Buffer>());
+    pass();
+    this.#batch = undefined;
+    let count = 0;
+    for (const [connection, calls] of Map.groupBy(batch, ([call]) => call.connection)) {
+      if (connection?.refuseNewest(batch) !== true) continue;
+      for (const [call, request] of calls) {
+        if (call.isOver) this.#remember(call, request, this.#clientOf(connection));
+        else this.#staying.add(call);
+        count += Number(call.isOver);
+      }
+    }
+    return count;
+  }
+
+  #remember(call: ServerCall, request: Buffer, client: Client): void {
+    this.#refusals.add(call, request, client, this.#clock.monotonicMs());
+    if (client.verdict === "unknown") client.verdict = "left";
   }
 
   /**
@@ -119,10 +149,11 @@ export class Redirects {
     request: Buffer,
     isWrite: boolean,
     client: Client,
-  ): "reset" | "status" | "none" {
+  ): Refusal | "status" | "none" {
     if (this.#refusals.isFull) return "none";
     const takesStatus = retriesNoConnection(call);
-    if (retriesRefusedStream(call, request) && !(isWrite && takesStatus)) return "reset";
+    const refusal = retriedRefusalOf(call, request);
+    if (refusal !== undefined && !(isWrite && takesStatus)) return refusal;
     return takesStatus && client.verdict !== "came back" ? "status" : "none";
   }
 
@@ -130,12 +161,12 @@ export class Redirects {
    * A short stall is sat out. Resets come first, since they cost a client none of its own attempts,
    * and show whether it has another member.
    */
-  #isDue(call: ServerCall, client: Client, means: "reset" | "status", nowMs: number): boolean {
+  #isDue(call: ServerCall, client: Client, means: Refusal | "status", nowMs: number): boolean {
     if (nowMs - client.firstCallMs < SETTLE_MS) return false;
     const { state, age } = this.#serving;
     const isHalfOver = call.deadlineMs - nowMs <= nowMs - (call.startMs ?? nowMs);
     if (!isStall(state) || isHalfOver) return true;
-    return means === "reset" ? age >= 1 || client.goAwayMs <= nowMs : !isReady(this.#serving);
+    return means !== "status" ? age >= 1 || client.goAwayMs <= nowMs : !isReady(this.#serving);
   }
 
   #goAway(connection: CallConnection): void {

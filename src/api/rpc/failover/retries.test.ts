@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { retriesRefusedStream } from "./retries.ts";
+import { retriedRefusalOf } from "./retries.ts";
 
 const retries = (agent: string, bytes = 1) =>
-  retriesRefusedStream({ refuse() {}, metadata: () => agent }, Buffer.alloc(bytes));
+  retriedRefusalOf({ refuse() {}, metadata: () => agent }, Buffer.alloc(bytes));
 
-test("retriesRefusedStream: only libraries with transparent retries, and requests that they keep", () => {
+test("retriedRefusalOf: only libraries with transparent retries, and requests that they keep", () => {
   const retrying = [
     "app grpc-go/1.83.2",
     "grpc-java-netty/1.70.0",
@@ -23,5 +23,9 @@ test("retriesRefusedStream: only libraries with transparent retries, and request
     [...retrying, ...others].filter((agent) => retries(agent)),
     retrying,
   );
-  assert.equal(retries("grpc-go/1.83.2", 256 * 1024), false);
+  assert.equal(retries("grpc-go/1.83.2", 256 * 1024), undefined);
+  assert.deepEqual(
+    retrying.map((agent) => retries(agent)),
+    ["reset", "reset", "goaway", "reset"],
+  );
 });

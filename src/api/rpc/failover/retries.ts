@@ -5,22 +5,27 @@ import { originOf } from "./protocol.ts";
 
 /** gRPC keeps 256 KiB of a call for a retry, unless it is configured otherwise. */
 const RETRIED_BYTES_MAX = 250 * 1024;
-/** The first versions, as major and minor, in which transparent retries are on by default. */
-const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number])[] = [
-  [/\bgrpc-go\/(\d+)\.(\d+)/, 1, 14],
-  [/\bgrpc-java-\w+\/(\d+)\.(\d+)/, 1, 40],
-  [/\bgrpc-c\/(\d+)\.(\d+)/, 23, 0],
-  [/\bgrpc-node-js\/(\d+)\.(\d+)/, 1, 8],
+
+/** A reset with REFUSED_STREAM, or a GOAWAY whose last stream ID is below the call's. */
+export type Refusal = "reset" | "goaway";
+
+/** Versions, as major and minor, from which on transparent retries are on by default. */
+const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, Refusal])[] = [
+  [/\bgrpc-go\/(\d+)\.(\d+)/, 1, 26, "reset"],
+  [/\bgrpc-java-\w+\/(\d+)\.(\d+)/, 1, 40, "reset"],
+  [/\bgrpc-node-js\/(\d+)\.(\d+)/, 1, 8, "reset"],
+  // The core of gRPC for Python, C++, Ruby and PHP. It fails a call that is reset.
+  [/\bgrpc-c\/(\d+)\.(\d+)/, 23, 0, "goaway"],
 ];
 
-/** gRPC itself repeats the call after REFUSED_STREAM, but only once. */
-export function retriesRefusedStream(call: ServerCall, request: Buffer): boolean {
-  if (call.refuse === undefined || request.length > RETRIED_BYTES_MAX) return false;
+/** The refusal after which gRPC itself repeats the call, though only once. */
+export function retriedRefusalOf(call: ServerCall, request: Buffer): Refusal | undefined {
+  if (call.refuse === undefined || request.length > RETRIED_BYTES_MAX) return undefined;
   const agent = call.metadata("user-agent") ?? "";
-  return TRANSPARENT_RETRIES.some(([pattern, majorMin, minorMin]) => {
+  return TRANSPARENT_RETRIES.find(([pattern, majorMin, minorMin]) => {
     const [, major = 0, minor = 0] = pattern.exec(agent)?.map(Number) ?? [];
     return major > majorMin || (major === majorMin && minor >= minorMin);
-  });
+  })?.[3];
 }
 
 /**
