@@ -150,7 +150,7 @@ test("forwarding: progress and cancel requests → they are answered, and IDs ar
   assert.deepEqual([canceled.watchId, canceled.canceled, created.watchId], [0, true, 1]);
 });
 
-test("forwarding: the link is lost → the client sees no older revision", async (t) => {
+test("forwarding: the link is lost → the client sees no older revision, and others still read", async (t) => {
   const world = await setUp(t);
   const { cluster, follower } = world;
   const { resume } = await untilForwarding(world);
@@ -161,6 +161,7 @@ test("forwarding: the link is lost → the client sees no older revision", async
   await cluster.run(2_000);
   const watch = client.stream(WATCH, WATCH_K);
   const read = client.call(RANGE, getOf(true));
+  assert.equal(await cluster.settled(world.clientOf(follower).call(RANGE, getOf(true))), "ok");
   await cluster.run(500);
   resume();
   cluster.network.heal();

@@ -148,7 +148,8 @@ export class Failover {
     if (state === "serving" || state === "slow") {
       this.#redirects = undefined;
       for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
-      if (this.#search.isIdle && this.#taken.size === 0) return;
+      if (this.#search.isIdle && this.#taken.size === 0)
+        return this.forwarder.forgetClientsIfCurrent();
     }
     if (isHeartbeat) {
       this.#search.heartbeat();
@@ -221,9 +222,12 @@ export class Failover {
   #updateSearch(): void {
     const { member } = this.#options;
     const { state } = member.serving;
-    // A learner that an operator added serves nothing, as on etcd.
+    // A learner that an operator added serves nothing, as on etcd. A slow replica keeps its
+    // clients, since it could not serve them its older data if its link then failed altogether.
     const hasClients = (): boolean =>
-      !member.isLearner || member.replica.isServing || state === "catching up";
+      !member.isLearner ||
+      (member.replica.isServing && state !== "slow") ||
+      state === "catching up";
     this.#search.want(
       wantsPeer(state) && !this.isClosed && hasClients() && !isClusterCorrupt(member),
     );
@@ -341,7 +345,7 @@ export class Failover {
   #redirect(call: ServerStream, taken: Taken): void {
     if (this.#refusesAtOnce(call)) return this.#refuse(call);
     const outcome = this.#outage.redirect(call, taken.request, taken.scope === "write");
-    if (outcome === "stays") return this.#serve(call, taken);
+    if (outcome === "stays") return this.#route(call, taken);
     if (outcome === "refused") return void (this.redirected += 1);
     this.#take(call, taken);
     this.#settleTimer ??= this.#options.timers.after(SETTLE_MS + 1, () => {

@@ -5,6 +5,7 @@
  */
 import { Code, errors } from "#errors";
 import type { ClientCall, ServerCall, ServerStream } from "#grpc";
+import { identityOfPeer } from "#io";
 import { tokenOf } from "../access.ts";
 import { InternalCall } from "../caller-client.ts";
 import type { RpcOptions } from "../options.ts";
@@ -24,6 +25,8 @@ import { ResponseRelay } from "./response-relay.ts";
 const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
 /** Keeps a client from exceeding the link's limit on headers. No valid token is longer. */
 const FIELD_BYTES_MAX = 16 * 1024;
+/** If exceeded: every client counts as one whose calls were forwarded. */
+const CLIENTS_MAX = 10_000;
 
 export class Forwarder {
   /** Calls and streams that were forwarded. */
@@ -31,6 +34,8 @@ export class Forwarder {
   readonly #options: RpcOptions;
   /** The highest revision in a forwarded response. */
   #revision = 0;
+  /** The certificates or hosts of the clients that may have seen it. */
+  readonly #clients = new Set<string>();
 
   constructor(options: RpcOptions) {
     this.#options = options;
@@ -38,7 +43,16 @@ export class Forwarder {
 
   /** The call's client may have seen this revision, although the store does not have it yet. */
   revisionSeenBy(call: ServerCall): number {
-    return originOf(call)?.revision ?? this.#revision;
+    const { size } = this.#clients;
+    const isAmong =
+      size >= CLIENTS_MAX || (size > 0 && this.#clients.has(identityOfPeer(call.peer)));
+    return originOf(call)?.revision ?? (isAmong ? this.#revision : 0);
+  }
+
+  /** Call it only while nothing is forwarded. */
+  forgetClientsIfCurrent(): void {
+    const isCurrent = this.#options.member.currentRevision >= this.#revision;
+    if (isCurrent && this.#clients.size > 0) this.#clients.clear();
   }
 
   readonly sawRevision = (revision: number): void => {
@@ -70,6 +84,7 @@ export class Forwarder {
     }
     const timeoutMs = Math.max(1, call.deadlineMs - clock.monotonicMs());
     this.count += 1;
+    if (this.#clients.size < CLIENTS_MAX) this.#clients.add(identityOfPeer(call.peer));
     return link.stream(call.path, { metadata, ...(Number.isFinite(timeoutMs) && { timeoutMs }) });
   }
 

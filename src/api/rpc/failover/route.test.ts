@@ -37,10 +37,11 @@ test("routeOf: a call that needs a quorum → its route in each state, by whom t
   }
 });
 
-test("routeOf: a serializable read → it is never redirected, and never older than a forwarded one", () => {
+test("routeOf: a serializable read → it is served here, unless it would be older than a forwarded one", () => {
   assert.equal(byReach({ scope: "store" }), "forward serve serve serve");
   assert.equal(byReach({ scope: "store", state: "corrupt" }), "forward wait serve serve");
-  assert.equal(byReach({ scope: "store", isBehind: true }), "forward wait wait wait");
+  assert.equal(byReach({ scope: "store", isBehind: true }), "forward wait wait redirect");
+  assert.equal(route({ scope: "store", isBehind: true, mayMove: false }), "wait");
   assert.equal(route({ scope: "store", isBehind: true, state: "serving" }), "wait");
   assert.equal(route({ scope: "read", isBehind: true, state: "serving" }), "serve");
 });

@@ -28,7 +28,10 @@ export function routeOf({ state, reach, scope, isBehind, mayMove }: RouteFacts):
   if (scope === "member") return "serve";
   if (wantsPeer(state) && reach === "peer") return "forward";
   const isWorking = state === "serving" || state === "slow";
-  if (scope === "store" && (isWorking || isStall(state))) return isBehind ? "wait" : "serve";
+  if (scope === "store" && (isWorking || isStall(state))) {
+    if (!isBehind) return "serve";
+    return !isWorking && reach === "nobody" && mayMove ? "redirect" : "wait";
+  }
   if (isWorking) return "serve";
   if (wantsPeer(state) && reach === "searching") return "wait";
   if (scope === "store" || (isStall(state) && reach === "quorum")) return "serve";
