@@ -23,6 +23,8 @@ export interface CallOrigin {
 export interface LocalReceiver {
   /** Response metadata. etcd's services send none. */
   onHeader?(name: string, value: string): void;
+  /** Whether a large response may begin. After false, `drained` must be called. */
+  hasCapacity?(): boolean;
   /** A message starts. At least one chunk follows, and their lengths sum to `lengthBytes`. */
   onMessageStart(lengthBytes: number): void;
   /** `chunk` is borrowed. False asks the handler to wait until `drained` is called. */
@@ -130,6 +132,7 @@ export class LocalCall implements ServerStream {
   }
 
   hasCapacity(): boolean {
+    if (this.#receiver.hasCapacity?.() === false) this.#isFull = true;
     return this.isOver || !this.#isFull;
   }
 

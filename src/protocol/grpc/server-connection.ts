@@ -43,6 +43,8 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   #deadlineNextMs = Number.POSITIVE_INFINITY;
   /** Until then, ticks are skipped unless a deadline is due. Output resets it. */
   #idleUntilMs = 0;
+  /** The queued bytes of each stream at the last `resetUnread`. */
+  #unread: Map<number, number> | undefined = undefined;
 
   /** `onGone` is called once, when the byte stream is closed. */
   constructor(
@@ -224,6 +226,22 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
       else if (exchange.deadlineMs < next) next = exchange.deadlineMs;
     }
     this.#deadlineNextMs = next;
+  }
+
+  /** See `GrpcServer.resetUnread`. */
+  resetUnread(): void {
+    const { http2 } = this;
+    const isFull = (): boolean => http2.queuedBytes * 4 > this.limits.http2.queuedBytesMax;
+    const before = this.#unread;
+    this.#unread = undefined;
+    if (!isFull()) return;
+    const streams = [...http2.streams()].filter(({ queuedBytes }) => queuedBytes > 0);
+    this.#unread = new Map(streams.map(({ id, queuedBytes }) => [id, queuedBytes]));
+    for (const stream of streams.sort((a, b) => b.queuedBytes - a.queuedBytes)) {
+      if (!isFull() || before?.get(stream.id) !== stream.queuedBytes) continue;
+      http2.resetStream(stream, ErrorCode.ENHANCE_YOUR_CALM);
+      stream.context?.streamReset();
+    }
   }
 
   /** Sends GOAWAY. The connection closes when its calls are done. */

@@ -97,6 +97,14 @@ export class GrpcServer {
     return closed;
   }
 
+  /**
+   * For connections that many clients share. Where responses wait for capacity, resets the largest
+   * ones of which nothing has been read since the last call.
+   */
+  resetUnread(): void {
+    for (const connection of this.#connections) connection.resetUnread();
+  }
+
   /** Refuses new calls and closes each connection after its last call. Then calls `onIdle`. */
   drain(onIdle: () => void): void {
     this.#isDraining = true;

@@ -18,6 +18,7 @@ import {
   encodeMessage,
   encodePutRequest,
   encodeRangeRequest,
+  encodeTxnRequest,
   encodeWatchRequest,
   marshal,
 } from "#wire";
@@ -382,4 +383,29 @@ test("forwarding: a client does not read a large response → the rest stays on 
   call.drained();
   await cluster.until(() => call.isOver, "the whole response");
   assert.ok(received() > 4 * MIB);
+});
+
+test("forwarding: one client leaves 160 MB of responses unread → another's calls go on", async (t) => {
+  const world = await setUp(t);
+  const { cluster, caller, leader, follower } = world;
+  await cluster.settled(cluster.putOn(leader, "big", "x".repeat(MIB)));
+  await untilForwarding(world);
+  const txnOf = (key: string) => {
+    const get = { kind: "range", range: { ...emptyRangeRequest(), key } };
+    return marshal(encodeTxnRequest, { compare: [], success: Array(8).fill(get), failure: [] });
+  };
+  const path = "/etcdserverpb.KV/Txn";
+  for (let count = 0; count < 20; count += 1) {
+    new LocalCall(
+      { path, method: caller.methodsOf(follower).get(path) },
+      { peer: { address: "client", isTls: false }, metadata: [], deadlineMs: Infinity },
+      { onMessageStart() {}, onChunk: () => false, onStatus() {} },
+    ).request(txnOf("big"));
+  }
+  await cluster.run(100);
+  const client = world.clientWith(BARE, follower);
+  assert.deepEqual(
+    await world.failuresOf([client.call(PUT, putOf("k")), client.call(path, txnOf("k"))]),
+    [],
+  );
 });

@@ -119,7 +119,7 @@ export class Forwarder {
       const isRefused = remote.isUnprocessed || message === errors.NoConnection.message;
       const isLost = remote.trailers === undefined && code !== Code.DEADLINE_EXCEEDED;
       if (!isRefused && !isLost) return call.fail(code, message);
-      link.refused();
+      if (isRefused) link.refused();
       if (call.hasResponded || (isWrite && !isRefused)) {
         return failCall(call, errors.TimeoutDueToConnectionLost);
       }

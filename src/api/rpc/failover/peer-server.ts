@@ -29,6 +29,8 @@ import {
 const DELAY_ELECTION_TIMEOUTS_MAX = 2;
 /** A member that answers no ping within this many election timeouts loses its connection. */
 const KEEPALIVE_ELECTION_TIMEOUTS = 5;
+/** A response that holds up other clients may stay unread for this many checks. */
+const UNREAD_CHECKS = 5;
 
 /** How far this member is in proving to one peer that it serves that peer's cluster. */
 type Proof = "due" | "pending" | "given";
@@ -41,6 +43,7 @@ export class PeerServer {
   readonly #statusCalls = new Map<ServerStream, Proof>();
   /** Made for the first connection. */
   #server: GrpcServer | undefined;
+  #checks = 0;
 
   constructor(options: RpcOptions, methods: MethodTable) {
     this.#options = options;
@@ -54,6 +57,9 @@ export class PeerServer {
 
   /** Call it at each of the member's checks. */
   check(): void {
+    if (this.#server === undefined) return;
+    this.#checks += 1;
+    if (this.#checks % UNREAD_CHECKS === 0) this.#server.resetUnread();
     for (const [call, proof] of this.#statusCalls) {
       if (proof === "due") this.#prove(call);
       this.#sendStatus(call);
@@ -89,6 +95,7 @@ export class PeerServer {
     const http2 = {
       ...given.http2,
       concurrentStreamsMax: GRPC_LIMITS_DEFAULT.http2.concurrentStreamsMax,
+      queuedBytesRefuse: given.http2.queuedBytesMax,
       rapidResetsMax: Number.POSITIVE_INFINITY,
       overheadFramesMax: Number.POSITIVE_INFINITY,
     };
@@ -151,6 +158,7 @@ export class PeerServer {
       { path: outer.path, method },
       { peer, metadata: outer.metadataAll(), deadlineMs: outer.deadlineMs },
       {
+        hasCapacity: () => outer.hasCapacity(),
         onHeader: (name, value) => outer.addHeader(name, value),
         onMessageStart: (lengthBytes) => void outer.beginMessage(lengthBytes),
         onChunk: (chunk) => outer.sendChunk(chunk),
