@@ -174,6 +174,11 @@ export function tokenOf(call: Pick<ServerCall, "metadata">): string | undefined 
   return token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
 }
 
+/** A JWT has three parts, and a simple token two. */
+export function isSigned(token = ""): boolean {
+  return token.split(".", 3).length === 3;
+}
+
 export function deny(denial: EtcdError | undefined): void {
   if (denial !== undefined) throw denial;
 }

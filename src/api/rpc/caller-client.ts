@@ -50,6 +50,7 @@ export class CallerClient {
   /** When the client may repeat its call, so that a step of it may be redirected. */
   repeatable: "always" | "until it writes" | "never" = "until it writes";
   #hasWritten = false;
+  #isDetached = false;
   readonly #methods: MethodTable;
   readonly #call: ServerStream;
   #watch: LocalCall | undefined;
@@ -79,6 +80,13 @@ export class CallerClient {
       ? this.#unary("KV/Txn", bytes)
       : this.#write("KV/Txn", bytes);
     return decodeTxnResponse(await answer);
+  }
+
+  /** Like `txn`, but it is also made if the client has gone. No other call may follow. */
+  cleanUp(request: TxnRequest): Promise<TxnResponse> {
+    this.#isDetached = true;
+    this.repeatable = "never";
+    return this.txn(request);
   }
 
   /** Resolves to the store's revision afterwards. */
@@ -157,7 +165,10 @@ export class CallerClient {
     assert(method !== undefined, `${path} is not in the method table`);
     const { peer, connection, deadlineMs } = this.#call;
     const hasLeft = (): boolean => this.#call.isOver || this.#call.hasLeft?.() === true;
-    const caller = { peer, connection, deadlineMs, hasLeft, metadata: this.#call.metadataAll() };
+    const presence = this.#isDetached
+      ? { deadlineMs: Number.POSITIVE_INFINITY }
+      : { deadlineMs, hasLeft };
+    const caller = { peer, connection, ...presence, metadata: this.#call.metadataAll() };
     const call = new InternalCall({ path, method }, caller, receiver);
     call.identity = this.#call.identity;
     const { repeatable } = this;

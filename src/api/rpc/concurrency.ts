@@ -57,6 +57,7 @@ export function concurrencyServices(methods: MethodTable): Service[] {
     caller: "handler",
     inQuarantine: "served",
     scope: handler === leader || handler === observe ? "read" : "write",
+    hasSteps: true,
     audit: { when: "composite" },
     gateway: [path],
     ...own,
@@ -148,7 +149,10 @@ async function contend(
       // A member that is stopping cannot wait to see whether the caller returns.
       const mayReturn = failedWith(error, errors.NoConnection) && !context.failover.isClosed;
       if (mayReturn) withdrawLater(context, place.key, txn);
-      else await withdraw(context, place.key, txn);
+      else if (context.failover.linkFor(call) === undefined)
+        await withdraw(context, place.key, txn);
+      // This member's own proposal may not reach the leader.
+      else await client.cleanUp(txn).catch(() => withdraw(context, place.key, txn));
       throw error;
     }
     // Another call with the same lease may have deleted the shared key, so join the queue again.

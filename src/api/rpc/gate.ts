@@ -9,7 +9,7 @@ import type { Member } from "#member";
 import type { Clock, Timer, Timers } from "#io";
 import { quarantineErrorOf, failCall } from "./status.ts";
 import type { Failover } from "./failover/failover.ts";
-import { type Policy, wantsLeader } from "./policy.ts";
+import { forwardsItself, type Policy, wantsLeader } from "./policy.ts";
 
 /** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
@@ -50,6 +50,7 @@ export class Gate {
 
   /** Returns the error that refuses a unary call, or undefined to admit it. */
   unary(call: ServerCall, policy: Policy, request: Buffer): EtcdError | undefined {
+    if (this.isForwarded(call, policy)) return undefined;
     const isLeaderless = this.#options.member.leader === 0n;
     const refusal = this.#refusalOf(policy, request);
     return refusal ?? (isLeaderless && wantsLeader(call) ? errors.NoLeader : undefined);
@@ -57,13 +58,18 @@ export class Gate {
 
   /** Like `unary`, for a new stream. An admitted one is tracked, so that it can be ended later. */
   stream(call: ServerStream, policy: Policy, request = NO_REQUEST): EtcdError | undefined {
-    const isForwarded = policy.duration === "endless" && this.#options.failover.linkFor(call);
+    const isForwarded = this.isForwarded(call, policy);
     const refusal = isForwarded ? undefined : this.#streamRefusalOf(call, policy, request);
     if (refusal !== undefined) return refusal;
     if (this.#isClosed && policy.duration === "endless") return errors.Stopped;
     this.#streams.set(call, policy);
     call.atEnd(() => this.#streams.delete(call));
     return undefined;
+  }
+
+  /** Another member does the call's work, so this one's state does not matter. */
+  isForwarded(call: ServerCall, policy: Policy): boolean {
+    return forwardsItself(policy) && this.#options.failover.linkFor(call) !== undefined;
   }
 
   #streamRefusalOf(call: ServerCall, policy: Policy, request: Buffer): EtcdError | undefined {

@@ -33,6 +33,8 @@ export interface Policy {
    */
   readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
   readonly scope: Scope | ((request: Buffer) => Scope);
+  /** It is made of other calls. It stays on this member, and those are forwarded. */
+  readonly hasSteps?: boolean;
   /** If it arrived over TLS, it is not forwarded without TLS. */
   readonly hasPassword?: boolean;
   /**
@@ -97,4 +99,9 @@ export function scopeOf({ scope }: Policy, request: Buffer): Scope {
     if (error instanceof MalformedError) return "member";
     throw error;
   }
+}
+
+/** Whether the handler runs even on a member that forwards, and passes its work on. */
+export function forwardsItself({ duration, hasSteps }: Policy): boolean {
+  return duration === "endless" || hasSteps === true;
 }

@@ -7,7 +7,7 @@ import { assert, ByteWriter } from "#base";
 import type { Method, ServerStream } from "#grpc";
 import type { HttpRequest } from "#io";
 import { isReady, isStall } from "#member";
-import { Access } from "./access.ts";
+import { Access, isSigned, tokenOf } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Failover, type LocalMethod } from "./failover/failover.ts";
@@ -186,7 +186,9 @@ function callServer(
         : gate.stream(call, method, request);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);
-      const preparing = access.prepare(call);
+      // A member that forwards may never apply the entry that issued a simple token.
+      const isResolvedThere = gate.isForwarded(call, method) && !isSigned(tokenOf(call));
+      const preparing = isResolvedThere ? undefined : access.prepare(call);
       if (preparing === undefined) admit(call, request);
       else afterPreparing(context, call, preparing, () => admit(call, request));
     } catch (error) {

@@ -341,6 +341,28 @@ test("health: a member forwards, or is slow → it is reported until its disk or
   });
 });
 
+test("forwarding: waiters for a lock → one that gives up leaves, and one outlives the serving member", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower, other } = world;
+  for (const id of [6n, 7n, 8n]) await world.grant(id);
+  cluster.network.cut(leader.host, follower.host);
+  await cluster.run(3_000);
+  const lock = (lease: bigint, timeoutMs = 60_000) => {
+    const request = encodeMessage(LockRequestSchema, { name: Buffer.from("l"), lease });
+    return world.clientWith(BARE, follower).call("/v3lockpb.Lock/Lock", request, timeoutMs);
+  };
+  assert.equal(await cluster.settled(lock(6n)), "ok");
+  assert.notEqual(await cluster.settled(lock(7n, 500)), "ok");
+  const waiter = lock(8n);
+  await cluster.run(200);
+  assert.deepEqual([versionOf(leader, "l/7"), versionOf(leader, "l/8")], [0, 1]);
+  cluster.network.heal();
+  await cluster.run(2_000);
+  other.crash();
+  await cluster.settled(cluster.propose(leader, { kind: "leaseRevoke", leaseRevoke: { id: 6n } }));
+  assert.equal(await cluster.settled(waiter), "ok");
+});
+
 const MIB = 1024 * 1024;
 
 test("forwarding: more requests than its memory holds → the rest wait in the member, and follow", async (t) => {

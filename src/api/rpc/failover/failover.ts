@@ -8,8 +8,8 @@ import { isStall } from "#member";
 import { hasGone, type Requester } from "#scheduler";
 import type { RpcOptions } from "../options.ts";
 import { failCall, isClusterCorrupt, WITHDRAWN } from "../status.ts";
-import { tokenOf } from "../access.ts";
-import { type Policy, type Scope, scopeOf, wantsLeader } from "../policy.ts";
+import { isSigned, tokenOf } from "../access.ts";
+import { forwardsItself, type Policy, type Scope, scopeOf, wantsLeader } from "../policy.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { PeerLink } from "./peer-link.ts";
 import { PeerSearch } from "./peer-search.ts";
@@ -121,7 +121,10 @@ export class Failover {
   /** Whether a peer serves the stream, or may in a moment, so that it need not be ended. */
   keeps(call: ServerCall): boolean {
     const stream = this.#streams.get(call);
-    if (stream === undefined) return this.#taken.has(call as ServerStream);
+    if (stream === undefined) {
+      const hasSteps = this.methods.get(call.path)?.policy.hasSteps === true;
+      return hasSteps ? this.linkFor(call) !== undefined : this.#taken.has(call as ServerStream);
+    }
     return this.#reachOf(call) === "searching" || stream.isForwarded;
   }
 
@@ -244,7 +247,7 @@ export class Failover {
   /** A password or a JWT. A simple token is no secret to the peer network: the log carries it. */
   #hasSecret(call: ServerCall): boolean {
     const token = tokenOf(call) ?? "";
-    if (token.split(".").length > 2 || parseBasicAuth(token) !== undefined) return true;
+    if (isSigned(token) || parseBasicAuth(token) !== undefined) return true;
     return this.methods.get(call.path)?.policy.hasPassword === true;
   }
 
@@ -329,8 +332,7 @@ export class Failover {
   }
 
   #forward(call: ServerStream, taken: Taken): void {
-    // Its handler forwards its watches or renewals.
-    if (taken.method.policy.duration === "endless") return this.#serve(call, taken);
+    if (forwardsItself(taken.method.policy)) return this.#serve(call, taken);
     const { link } = this.#search;
     assert(link !== undefined, "a call is forwarded only over a link");
     this.#take(call, taken);

@@ -82,7 +82,9 @@ export class Forwarder {
       // HTTP/2 forbids these characters in a field, but the JSON gateway's tokens can hold them.
       if (value !== undefined) metadata.push(name, value.replace(/[^ -~]/g, "?").trim());
     }
-    const timeoutMs = Math.max(1, call.deadlineMs - clock.monotonicMs());
+    // A step may create a key. Its handler must learn of that, also after the client has given up.
+    const deadlineMs = call instanceof InternalCall ? Number.POSITIVE_INFINITY : call.deadlineMs;
+    const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
     this.count += 1;
     if (this.#clients.size < CLIENTS_MAX) this.#clients.add(identityOfPeer(call.peer));
     return link.stream(call.path, { metadata, ...(Number.isFinite(timeoutMs) && { timeoutMs }) });

@@ -46,7 +46,7 @@ export const ORIGIN = object({
 });
 export type Origin = Infer<typeof ORIGIN>;
 
-/** The client of a forwarded call. The steps of that call have the same one. */
+/** The client of a forwarded call. */
 export interface ForwardedPeer extends PeerInfo {
   readonly origin: Origin;
 }
@@ -54,7 +54,7 @@ export interface ForwardedPeer extends PeerInfo {
 /** A call as it came from the forwarding member. */
 export class ForwardedCall extends LocalCall {}
 
-/** Undefined unless another member has forwarded this call, or the one that it is a step of. */
+/** Undefined unless another member has forwarded this call. */
 export function originOf({ peer }: { readonly peer: PeerInfo }): Origin | undefined {
   return (peer as Partial<ForwardedPeer>).origin;
 }
