@@ -363,6 +363,20 @@ test("forwarding: waiters for a lock → one that gives up leaves, and one outli
   assert.equal(await cluster.settled(waiter), "ok");
 });
 
+test("forwarding: authentication is turned off and on meanwhile → an old token stays revoked", async (t) => {
+  const world = await setUp(t);
+  const { change, logIn } = await withUsers(world);
+  const ann = await logIn();
+  await untilForwarding(world);
+  await change({ type: "disable" });
+  await change({ type: "enable" });
+  await world.cluster.run(200);
+  assert.equal(
+    await world.cluster.settled(ann.call(PUT, putOf("k"))),
+    errors.InvalidAuthToken.message,
+  );
+});
+
 const MIB = 1024 * 1024;
 
 test("forwarding: more requests than its memory holds → the rest wait in the member, and follow", async (t) => {

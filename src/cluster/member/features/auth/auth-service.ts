@@ -93,6 +93,8 @@ export class AuthService implements MemberAuth {
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
+  /** The entry that last disabled authentication, and so revoked all tokens. */
+  #disabledIndex = 0;
 
   constructor(options: AuthServiceOptions) {
     this.#options = options;
@@ -141,6 +143,7 @@ export class AuthService implements MemberAuth {
   adopt(token: string, { username, passwordHash }: TokenOwner): void {
     const { nowMs } = this.#options.driver;
     if (!this.store.isEnabled || this.#simple.use(token, nowMs) !== undefined) return;
+    if ((tokenIndexOf(token) ?? 0) <= this.#disabledIndex) return;
     if (!this.#hasPassword(username, Buffer.from(passwordHash, "latin1"))) return;
     this.#simple.add(token, username, nowMs);
   }
@@ -304,6 +307,7 @@ export class AuthService implements MemberAuth {
         );
       case "disable":
         logger.info("disabled authentication");
+        this.#disabledIndex = index;
         return this.#simple.revoke(() => true);
       case "enable":
         logger.info("enabled authentication");
