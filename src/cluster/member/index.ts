@@ -28,3 +28,4 @@ export { areQuorum, bestReport, discover, type Discovery } from "./core/cluster/
 export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./startup/empty-start.ts";
 export { takeNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";
+export type { CallingPeer } from "./core/cluster/peer-calls.ts";

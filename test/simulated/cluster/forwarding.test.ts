@@ -377,6 +377,16 @@ test("forwarding: authentication is turned off and on meanwhile → an old token
   );
 });
 
+test("forwarding: the member is removed while its link is open → its calls are no longer served", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower, other } = world;
+  await untilForwarding(world);
+  for (const { running } of [leader, other])
+    running.isRemovedMember = (id) => id === follower.running.id;
+  const client = world.clientWith(BARE, follower);
+  assert.notEqual(await cluster.settled(client.call(RANGE, getOf(false))), "ok");
+});
+
 const MIB = 1024 * 1024;
 
 test("forwarding: more requests than its memory holds → the rest wait in the member, and follow", async (t) => {

@@ -4,14 +4,10 @@
  */
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { Code, errors } from "#errors";
-import {
-  GRPC_LIMITS_DEFAULT,
-  GrpcServer,
-  type Method,
-  type MethodTable,
-  type ServerStream,
-} from "#grpc";
+import { GRPC_LIMITS_DEFAULT, GrpcServer, type Method, type ServerStream } from "#grpc";
 import type { PeerInfo } from "#io";
+import type { CallingPeer } from "#member";
+import type { ServedMethods } from "../policy.ts";
 import type { RpcOptions } from "../options.ts";
 import { failCall } from "../status.ts";
 import { HTTP_PATH, httpMethod } from "./forwarded-http.ts";
@@ -32,24 +28,26 @@ const KEEPALIVE_ELECTION_TIMEOUTS = 5;
 /** A response that holds up other clients may stay unread for this many checks. */
 const UNREAD_CHECKS = 5;
 
-/** How far this member is in proving to one peer that it serves that peer's cluster. */
-type Proof = "due" | "pending" | "given";
+interface Forwarding extends CallingPeer {
+  /** How far this member is in proving that it serves, and has that peer's writes. */
+  proof: "due" | "pending" | "given";
+}
 
 export class PeerServer {
   readonly #options: RpcOptions;
-  readonly #methods: MethodTable;
-  /** By connection. See `PeerCalls`. */
-  readonly #isForked = new WeakMap<PeerInfo, () => boolean>();
-  readonly #statusCalls = new Map<ServerStream, Proof>();
+  readonly #methods: ServedMethods;
+  /** By connection. */
+  readonly #peers = new WeakMap<PeerInfo, Forwarding>();
+  readonly #statusCalls = new Set<ServerStream>();
   /** Made for the first connection. */
   #server: GrpcServer | undefined;
   #checks = 0;
 
-  constructor(options: RpcOptions, methods: MethodTable) {
+  constructor(options: RpcOptions, methods: ServedMethods) {
     this.#options = options;
     this.#methods = methods;
-    options.member.peerCalls.onConnection = (connection, isForked) => {
-      this.#isForked.set(connection.peer, isForked);
+    options.member.peerCalls.onConnection = (connection, peer) => {
+      this.#peers.set(connection.peer, { ...peer, proof: "due" });
       this.#server ??= this.#openServer();
       this.#server.serve(connection);
     };
@@ -60,8 +58,8 @@ export class PeerServer {
     if (this.#server === undefined) return;
     this.#checks += 1;
     if (this.#checks % UNREAD_CHECKS === 0) this.#server.resetUnread();
-    for (const [call, proof] of this.#statusCalls) {
-      if (proof === "due") this.#prove(call);
+    for (const call of this.#statusCalls) {
+      this.#prove(call);
       this.#sendStatus(call);
     }
   }
@@ -69,7 +67,7 @@ export class PeerServer {
   /** Accepts no more calls, and calls `onIdle` when the open ones have ended. */
   drain(onIdle: () => void): void {
     this.#options.member.peerCalls.onConnection = undefined;
-    for (const call of [...this.#statusCalls.keys()]) failCall(call, errors.Stopped);
+    for (const call of [...this.#statusCalls]) failCall(call, errors.Stopped);
     if (this.#server === undefined) onIdle();
     else this.#server.drain(onIdle);
   }
@@ -80,11 +78,9 @@ export class PeerServer {
 
   #openServer(): GrpcServer {
     const { clock, timers, logger, electionTimeoutMs, requestBytesMax } = this.#options;
+    const forwarded = [...this.#methods].filter(([, { policy }]) => policy.scope !== "member");
     const methods = new Map<string, Method>();
-    for (const [path, method] of [
-      ...this.#methods,
-      [HTTP_PATH, httpMethod(this.#options)] as const,
-    ]) {
+    for (const [path, method] of [...forwarded, [HTTP_PATH, httpMethod(this.#options)] as const]) {
       const handle = (outer: ServerStream, request?: Buffer): void =>
         this.#serve(method, outer, request);
       methods.set(path, { kind: method.kind, handle });
@@ -108,6 +104,7 @@ export class PeerServer {
   }
 
   #openStatus(call: ServerStream): void {
+    this.#statusCalls.add(call);
     call.atEnd(() => this.#statusCalls.delete(call));
     this.#prove(call);
     this.#sendStatus(call);
@@ -115,26 +112,32 @@ export class PeerServer {
 
   /** This member may have lost the leader at the same moment as its peer, and not know it yet. */
   #prove(call: ServerStream): void {
-    this.#statusCalls.set(call, "pending");
+    const peer = this.#peers.get(call.peer);
+    if (peer?.proof !== "due") return;
+    peer.proof = "pending";
     this.#options.member.readIndex({
       done: () => {
         if (call.isOver) return;
-        if (this.#isForked.get(call.peer)?.() !== false) {
+        if (peer.isForked()) {
           return call.fail(Code.FAILED_PRECONDITION, "this member lacks the caller's writes");
         }
-        this.#statusCalls.set(call, "given");
+        peer.proof = "given";
         this.#sendStatus(call);
       },
-      refused: () => void (call.isOver || this.#statusCalls.set(call, "due")),
+      refused: () => void (peer.proof = "due"),
     });
+  }
+
+  #accepts(call: ServerStream): boolean {
+    const peer = this.#peers.get(call.peer);
+    return peer?.proof === "given" && !this.#options.member.isRemovedMember(peer.id);
   }
 
   #sendStatus(call: ServerStream): void {
     const { member, clock } = this.#options;
     if (call.queuedBytes > 0) return;
-    const isProved = this.#statusCalls.get(call) === "given";
     const status: PeerStatus = {
-      isServing: isProved && member.serving.state === "serving" && !member.isLearner,
+      isServing: this.#accepts(call) && member.serving.state === "serving" && !member.isLearner,
       compactRevision: member.compactRevision,
       sentMs: Math.floor(clock.monotonicMs()),
     };
@@ -151,6 +154,7 @@ export class PeerServer {
     if (clock.monotonicMs() - statusMs > DELAY_ELECTION_TIMEOUTS_MAX * electionTimeoutMs) {
       return failCall(outer, errors.NoConnection);
     }
+    if (!this.#accepts(outer)) return failCall(outer, errors.NoConnection);
     if (session !== undefined) member.auth.adopt(session.token, session.owner);
     const certificate = commonName !== undefined && { certificateCommonName: commonName };
     const peer: ForwardedPeer = { address, isTls, ...certificate, origin };

@@ -10,8 +10,14 @@ export interface PeerCallsOptions {
   readonly writes: Pick<OwnWrites, "applied">;
 }
 
-/** `isForked` is true if this member, once it is current, lacks writes of the one that dialed. */
-type Acceptor = (connection: Connection, isForked: () => boolean) => void;
+/** The member that dialed. */
+export interface CallingPeer {
+  readonly id: bigint;
+  /** This member lacks some of its writes. Ask only after a linearizable read. */
+  isForked(): boolean;
+}
+
+type Acceptor = (connection: Connection, peer: CallingPeer) => void;
 
 export class PeerCalls {
   /** Set by the API layer. Until then, connections are closed. */
@@ -38,9 +44,10 @@ export class PeerCalls {
     return this.#options.network.connectForCalls(id, accept);
   }
 
-  accept({ lineage }: PeerCaller, connection: Connection): void {
+  accept({ id, lineage }: PeerCaller, connection: Connection): void {
     if (this.onConnection === undefined) return connection.destroy();
     const { writes } = this.#options;
-    this.onConnection(connection, () => isWithout(writes.applied, parseLineage(lineage)));
+    const isForked = (): boolean => isWithout(writes.applied, parseLineage(lineage));
+    this.onConnection(connection, { id, isForked });
   }
 }
