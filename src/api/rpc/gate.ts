@@ -46,6 +46,7 @@ export class Gate {
   constructor(options: GateOptions) {
     this.#options = options;
     this.#unsubscribe = options.member.onLeaderChange((leader) => this.#onLeader(leader));
+    if (options.member.leader === 0n) this.#endLeaderlessLater();
   }
 
   /** Returns the error that refuses a unary call, or undefined to admit it. */
@@ -129,14 +130,17 @@ export class Gate {
     this.#noLeaderTimer?.cancel();
     this.#noLeaderTimer = undefined;
     if (leader !== 0n) return;
-    const { clock, timers, failover, electionTimeoutMs } = this.#options;
-    this.#leaderLostMs = clock.monotonicMs();
-    const end = (): void => {
-      // A stream that a peer serves now may lose that peer later.
-      this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, end);
+    this.#leaderLostMs = this.#options.clock.monotonicMs();
+    this.#endLeaderlessLater();
+  }
+
+  /** It repeats, since a stream that a peer serves now may lose that peer. */
+  #endLeaderlessLater(): void {
+    const { timers, failover, electionTimeoutMs } = this.#options;
+    this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, () => {
+      this.#endLeaderlessLater();
       this.#end(errors.NoLeader, (call) => wantsLeader(call) && !failover.keeps(call));
-    };
-    this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, end);
+    });
   }
 
   #end(error: EtcdError, shouldEnd: (call: ServerStream, policy: Policy) => boolean): void {
