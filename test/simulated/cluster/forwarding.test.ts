@@ -387,6 +387,17 @@ test("forwarding: the member is removed while its link is open → its calls are
   assert.notEqual(await cluster.settled(client.call(RANGE, getOf(false))), "ok");
 });
 
+test("forwarding: a watch's next revision is compacted on the peers → it waits for its member, but not for ever", async (t) => {
+  const { cluster, clientWith, compact, leader, follower } = await setUp(t);
+  const watch = clientWith(BARE, follower).stream(WATCH, WATCH_K);
+  hangDisk(follower);
+  await compact(leader, await cluster.settled(cluster.putOn(leader, "other", "1")));
+  await cluster.run(25_000);
+  assert.deepEqual([watch.hosts.length, watch.messages.length], [1, 1]);
+  await cluster.run(10_000);
+  assert.equal(watch.hosts.length, 2);
+});
+
 const MIB = 1024 * 1024;
 
 test("forwarding: more requests than its memory holds → the rest wait in the member, and follow", async (t) => {

@@ -15,6 +15,8 @@ import { retriesNoConnection } from "./retries.ts";
 
 /** A slow member keeps its watches for this many election timeouts, since moving them is costly. */
 const SLOW_AGE_MAX = 1;
+/** After this many, a stream that cannot move is ended: its client's other calls hide the fault. */
+const SILENT_AGE_MAX = 30;
 
 export interface MovingSink extends ForwardedSink, Omit<WatchSink, "canceled"> {
   canceled(...response: [...Parameters<WatchSink["canceled"]>, reason?: string]): boolean;
@@ -86,7 +88,11 @@ export class WatchSource implements MovableStream {
       if (state === "inconsistent" && Number.isFinite(nextRevision)) return undefined;
       if (clock.monotonicMs() < this.#retryMs) return undefined;
     }
-    return nextRevision > (link.status?.compactRevision ?? 0) ? link : this.#link;
+    return this.#isCompactedOn(link) ? this.#link : link;
+  }
+
+  #isCompactedOn(link: PeerLink | undefined): boolean {
+    return link?.status !== undefined && this.stream.nextRevision <= link.status.compactRevision;
   }
 
   #move(link: PeerLink | undefined): number {
@@ -121,6 +127,9 @@ export class WatchSource implements MovableStream {
     if (isWaiter && !retriesNoConnection(call)) return;
     if (isWaiter && failover.isClosed) return failCall(call, errors.NoConnection);
     if (!isStall(serving.state) || isReady(serving)) return;
+    if (serving.age >= SILENT_AGE_MAX && this.#isCompactedOn(failover.linkFor(call))) {
+      return failCall(call, errors.NoConnection);
+    }
     if (replica.isServing && serving.state === "cut off") return;
     if (isWaiter) return failover.redirectStream(call, true);
     if (!wantsLeader(call) || !gate.mayReopen || !(this.stream as WatchStream).isResumable) return;
