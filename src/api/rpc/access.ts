@@ -56,7 +56,7 @@ export class Access {
   }
 
   #certifiedCallerOf(call: ServerCall): Caller {
-    const isTrusted = this.#trustsCertificates && originOf(call)?.trustsCertificate !== false;
+    const isTrusted = originOf(call)?.trustsCertificate ?? this.#trustsCertificates;
     const username = isTrusted ? call.peer.certificateCommonName : undefined;
     // Behind a JSON gateway the certificate would be the gateway's, not the client's.
     if (username === undefined || call.metadata("grpcgateway-accept") !== undefined) {
