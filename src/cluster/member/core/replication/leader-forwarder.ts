@@ -57,7 +57,9 @@ export class LeaderForwarder {
       refused: (error) => {
         const final = isAboutLeadership(error) ? this.#end(deadlineMs) : error;
         if (final === undefined) {
-          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(request, answer, deadlineMs));
+          this.#options.timers.after(FORWARD_RETRY_MS, () =>
+            this.#attempt(request, answer, deadlineMs),
+          );
           return;
         }
         this.#open -= 1;
