@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "#base";
 import { poll } from "../../../test/support/harness/process.ts";
 import type { Lab, LabMember } from "../lab.ts";
-import type { Client } from "../libraries/client.ts";
+import { type Client, DEADLINE_MS } from "../libraries/client.ts";
 import { compactAll } from "./compaction.ts";
 import type { Requests } from "./verdict.ts";
 
@@ -13,8 +13,20 @@ export const TTL_SECONDS = 8;
 const WAITER_TTL_SECONDS = 86_400;
 const SPACING_MS = 40;
 const DELIVERY_MS_MAX = 10_000;
+const REQUEST_MS_MAX = 3 * DEADLINE_MS;
 const LOCK = "election/held";
 const QUEUE = "election/awaited";
+
+/** A library can queue a request, give each attempt a new deadline, or hang. */
+function limited(request: Promise<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(
+      () => reject(new Error("the library has not returned")),
+      REQUEST_MS_MAX,
+    );
+    void request.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
 
 export class Application {
   readonly lost: Record<string, string> = {};
@@ -39,7 +51,10 @@ export class Application {
     await compactAll(this.#lab, member);
     await this.#watch("busy watch", this.#client, "busy");
     await this.#watch("quiet watch", this.#client, "quiet");
-    if (idle !== undefined) await this.#watch("idle client's watch", idle, "quiet");
+    if (idle !== undefined) {
+      await this.#watch("idle client's watch", idle, "quiet");
+      await limited(idle.get("quiet"));
+    }
     if (lease === undefined || lock === undefined) return;
     await this.#lab.ctl(member, `put ${QUEUE}/0 operator`);
     this.#keep(
@@ -65,9 +80,9 @@ export class Application {
     const send = async (number: number): Promise<void> => {
       const sentMs = performance.now();
       try {
-        if (number % 2 === 0) await this.#client.get("busy");
+        if (number % 2 === 0) await limited(this.#client.get("busy"));
         else {
-          await this.#client.put("busy", String(number));
+          await limited(this.#client.put("busy", String(number)));
           this.#acknowledged.push(String(number));
         }
         times.push(Math.round(performance.now() - sentMs));
@@ -156,7 +171,7 @@ export class Application {
   #putUntilDone(keys: readonly string[], value: string): Promise<void> {
     return poll("a put succeeds", async () => {
       try {
-        for (const key of keys) await this.#client.put(key, value);
+        for (const key of keys) await limited(this.#client.put(key, value));
         return true;
       } catch (error) {
         this.#lab.note(`the put of "${value}" failed: ${errorText(error)}`);

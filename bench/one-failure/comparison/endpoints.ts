@@ -10,8 +10,10 @@ import { startService } from "./service.ts";
 
 interface Endpoints {
   readonly urls: readonly string[];
-  /** Lets the client reach the other members. Its load must be running. */
+  /** Lets the client reach the other members. */
   readonly spread?: () => void | Promise<void>;
+  /** Resolves once its load arrives there. */
+  readonly used?: () => Promise<unknown>;
 }
 
 async function readsOf(member: LabMember): Promise<number> {
@@ -28,7 +30,8 @@ export const ENDPOINTS: Readonly<
     return { urls: [url], spread };
   },
   async all(lab, victim) {
-    await Promise.all(lab.members.filter((member) => member !== victim).map(refuseClients));
+    const others = lab.members.filter((member) => member !== victim);
+    await Promise.all(others.map(refuseClients));
     const isUsed = async (member: LabMember): Promise<void> => {
       const before = await readsOf(member);
       await poll(
@@ -37,11 +40,9 @@ export const ENDPOINTS: Readonly<
       );
     };
     return {
-      urls: lab.members.map(({ url }) => url),
-      async spread() {
-        await restoreLinks(lab);
-        await Promise.all(lab.members.map(isUsed));
-      },
+      urls: [...others, victim].map(({ url }) => url),
+      spread: () => restoreLinks(lab),
+      used: () => Promise.all(lab.members.map(isUsed)),
     };
   },
 };

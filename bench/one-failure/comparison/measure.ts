@@ -44,7 +44,7 @@ async function setUp(
   const leader = await lab.leader();
   const victim = row.role === "leader" ? leader : lab.otherThan(leader);
   lab.note(`the victim is m${lab.members.indexOf(victim)} at ${victim.url}`);
-  const { urls, spread } = await ENDPOINTS[row.endpoints](lab, victim);
+  const { urls, spread, used } = await ENDPOINTS[row.endpoints](lab, victim);
   const access = { urls, ...credentials };
   const isExpired = row.credentials === "expired";
   const application = new Application(lab, await connect(lab, access));
@@ -54,8 +54,9 @@ async function setUp(
     row.library === "kubernetes" ? undefined : await connect(lab, idleAccess),
     victim,
   );
+  await spread?.();
   const stop = application.startLoad();
-  await Promise.all([spread?.(), isExpired ? outlastTokens(victim.url) : undefined]);
+  await Promise.all([used?.(), isExpired ? outlastTokens(victim.url) : undefined]);
   await sleep(LEAD_IN_MS);
   await stop();
   assert.ok(

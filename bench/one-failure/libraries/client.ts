@@ -17,6 +17,7 @@ type Hold = (key: string, ttlSeconds: number, onHeld: () => void) => Promise<unk
 /** The promise of a watch, lease or lock rejects when the library gives it up. */
 export interface Client {
   readonly put: (key: string, value: string) => Promise<unknown>;
+  /** The first one follows the opening of all streams. */
   readonly get: (key: string) => Promise<unknown>;
   /** Each has a stream of its own, since a server may keep a stream for the sake of one watch. */
   readonly watch: (key: string, onEvent: OnEvent) => Promise<unknown>;

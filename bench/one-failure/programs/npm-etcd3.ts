@@ -5,10 +5,12 @@
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Etcd3, type IOptions } from "etcd3";
+import { ConnectionPool } from "etcd3/lib/connection-pool.js";
 
 const { ENDPOINTS, DEADLINE_MS, LOGIN, CA_FILE, CERT_FILE, KEY_FILE } = process.env;
+const hosts = ENDPOINTS!.split(",");
 const options: IOptions = {
-  hosts: ENDPOINTS!.split(","),
+  hosts,
   defaultCallOptions: ({ isStream }) =>
     isStream ? {} : { deadline: Date.now() + Number(DEADLINE_MS) },
 };
@@ -23,11 +25,19 @@ if (CA_FILE) {
     privateKey: readFileSync(KEY_FILE!),
   };
 }
+// Streams are opened on the last endpoint. Trying the others, which refuse until then, would open
+// their circuit breakers, and etcd3 can hang if a half-open one meets an expired token.
+ConnectionPool.deterministicOrder = true;
 const client = new Etcd3(options);
+// Logins read this array later, from its start.
+hosts.reverse();
 
 function run(id: string, command: string, key: string, argument: string): Promise<unknown> {
   if (command === "put") return client.put(key).value(argument).exec();
-  if (command === "get") return client.get(key).exec();
+  if (command === "get") {
+    ConnectionPool.deterministicOrder = false;
+    return client.get(key).exec();
+  }
   const onHeld = (): void => console.log(`${id} data held`);
   return new Promise((_, reject) => {
     if (command === "watch") {
