@@ -15,7 +15,8 @@ import type { SimulatedCluster } from "./harness.ts";
 import { EtcdError } from "#errors";
 import { emptyRangeRequest } from "#wire";
 import type { StoreContent } from "../../support/model/store-checks.ts";
-import { MemberEndpoint, pairOf } from "./member-endpoint.ts";
+import { MemberEndpoint } from "./member-endpoint.ts";
+import { pairOf } from "./model-messages.ts";
 import type { ClusterMember } from "./node.ts";
 
 export interface ClusterTrafficOptions {

@@ -14,7 +14,7 @@ import {
 } from "#wire";
 import type { HistoryEvent } from "../../support/model/history.ts";
 import { deletedPair } from "../../support/model/replay.ts";
-import { pairOf } from "./member-endpoint.ts";
+import { pairOf } from "./model-messages.ts";
 
 /** A row of the store's `key` table, which holds the MVCC revisions. */
 interface Row {

@@ -1,56 +1,34 @@
 /** A simulated member as a traffic endpoint: turns requests into proposals and reads. */
 import { SlicedTask } from "#base";
-import { EtcdError, errors } from "#errors";
-import type { ApplyResponse } from "#apply";
-import {
-  AlarmAction,
-  AlarmType,
-  CompareResult,
-  CompareTarget,
-  decodeKeyValue,
-  decodeWatchResponse,
-  emptyDeleteRangeRequest,
-  emptyPutRequest,
-  emptyRangeRequest,
-  type EncodedKeyValue,
-  type Compare as WireCompare,
-  type RaftOperation,
-  type RangeRequest,
-  type RequestOp,
-  type ResponseOp,
-  type TxnRequest,
-  type TxnResponse,
-} from "#wire";
+import { EtcdError } from "#errors";
+import { AlarmAction, AlarmType, decodeWatchResponse, type RaftOperation } from "#wire";
 import { readRange } from "../../support/fixtures/read-range.ts";
 import type { Endpoint, WatchHandle, WatchHandlers } from "../../support/model/endpoint.ts";
 import type {
-  Compare,
-  HistoryEvent,
   KvRequest,
-  Operation,
   Outcome,
-  Pair,
   Request,
   Response,
-  Result,
   WatchRequest,
 } from "../../support/model/history.ts";
 import { briefly, outcomeText, responseText, watchText } from "./call-text.ts";
 import type { SimulatedCluster } from "./harness.ts";
+import {
+  createOf,
+  eventsOf,
+  opOf,
+  outcomeOf,
+  plain,
+  rangeAnswer,
+  rangeOf,
+  responseOf,
+  txnAnswer,
+  txnOf,
+} from "./model-messages.ts";
 import type { ClusterMember, ClusterNode } from "./node.ts";
 
-/** Errors that guarantee that the request was not applied and never will be. */
-const NEVER_DONE = new Set<unknown>([
-  errors.TooManyRequests,
-  errors.DeadlineExceeded,
-  errors.NoSpace,
-  errors.Compacted,
-  errors.FutureRev,
-  errors.LeaseNotFound,
-  errors.LeaseExist,
-]);
 /** Longest time for which a watch client applies backpressure. */
-const DRAIN_MAX_MS = 400;
+export const DRAIN_MAX_MS = 400;
 
 export class MemberEndpoint implements Endpoint {
   readonly name: string;
@@ -219,7 +197,7 @@ export class MemberEndpoint implements Endpoint {
       canceled: (_id, revision, compactRevision) =>
         tell(revision, { isCanceled: true, compactRevision }),
       events: (_id, revision, bytes, isFragment) =>
-        tell(revision, { events: eventsOf(bytes), isFragment }),
+        tell(revision, { events: eventsOf(decodeWatchResponse(bytes)), isFragment }),
       progress: (_id, revision) => tell(revision, { isProgress: true }),
       ended: () => end(),
     });
@@ -230,16 +208,7 @@ export class MemberEndpoint implements Endpoint {
     };
     const forget = this.#node.onStrike(end);
     process.onEnd(end);
-    stream.create({
-      key: request.key,
-      rangeEnd: request.rangeEnd,
-      startRevision: request.startRevision,
-      progressNotify: request.wantsProgress,
-      filters: request.filter === "none" ? [] : [request.filter === "noPut" ? 0 : 1],
-      prevKv: request.wantsPrevious,
-      watchId: 0,
-      fragment: false,
-    });
+    stream.create(createOf(request));
     return {
       requestProgress: () => stream.requestProgress(),
       close: () => {
@@ -259,123 +228,3 @@ const EMPTY_RESPONSE = {
   isCanceled: false,
   compactRevision: 0,
 };
-
-function outcomeOf(error: unknown): Outcome {
-  const text = error instanceof Error ? error.message : String(error);
-  const isOverQuota = error instanceof EtcdError && error.id === "PrefixQuotaExceeded";
-  return { kind: NEVER_DONE.has(error) || isOverQuota ? "refused" : "unknown", error: text };
-}
-
-function plain(revision: number, ttlSeconds = 0): Response {
-  return { revision, isSuccess: true, results: [], ttlSeconds };
-}
-
-function responseOf(response: ApplyResponse): Response {
-  switch (response.kind) {
-    case "put":
-      return { ...plain(response.put.revision), results: [resultOf(response)] };
-    case "deleteRange":
-      return { ...plain(response.deleteRange.revision), results: [resultOf(response)] };
-    case "txn":
-      return txnAnswer(response.txn);
-    case "leaseGrant":
-      return plain(response.revision, response.ttlSeconds);
-    case "leaseRevoke":
-    case "compaction":
-      return plain(response.revision);
-    default:
-      return plain(0);
-  }
-}
-
-function txnAnswer({ revision, succeeded, responses }: TxnResponse): Response {
-  return { revision, isSuccess: succeeded, results: responses.map(resultOf), ttlSeconds: 0 };
-}
-
-function rangeAnswer(range: {
-  revision: number;
-  kvs: readonly EncodedKeyValue[];
-  count: number;
-}): Response {
-  const pairs = range.kvs.map((kv) => pairOf(kv));
-  return { ...plain(range.revision), results: [{ kind: "range", pairs, count: range.count }] };
-}
-
-function resultOf(response: ResponseOp): Result {
-  if (response.kind === "put") {
-    const { prevKv } = response.put;
-    return { kind: "put", previous: prevKv === undefined ? undefined : pairOf(prevKv) };
-  }
-  if (response.kind === "deleteRange") {
-    return { kind: "delete", deleted: response.deleteRange.deleted };
-  }
-  if (response.kind === "range") {
-    const pairs = response.range.kvs.map((kv) => pairOf(kv));
-    return { kind: "range", pairs, count: response.range.count };
-  }
-  throw new Error("transactions do not nest here");
-}
-
-export function pairOf(record: EncodedKeyValue): Pair {
-  const { key, value, createRevision, modRevision, version, lease } = decodeKeyValue(record);
-  return {
-    key,
-    value: value.toString(),
-    createRevision,
-    modRevision,
-    version,
-    lease: String(lease),
-  };
-}
-
-function eventsOf(bytes: Buffer): HistoryEvent[] {
-  return decodeWatchResponse(bytes).events.map(({ type, kv, prevKv }) => ({
-    type,
-    pair: pairOf(kv),
-    ...(prevKv === undefined ? {} : { previous: pairOf(prevKv) }),
-  }));
-}
-
-function txnOf({ compares, success, failure, isSerializable }: KvRequest): TxnRequest {
-  return {
-    compare: compares.map(compareOf),
-    success: success.map((operation) => opOf(operation, isSerializable)),
-    failure: failure.map((operation) => opOf(operation, isSerializable)),
-  };
-}
-
-const TARGETS = {
-  version: CompareTarget.VERSION,
-  createRevision: CompareTarget.CREATE,
-  modRevision: CompareTarget.MOD,
-};
-
-function compareOf(compare: Compare): WireCompare {
-  const common = { result: CompareResult.EQUAL, key: compare.key, rangeEnd: "" };
-  if (compare.target === "value") {
-    const operand = { kind: "value", value: Buffer.from(compare.value) } as const;
-    return { ...common, target: CompareTarget.VALUE, operand };
-  }
-  const operand = { kind: compare.target, value: compare.value };
-  return { ...common, target: TARGETS[compare.target], operand };
-}
-
-function rangeOf(
-  operation: Extract<Operation, { kind: "range" }>,
-  serializable: boolean,
-): RangeRequest {
-  const { key, rangeEnd, revision, limit } = operation;
-  return { ...emptyRangeRequest(), key, rangeEnd, revision, limit, serializable };
-}
-
-function opOf(operation: Operation, serializable: boolean): RequestOp {
-  if (operation.kind === "range") return { kind: "range", range: rangeOf(operation, serializable) };
-  if (operation.kind === "delete") {
-    const { key, rangeEnd } = operation;
-    return { kind: "deleteRange", deleteRange: { ...emptyDeleteRangeRequest(), key, rangeEnd } };
-  }
-  const { key, lease, wantsPrevious } = operation;
-  const value = Buffer.from(operation.value);
-  const prevKv = wantsPrevious === true;
-  return { kind: "put", put: { ...emptyPutRequest(), key, value, lease: BigInt(lease), prevKv } };
-}
