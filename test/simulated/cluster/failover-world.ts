@@ -45,7 +45,6 @@ export async function setUp(t: TestContext, seed = 1, size = 3, options = {}) {
   const leader = await cluster.untilLeader();
   await cluster.untilApplied();
   const caller = new RpcCaller(cluster);
-  for (const node of cluster.nodes) caller.methodsOf(node);
   const [follower, other] = cluster.followers() as [ClusterNode, ClusterNode];
   let puts = 0;
   return {

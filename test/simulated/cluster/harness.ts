@@ -9,6 +9,7 @@ import type { ApplyResponse } from "#apply";
 import { Prng } from "#base";
 import { deriveMemberId, formatId } from "#datadir";
 import { EtcdError, errors } from "#errors";
+import type { ServerCall } from "#grpc";
 import { requesterOf } from "#scheduler";
 import { systemDigests } from "#host";
 import type { MembershipChange, MemberSettings, Waiter } from "#member";
@@ -20,6 +21,7 @@ import {
   MessageType,
   type RaftOperation,
 } from "#wire";
+import { ForwardedCalls } from "./forwarded-calls.ts";
 import { Invariants } from "./invariants.ts";
 import { type ClusterAuth, type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { roundTripBetween, siteOf, type SiteRoundTrips } from "./sites.ts";
@@ -40,6 +42,8 @@ export interface ClusterOptions {
   readonly siteOf?: typeof siteOf;
   readonly diskDelayMaxMs?: number;
   readonly hasColdStores?: boolean;
+  /** The time between the progress notifications of a quiet watch. */
+  readonly progressIntervalMs?: number;
   /** A directory on each host that is not rolled back with the rest of its disk. */
   readonly witnessDirectory?: string;
   /** A file that also receives every line of the trace. */
@@ -64,6 +68,7 @@ export class SimulatedCluster {
   readonly prng: Prng;
   readonly network: SimulatedNetwork;
   readonly invariants = new Invariants();
+  readonly forwarded = new ForwardedCalls();
   readonly trace: Trace;
   readonly nodes: ClusterNode[] = [];
   /** Hosts that the harness no longer manages, because their members were removed. */
@@ -162,6 +167,11 @@ export class SimulatedCluster {
       settings: this.settings,
       diskDelayMaxMs: this.diskDelayMaxMs,
       hasColdStores: this.#options.hasColdStores ?? false,
+      progressIntervalMs: this.#options.progressIntervalMs ?? 600_000,
+      onForwarded: (call: ServerCall): void => {
+        this.note(`${name} gets the forwarded ${call.path} of ${call.peer.address}`);
+        this.forwarded.arrived(node, call);
+      },
       isAnyWrong: () =>
         [...this.nodes, ...this.forgotten].some((node) => node.mayBeDamaged || node.hasMisled),
       areGone: (ids: unknown) =>

@@ -3,6 +3,7 @@ import type { Backend } from "#backend";
 import { inspectHoldings, pathsOf } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { assert, Prng } from "#base";
+import type { ServerCall } from "#grpc";
 import { systemDigests } from "#host";
 import {
   type Discovery,
@@ -14,6 +15,7 @@ import {
   untilStarted,
 } from "#member";
 import type { Disk, LogFields, Logger } from "#io";
+import type { Rpc } from "#rpc";
 import {
   plainHasher,
   DiskCrashed,
@@ -26,6 +28,7 @@ import {
 import { isUndeclared } from "../../support/fixtures/declared-entries.ts";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
+import { openNodeRpc } from "./node-rpc.ts";
 import { startAfterWipe, survey } from "./start-after-wipe.ts";
 
 export type ClusterMember = RaftMember;
@@ -54,6 +57,9 @@ export interface NodeContext {
   readonly isAnyWrong: () => boolean;
   /** Whether all of the cluster's hosts are running, and none of them has one of these IDs. */
   readonly areGone: (ids: unknown) => boolean;
+  readonly progressIntervalMs: number;
+  /** Another member has forwarded a call to this one. */
+  readonly onForwarded: (call: ServerCall) => void;
   readonly log: (host: string, level: string, message: string, fields?: LogFields) => void;
 }
 
@@ -163,6 +169,8 @@ export class ClusterNode {
   readonly #strikeRuns = new Set<() => void>();
   /** Whether the member was quarantined at the end of the last simulation step. */
   #isKnownWrong = false;
+  #rpc: Rpc | undefined;
+  #hungUntilMs = 0;
 
   constructor(host: string, context: NodeContext, prng: Prng) {
     this.host = host;
@@ -180,7 +188,18 @@ export class ClusterNode {
     };
   }
 
+  /** No disk operation or store commit that begins in the next `ms` ends before then. */
+  hangDisk(ms: number): void {
+    this.#hungUntilMs = Math.max(this.#hungUntilMs, this.#context.time.monotonicMs() + ms);
+  }
+
+  /** What is left of a hang, by this host's clock. */
+  get #hungMs(): number {
+    return Math.max(0, this.#hungUntilMs - this.#context.time.monotonicMs()) * this.clockRate;
+  }
+
   #diskDelay(): Promise<void> {
+    if (this.#hungMs > 0) return this.process.sleep(Math.ceil(this.#hungMs));
     if (this.diskDelayMaxMs === 0) return Promise.resolve();
     return this.process.sleep(this.prng.below(1 + this.diskDelayMaxMs * 10) / 10);
   }
@@ -198,6 +217,11 @@ export class ClusterNode {
   get running(): ClusterMember {
     if (this.member === undefined) throw new ProcessGone(this.host);
     return this.member;
+  }
+
+  get rpc(): Rpc {
+    if (this.#rpc === undefined) throw new ProcessGone(this.host);
+    return this.#rpc;
   }
 
   /** Starts a process; settles when the member runs. Rejects as `openMember`. */
@@ -236,7 +260,7 @@ export class ClusterNode {
       onReplaced: options.agent?.onReplaced ?? (() => void this.#reopen(process)),
       ...(options.agent && { place: { runner: "process", isFleet: true } }),
       serverVersion: "3.7.1",
-      progressIntervalMs: 600_000,
+      progressIntervalMs: this.#context.progressIntervalMs,
       settings: options.detects === true ? { ...settings, rollbackProtection: "detect" } : settings,
       disk,
       clock: process,
@@ -265,7 +289,7 @@ export class ClusterNode {
     const opened = untilStarted((previous) => openMember(given, previous));
     try {
       const member = await this.whileRunning(opened);
-      if (process === this.process) this.member = member;
+      if (process === this.process) this.#serve(member, settings);
       return member;
     } catch (error) {
       // A process that cannot start ends.
@@ -275,6 +299,22 @@ export class ClusterNode {
       }
       throw error;
     }
+  }
+
+  #serve(member: ClusterMember, settings: MemberSettings): void {
+    const { host, process } = this;
+    const { invariants, log, onForwarded } = this.#context;
+    const rpcLogger = logger((level, message, fields) => {
+      // The stack has this checkout's paths, which must not change the trace.
+      const { stack, ...rest } = fields ?? {};
+      log(host, level, `rpc: ${message}`, rest);
+      // A handler's exception fails only its call, so nothing else would show it.
+      if (level !== "error" || this.mayBeDamaged || process.hasEnded) return;
+      invariants.breaches.push(`${host}: ${message}: ${String(stack)}`);
+    });
+    const options = { ...settings, member, clock: process, timers: process, logger: rpcLogger };
+    this.member = member;
+    this.#rpc = openNodeRpc(options, onForwarded);
   }
 
   /** Restarts the member as the server does; the data directory determines its identity. */
@@ -461,7 +501,7 @@ export class ClusterNode {
       invariants: this.#context.invariants,
       storage,
       strike: () => this.#strikeOn(storage),
-      later: (run) => process.after(this.prng.below(30), run),
+      later: (run) => process.after(this.#hungMs + this.prng.below(30), run),
     });
   }
 
@@ -528,6 +568,7 @@ export class ClusterNode {
     }
     process.end();
     this.member = undefined;
+    this.#rpc = undefined;
     this.isRunning = false;
   }
 

@@ -1,0 +1,36 @@
+/** Counts the calls that members of a simulated cluster forward, and follows where they go. */
+import type { ServerCall } from "#grpc";
+import type { PeerInfo } from "#io";
+import type { ClusterNode } from "./node.ts";
+
+export class ForwardedCalls {
+  /** As they arrive at the serving members. */
+  readonly counts = { forwardedCalls: 0, forwardedWatches: 0, forwardedRenewals: 0 };
+  /** By the client's address. */
+  readonly #followed = new Map<string, (node: ClusterNode) => void>();
+
+  arrived(node: ClusterNode, { path, peer }: ServerCall): void {
+    if (path.endsWith("/Watch")) this.counts.forwardedWatches += 1;
+    else if (path.endsWith("/LeaseKeepAlive")) this.counts.forwardedRenewals += 1;
+    else this.counts.forwardedCalls += 1;
+    this.#followed.get(peer.address)?.(node);
+  }
+
+  /**
+   * Calls `run` if the member that a client has dialed, or one that serves it, has applied an entry
+   * wrongly and does not know it yet. Returns a function that ends this.
+   */
+  onUntrusted({ address }: PeerInfo, dialed: ClusterNode, run: () => void): () => void {
+    const forgets: (() => void)[] = [];
+    const follow = (node: ClusterNode): void => {
+      if (node.mayLie) run();
+      else forgets.push(node.onStrike(run));
+    };
+    this.#followed.set(address, follow);
+    follow(dialed);
+    return () => {
+      this.#followed.delete(address);
+      for (const forget of forgets) forget();
+    };
+  }
+}
