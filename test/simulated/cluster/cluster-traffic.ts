@@ -9,6 +9,7 @@ import type { Prng } from "#base";
 import { readRange } from "../../support/fixtures/read-range.ts";
 import { type Call, kv, type Problem } from "../../support/model/history.ts";
 import type { Profile } from "../../support/model/profiles.ts";
+import { revisionProblems } from "../../support/model/revision-checks.ts";
 import { Traffic } from "../../support/model/traffic.ts";
 import { checkRun } from "../../support/model/checker.ts";
 import type { SimulatedCluster } from "./harness.ts";
@@ -17,7 +18,8 @@ import { emptyRangeRequest } from "#wire";
 import type { StoreContent } from "../../support/model/store-checks.ts";
 import { MemberEndpoint } from "./member-endpoint.ts";
 import { pairOf } from "./model-messages.ts";
-import type { ClusterMember } from "./node.ts";
+import type { ClusterMember, ClusterNode } from "./node.ts";
+import { RpcEndpoint } from "./rpc-endpoint.ts";
 
 export interface ClusterTrafficOptions {
   readonly profile: Profile;
@@ -26,6 +28,8 @@ export interface ClusterTrafficOptions {
   readonly slowness?: number;
   /** The fraction by which a member's clock may run faster than the checker's, such as 0.05. */
   readonly drift?: number;
+  /** Clients call the RPC handlers, and those with an odd number know only one member. */
+  readonly usesRpc?: boolean;
 }
 
 /** The key that the harness writes in `untilApplied`. */
@@ -39,21 +43,47 @@ export class ClusterTraffic {
   readonly traffic: Traffic;
   readonly #cluster: SimulatedCluster;
   readonly #drift: number;
+  readonly #options: ClusterTrafficOptions;
+  readonly #endpoints = new WeakMap<ClusterMember, RpcEndpoint>();
+  /** The only host that a client knows. */
+  readonly #pinned = new Map<string, ClusterNode>();
+  #waitingStreams: string[] = [];
 
   constructor(cluster: SimulatedCluster, options: ClusterTrafficOptions) {
     this.#cluster = cluster;
     this.#drift = options.drift ?? 0;
-    const slowness = options.slowness ?? 0;
+    this.#options = options;
     const world = {
-      endpoints: () =>
-        cluster.live
+      endpoints: (client: string) =>
+        this.#nodesOf(client)
           .filter((node) => !node.mayLie && (!node.isReplica || node.running.replica.isServing))
-          .map((node) => new MemberEndpoint(cluster, node, slowness)),
+          .map((node) => this.#endpointOf(node)),
       sleep: (ms: number) =>
         new Promise<void>((resolve) => void cluster.time.after(ms, () => resolve())),
       nowMs: () => cluster.nowMs,
     };
     this.traffic = new Traffic(world, options.profile, options.prng);
+  }
+
+  #nodesOf(client: string): ClusterNode[] {
+    const { live, nodes } = this.#cluster;
+    const { usesRpc, prng } = this.#options;
+    if (usesRpc !== true || !/[13579]$/.test(client)) return live;
+    const known = nodes.find((node) => node === this.#pinned.get(client) && !node.wasRemoved);
+    const pinned = known ?? prng.pick(nodes);
+    this.#pinned.set(client, pinned);
+    return live.filter((node) => node === pinned);
+  }
+
+  #endpointOf(node: ClusterNode): MemberEndpoint | RpcEndpoint {
+    const { usesRpc, prng, slowness = 0 } = this.#options;
+    if (usesRpc !== true) return new MemberEndpoint(this.#cluster, node, slowness);
+    // A forwarded stream can have a window of responses queued, which must be read by the end.
+    const isSlow = (): boolean => !this.traffic.side.isOver && prng.chance(slowness);
+    const known = this.#endpoints.get(node.running);
+    const endpoint = known ?? new RpcEndpoint(this.#cluster, node, isSlow);
+    this.#endpoints.set(node.running, endpoint);
+    return endpoint;
   }
 
   get asked(): number {
@@ -85,6 +115,9 @@ export class ClusterTraffic {
     await cluster.run(this.traffic.leaseMaxMs + electionTimeoutMs * 2 + REVOKE_SLACK_MS);
     await cluster.untilApplied();
     await cluster.run(1_000);
+    this.#waitingStreams = cluster.live.flatMap(
+      ({ running }) => this.#endpoints.get(running)?.waitingStreams ?? [],
+    );
     this.traffic.end();
   }
 
@@ -102,7 +135,11 @@ export class ClusterTraffic {
     const compactedRevision = compacted;
     const stores = cluster.live.map(({ host, running }) => storeOf(host, running));
     const ending = { leasesLeft, leaseToleranceMs, compactedRevision, stores };
-    return checkRun({ ...record, calls }, ending);
+    return [
+      ...checkRun({ ...record, calls }, ending),
+      ...(this.#options.usesRpc === true ? revisionProblems(record) : []),
+      ...this.#waitingStreams.map((name) => ({ check: "watch", text: `${name} lacks a response` })),
+    ];
   }
 
   /** The harness's own puts (from `untilApplied`), as client calls with an unknown outcome. */

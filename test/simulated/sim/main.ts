@@ -25,6 +25,8 @@ const USAGE = `npm run sim -- [options]
   --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
   --replicas     one to three replicas besides the members
   --priorities   leader priorities that change in every run (default: the seed chooses)
+  --forwarding   clients call the RPC layer, and outages besides --faults make members forward,
+                 in every run (default: the seed chooses)
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
@@ -50,6 +52,7 @@ function parse() {
       sites: { type: "boolean", default: false },
       replicas: { type: "boolean", default: false },
       priorities: { type: "boolean", default: false },
+      forwarding: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -148,6 +151,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
       hasPatterns: flags.patterns,
       ...(flags.locks ? { hasLocks: true } : {}),
       ...(flags.priorities ? { hasPriorities: true } : {}),
+      ...(flags.forwarding ? { hasForwarding: true } : {}),
       ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),
       ...(flags.faults === undefined ? {} : { faults: kindsOf(flags.faults) }),
       ...(flags.trace === undefined ? {} : { traceFile: flags.trace }),

@@ -42,6 +42,12 @@ export const OBSERVED = [
   "membershipChanges",
   "compactions",
   "defragmentations",
+  /** Calls, Watch streams and lease renewals that reached a member through another one. */
+  "forwardedCalls",
+  "forwardedWatches",
+  "forwardedRenewals",
+  /** Faults that hit a serving member or its link during that. */
+  "forwardingsBroken",
 ] as const;
 
 export type Observation = (typeof OBSERVED)[number];
@@ -52,6 +58,7 @@ export interface Done {
   membershipChanges: number;
   compactions: number;
   defragmentations: number;
+  forwardingsBroken: number;
 }
 
 /** The current counters, including those of hosts that have left the cluster. */
@@ -84,8 +91,7 @@ export function observe(cluster: SimulatedCluster, done: Done, refusals: number)
     heldRuns: sum((node) => node.counts.heldRuns + node.process.heldRuns),
     wrongClockReads: sum((node) => node.counts.wrongWallReads + node.process.wrongWallReads),
     refusals,
-    membershipChanges: done.membershipChanges,
-    compactions: done.compactions,
-    defragmentations: done.defragmentations,
+    ...done,
+    ...cluster.forwarded.counts,
   };
 }

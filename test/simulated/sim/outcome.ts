@@ -60,6 +60,7 @@ const PREFIXES: readonly (readonly [string, string])[] = [
   ["breach: log matching", "log matching"],
   ["breach: revision", "one entry a revision"],
   ["breach: at most once", "a request is applied at most once"],
+  ["breach: watch:", "watch"],
   ["breach:", "no member fails"],
   ["not linearizable", "linearizable"],
   ["watch:", "watch"],

@@ -22,6 +22,9 @@ const QUOTAS_SHARE = 0.3;
 /** Share of plans in which the members have leader priorities, and an operator changes them. */
 const PRIORITIES_SHARE = 0.2;
 
+/** Share of plans in which clients call the RPC layer, and more faults make members forward. */
+const FORWARDING_SHARE = 0.5;
+
 export interface Plan {
   readonly seed: number;
   readonly members: number;
@@ -63,6 +66,7 @@ export interface PlanOptions {
   /** Likewise. */
   readonly hasQuotas?: boolean;
   readonly hasPriorities?: boolean;
+  readonly hasForwarding?: boolean;
   /** Runs the client library's patterns, and no other clients. */
   readonly hasPatterns?: boolean;
   /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
@@ -73,8 +77,47 @@ export interface PlanOptions {
 
 export const SIMULATED_MS = 60_000;
 
+/** An outage lasts up to this much longer than an election timeout. */
+const OUTAGE_MS = 4_000;
+const OUTAGE_REST_MS = 5_000;
+
 export function makePlan(options: PlanOptions): Plan {
-  if (options.hasSites !== true) return planOneSite(options);
+  const plan = options.hasSites === true ? planSites(options) : planOneSite(options);
+  const prng = new Prng(plan.traffic.seed + 4);
+  const isChosen =
+    prng.chance(FORWARDING_SHARE) && options.faults === undefined && plan.members > 1;
+  if (!(options.hasForwarding ?? isChosen)) return plan;
+  // Patient clients would all spend an outage waiting for writes from before it was noticed.
+  const timeoutMs = Math.min(plan.traffic.timeoutMs, prng.pick([1_000, 1_000, 10_000]));
+  return {
+    ...plan,
+    traffic: { ...plan.traffic, timeoutMs, usesRpc: true },
+    faults: [...plan.faults, ...planOutages(prng, plan)].sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+/** One member after another cannot serve. Often a second fault follows while it forwards. */
+function planOutages(prng: Prng, plan: Plan): Fault[] {
+  if (plan.members === 1) return [];
+  const { electionTimeoutMs = 1_000 } = plan.settings;
+  const kinds: FaultKind[] = ["hungDisk", "hungDisk", "cutLeaderLink", "cutLeaderLink"];
+  kinds.push("storeCorruption");
+  if (plan.hasLocks !== true && plan.hasPatterns !== true) kinds.push(prng.pick(NOT_WITH_LOCKS));
+  const faults: Fault[] = [];
+  for (let atMs = prng.below(OUTAGE_REST_MS); atMs < plan.simulatedMs; ) {
+    const lengthMs = electionTimeoutMs + prng.below(OUTAGE_MS);
+    faults.push({ atMs, kind: prng.pick(kinds), lengthMs, seed: prng.uint32() });
+    const delayMs = Math.round((electionTimeoutMs + prng.below(lengthMs)) / 2);
+    const second = { atMs: atMs + delayMs, lengthMs: prng.below(OUTAGE_MS) };
+    if (prng.chance(0.6) && second.atMs < plan.simulatedMs) {
+      faults.push({ ...second, kind: "breakForwarding", seed: prng.uint32() });
+    }
+    atMs += lengthMs + prng.below(OUTAGE_REST_MS);
+  }
+  return faults;
+}
+
+function planSites(options: PlanOptions): Plan {
   const prng = new Prng(~options.seed >>> 0);
   const plan = planOneSite({ ...options, members: options.members ?? prng.pick([3, 3, 5]) });
   const roundTripMs = (): number => prng.pick([2, 40, 150]);

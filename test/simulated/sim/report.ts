@@ -59,7 +59,7 @@ export class Totals {
       "fault: injected / with an effect",
       ...FAULT_KINDS.filter((kind) => this.faults.has(kind)).map((kind) => {
         const { injected, effective } = this.faults.get(kind) ?? { injected: 0, effective: 0 };
-        return `  ${kind.padEnd(14)} ${injected} / ${effective}`;
+        return `  ${kind.padEnd(15)} ${injected} / ${effective}`;
       }),
       "seen:",
       ...OBSERVED.map((name) => `  ${name.padEnd(18)} ${seen(name)}`),

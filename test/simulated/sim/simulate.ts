@@ -24,6 +24,8 @@ export interface SimulateOptions extends PlanOptions {
 
 /** The witness directory of each host. A disk rollback does not affect it. */
 const WITNESS = "/witness";
+/** Short enough for a watch to get progress notifications while it is forwarded. */
+const PROGRESS_INTERVAL_MS = 500;
 
 /** Does not reject when a check fails; the failure is part of the outcome. */
 export async function simulate(options: SimulateOptions): Promise<Outcome> {
@@ -38,6 +40,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     siteRoundTripsMs: plan.siteRoundTripsMs,
     diskDelayMaxMs: plan.diskDelayMaxMs,
     hasColdStores: plan.hasColdStores,
+    ...(plan.traffic.usesRpc === true && { progressIntervalMs: PROGRESS_INTERVAL_MS }),
     ...(plan.hasWitness === true ? { witnessDirectory: WITNESS } : {}),
     ...(options.traceFile === undefined ? {} : { traceFile: options.traceFile }),
   });

@@ -19,6 +19,8 @@ export interface TrafficPlan {
   readonly timeoutMs: number;
   /** Share of watch responses after which the client applies backpressure for a while. */
   readonly slowness: number;
+  /** See `ClusterTrafficOptions`. Otherwise clients call the member, below the RPC layer. */
+  readonly usesRpc?: boolean;
   /** Further overrides of the profile. */
   readonly changes?: Partial<Profile>;
 }
@@ -40,9 +42,9 @@ export class Traffic {
 
   /** `drift` is how much too fast a member's clock may run, as a fraction. */
   constructor(cluster: SimulatedCluster, plan: TrafficPlan, prng: Prng, drift: number) {
-    const { keys, restMaxMs, timeoutMs, slowness, changes } = plan;
+    const { keys, restMaxMs, timeoutMs, slowness, changes, usesRpc = false } = plan;
     const profile = { ...profileNamed(plan.profile), keys, restMaxMs, timeoutMs, ...changes };
-    this.#traffic = new ClusterTraffic(cluster, { profile, prng, slowness, drift });
+    this.#traffic = new ClusterTraffic(cluster, { profile, prng, slowness, drift, usesRpc });
   }
 
   /** The cluster must have a leader. */

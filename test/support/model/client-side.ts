@@ -39,8 +39,8 @@ export class ClientSide {
     return { lease: String(1_000 + this.#leases), ttlSeconds };
   }
 
-  pick(): Endpoint | undefined {
-    const endpoints = this.world.endpoints();
+  pick(client: string): Endpoint | undefined {
+    const endpoints = this.world.endpoints(client);
     return endpoints.length === 0 ? undefined : this.prng.pick(endpoints);
   }
 
@@ -50,7 +50,7 @@ export class ClientSide {
 
   /** One attempt at a random member. Returns undefined if no member is available. */
   async ask(client: string, request: Request): Promise<Outcome | undefined> {
-    const endpoint = this.pick();
+    const endpoint = this.pick(client);
     if (endpoint === undefined) return undefined;
     const call = this.recorder.call(client, endpoint.name, request);
     const outcome = await endpoint.call(request, this.profile.timeoutMs);

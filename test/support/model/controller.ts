@@ -57,7 +57,7 @@ export class Controller {
 
   #follow(startRevision: number): void {
     const side = this.#side;
-    const endpoint = side.pick();
+    const endpoint = side.pick(this.#name);
     if (endpoint === undefined) return;
     const request = {
       key: PREFIX,

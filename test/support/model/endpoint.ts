@@ -23,8 +23,8 @@ export interface Endpoint {
 
 /** The environment in which the traffic runs. */
 export interface World {
-  /** The members that can be called now. */
-  endpoints(): readonly Endpoint[];
+  /** The members that this client can call now. */
+  endpoints(client: string): readonly Endpoint[];
   sleep(ms: number): Promise<void>;
   nowMs(): number;
 }

@@ -140,6 +140,7 @@ export interface WatchRecord {
   readonly client: string;
   readonly member: string;
   readonly request: WatchRequest;
+  readonly openedAt: number;
   /** The header revision of the `created` response; undefined if that never arrived. */
   createdRevision: number | undefined;
   readonly responses: WatchResponse[];
@@ -213,6 +214,7 @@ export class Recorder {
       client,
       member,
       request,
+      openedAt: this.#next(),
       createdRevision: undefined,
       responses: [],
       isOpenAtEnd: false,

@@ -43,7 +43,7 @@ export class Spectator {
 
   #open(): void {
     const side = this.#side;
-    const endpoint = side.pick();
+    const endpoint = side.pick(this.#name);
     if (endpoint === undefined) return;
     const request = this.#choose();
     const watch = side.recorder.watch(this.#name, endpoint.name, request);

@@ -46,6 +46,10 @@ export const FAULT_EFFECTS = {
   bitFlip: ["repairEvents", "startsRefused", "failures"],
   storeCorruption: ["storesReplaced"],
   putBack: ["comebacks"],
+  /* forwarding.ts */
+  hungDisk: ["forwardedCalls"],
+  cutLeaderLink: ["forwardedCalls"],
+  breakForwarding: ["forwardingsBroken"],
   /* applies.ts */
   leftOut: ["storesReplaced"],
   wrongValue: ["storesReplaced"],
@@ -92,9 +96,12 @@ const BETWEEN_MEMBERS: ReadonlySet<FaultKind> = new Set<FaultKind>([
 /** Kinds that only a plan with sites uses. */
 export const SITE_KINDS: readonly FaultKind[] = ["crashSite", "isolateSite"];
 
+/** Kinds that only a plan with forwarding uses. `forwarding.test.ts` shows their effects. */
+const FORWARDING_KINDS: readonly FaultKind[] = ["hungDisk", "cutLeaderLink", "breakForwarding"];
+
 /** The other kinds that a plan may use for a cluster of this size. */
 export function kindsFor(members: number): readonly FaultKind[] {
-  const kinds = FAULT_KINDS.filter((kind) => !SITE_KINDS.includes(kind));
+  const kinds = FAULT_KINDS.filter((kind) => ![...SITE_KINDS, ...FORWARDING_KINDS].includes(kind));
   return kinds.filter((kind) => members > 1 || !BETWEEN_MEMBERS.has(kind));
 }
 

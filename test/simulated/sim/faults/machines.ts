@@ -64,7 +64,7 @@ export const machines = {
   },
 } as const;
 
-function pause(run: FaultRun, { process }: ClusterNode): void {
+export function pause(run: FaultRun, { process }: ClusterNode): void {
   process.pause();
   run.later(run.lengthMs, () => process.resume());
 }

@@ -6,6 +6,7 @@ import type { FaultFigures } from "../outcome.ts";
 import { applies } from "./applies.ts";
 import { clocks } from "./clocks.ts";
 import { disks } from "./disks.ts";
+import { forwarding } from "./forwarding.ts";
 import { Hosts } from "./hosts.ts";
 import { type Fault, FAULT_EFFECTS, type FaultKind } from "./kinds.ts";
 import { Links, links } from "./links.ts";
@@ -21,6 +22,7 @@ const INJECT: Readonly<Record<FaultKind, Inject>> = {
   ...links,
   ...sites,
   ...disks,
+  ...forwarding,
   ...applies,
   ...clocks,
   ...operations,
@@ -37,7 +39,12 @@ const HELD_MS_MIN = 0.001;
 const LOOK_MS = 100;
 
 export class Schedule {
-  readonly done: Done = { membershipChanges: 0, compactions: 0, defragmentations: 0 };
+  readonly done: Done = {
+    membershipChanges: 0,
+    compactions: 0,
+    defragmentations: 0,
+    forwardingsBroken: 0,
+  };
   readonly figures: Partial<Record<FaultKind, FaultFigures>> = {};
   /** The highest revision that may be compacted. */
   compacted = 0;
