@@ -2,6 +2,7 @@
 import { AUTH } from "./auth.ts";
 import { CLIENT_LIBRARY } from "./client.ts";
 import { CONSENSUS } from "./consensus.ts";
+import { FORWARDING } from "./forwarding.ts";
 import { HISTORIES } from "./histories.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
@@ -18,6 +19,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HISTORIES,
   ...STORE,
   ...WATCH,
+  ...FORWARDING,
   ...LOCKS,
   ...CLIENT_LIBRARY,
 ];

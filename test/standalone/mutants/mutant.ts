@@ -19,6 +19,7 @@ export type Trial =
       readonly faults?: readonly FaultKind[];
       readonly hasLocks?: boolean;
       readonly hasPatterns?: boolean;
+      readonly hasForwarding?: boolean;
       readonly settings?: Partial<MemberSettings>;
       readonly diskDelayMaxMs?: number;
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;

@@ -36,6 +36,7 @@ async function simulated(
       simulatedMs,
       hasLocks: trial.hasLocks ?? false,
       hasPatterns: trial.hasPatterns ?? false,
+      hasForwarding: trial.hasForwarding ?? false,
       hasPriorities: false,
       ...(members === undefined ? {} : { members }),
       ...(faults === undefined ? {} : { faults }),
