@@ -1,4 +1,7 @@
-/** A TCP connection between two simulated members. A cut link delays its bytes, and loses none. */
+/**
+ * A TCP connection between two simulated members. A cut link delays its bytes. They are lost if
+ * their sender ends meanwhile.
+ */
 import type { Connection, ConnectionEvents, PeerInfo } from "#io";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 import { askPeer, callerOf } from "./simulated-request.ts";
@@ -65,6 +68,7 @@ class SimulatedConnection implements Connection {
       if (retransmissions === RETRANSMISSIONS_MAX) return this.#close();
       return void time.after(RETRANSMIT_MS, () => this.#deliver(retransmissions + 1));
     }
+    if (retransmissions > 0 && this.#own.process.hasEnded) this.#inFlight.length = 0;
     const bytes = this.#inFlight.shift()?.bytes;
     const [next] = this.#inFlight;
     if (next) time.after(Math.max(0, next.dueMs - time.monotonicMs()), () => this.#deliver(0));
