@@ -69,6 +69,8 @@ export interface NumberedMessage {
 }
 
 export interface NetworkFabric {
+  /** By host: whether a connection for calls breaks instead of delivering its next bytes there. */
+  readonly resets: ReadonlyMap<string, () => boolean>;
   readonly time: ManualTime;
   readonly digests: Digests;
   readonly forwardTimeoutMs: number;

@@ -1,6 +1,6 @@
 /**
  * A TCP connection between two simulated members. A cut link delays its bytes. They are lost if
- * their sender ends meanwhile.
+ * their sender ends meanwhile, or if the connection is reset.
  */
 import type { Connection, ConnectionEvents, PeerInfo } from "#io";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
@@ -63,12 +63,16 @@ class SimulatedConnection implements Connection {
   }
 
   #deliver(retransmissions: number): void {
-    const { time } = this.#network;
+    const { time, resets } = this.#network;
     if (this.#network.isCut(this.#own.host, this.peer.address)) {
       if (retransmissions === RETRANSMISSIONS_MAX) return this.#close();
       return void time.after(RETRANSMIT_MS, () => this.#deliver(retransmissions + 1));
     }
-    if (retransmissions > 0 && this.#own.process.hasEnded) this.#inFlight.length = 0;
+    const isAbandoned = retransmissions > 0 && this.#own.process.hasEnded;
+    if (isAbandoned || resets.get(this.peer.address)?.() === true) {
+      this.#inFlight.length = 0;
+      this.#close();
+    }
     const bytes = this.#inFlight.shift()?.bytes;
     const [next] = this.#inFlight;
     if (next) time.after(Math.max(0, next.dueMs - time.monotonicMs()), () => this.#deliver(0));

@@ -75,6 +75,7 @@ interface InFlight {
 }
 
 export class SimulatedNetwork implements NetworkFabric {
+  readonly resets = new Map<string, () => boolean>();
   readonly time: ManualTime;
   readonly prng: Prng;
   readonly digests: Digests;

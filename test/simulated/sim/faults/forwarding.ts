@@ -6,6 +6,8 @@ import { anyNode, type FaultRun, leaderOrAny, othersOf } from "./run.ts";
 
 /** Longest downtime of a member that is killed to break its connections. */
 const RESTART_MAX_MS = 100;
+/** Share of deliveries at which a connection is reset. */
+const RESET_RATE = 0.15;
 
 export const forwarding = {
   hungDisk: (run: FaultRun) => hangDisk(run, anyNode(run)),
@@ -28,6 +30,7 @@ export const forwarding = {
     const { from, to } = prng.pick(pairs);
     cluster.note(`the fault hits ${to.host}, which serves the clients of ${from.host}`);
     run.done.forwardingsBroken += 1;
+    if (prng.chance(0.4)) return resetConnections(run, from);
     const loseResponses = (): void => {
       const restart = (): void => down(run, [to], prng.below(RESTART_MAX_MS), crash);
       run.later(lengthMs, restart);
@@ -40,10 +43,19 @@ export const forwarding = {
       () => links.cut(run, bothWays([from.host], [to.host])),
       () => links.cut(run, [[from.host, to.host]]),
       loseResponses,
-      loseResponses,
     ])();
   },
 } as const;
+
+/** Raft's messages still pass, so a write is applied although its response is lost. */
+function resetConnections(
+  { cluster, prng, later, lengthMs }: FaultRun,
+  { host }: ClusterNode,
+): void {
+  const { resets } = cluster.network;
+  resets.set(host, () => prng.chance(RESET_RATE));
+  later(lengthMs, () => resets.delete(host));
+}
 
 function hangDisk({ cluster, later, lengthMs }: FaultRun, node: ClusterNode): void {
   cluster.note(`${node.host} disk: hangs`);
