@@ -128,9 +128,7 @@ class WatchCall implements MovingSink {
     if (this.#call instanceof ForwardedCall) this.#call.send(encodeNote({ watcher }));
     if (!isLocal) this.#call.pauseMessages();
     // "From now on" begins after every revision that the client may have seen.
-    const seen = failover.forwarder.revisionSeenBy(this.#call);
-    const isAhead = isLocal && request.startRevision === 0 && seen > member.currentRevision;
-    stream.create(isAhead ? { ...request, startRevision: seen + 1 } : request);
+    stream.create(request, failover.forwarder.revisionSeenBy(this.#call));
   }
 
   #authorize(range: WatchedKeys): Watcher | undefined {
@@ -224,10 +222,7 @@ class WatchCall implements MovingSink {
       this.#permissions.add(watchId, { ...range, ...creating.watcher });
       this.#call.meter?.watchOpened(watchId, range.key, range.rangeEnd);
     }
-    const seen = this.#source.isLocal
-      ? this.#context.failover.forwarder.revisionSeenBy(this.#call)
-      : 0;
-    return this.#respond(watchId, Math.max(revision, seen), { created: true, canceled: false });
+    return this.#respond(watchId, revision, { created: true, canceled: false });
   }
 
   refused(reason: string, revision: number): boolean {

@@ -109,7 +109,7 @@ export class HubStream implements WatchStream, WatchOwner {
     return this.#watches.values();
   }
 
-  create(request: WatchCreateRequest): void {
+  create(request: WatchCreateRequest, seenRevision = 0): void {
     if (this.isClosed) return;
     const shape = shapeOf(request);
     const refusal = this.#refusal(request, shape);
@@ -117,11 +117,11 @@ export class HubStream implements WatchStream, WatchOwner {
       this.#answered(this.sink.refused(refusal, this.#host.currentRevision));
       return;
     }
-    const current = this.#host.currentRevision;
+    const now = Math.max(this.#host.currentRevision, this.sentRevision, seenRevision);
+    this.sentRevision = now;
     const watch = this.#add(this.#idFor(request.watchId), request, shape);
-    watch.resumeRevision = request.startRevision || current;
-    this.sentRevision = Math.max(this.sentRevision, current);
-    this.#answered(this.sink.created(watch.id, current));
+    watch.resumeRevision = request.startRevision || now;
+    this.#answered(this.sink.created(watch.id, now));
     this.#catchUp(watch);
   }
 
@@ -173,7 +173,7 @@ export class HubStream implements WatchStream, WatchOwner {
 
   #add(id: WatchId, request: WatchCreateRequest, shape: WatchShape): Watch {
     const current = this.#host.currentRevision;
-    const start = this.#host.nextChange(shape, request.startRevision || current + 1);
+    const start = this.#host.nextChange(shape, request.startRevision || this.sentRevision + 1);
     const group = this.#host.groupOf(shape);
     const watch = new Watch(id, this, group, start, {
       isFragmenting: request.fragment,

@@ -62,8 +62,11 @@ export interface StreamPosition {
 
 /** The hub's end of one stream. Every method may be called at any time and never throws. */
 export interface WatchStream {
-  /** Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. */
-  create(request: WatchCreateRequest): void;
+  /**
+   * Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. If the
+   * client has seen a later revision than the store's, the watch is created at that one.
+   */
+  create(request: WatchCreateRequest, seenRevision?: number): void;
   /** Calls the sink's `canceled`. An unknown id is ignored (WA-08). */
   cancel(watchId: WatchId): void;
   /** Calls the sink's `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
