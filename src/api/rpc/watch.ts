@@ -128,7 +128,8 @@ class WatchCall implements MovingSink {
     if (this.#call instanceof ForwardedCall) this.#call.send(encodeNote({ watcher }));
     if (!isLocal) this.#call.pauseMessages();
     // "From now on" begins after every revision that the client may have seen.
-    stream.create(request, failover.forwarder.revisionSeenBy(this.#call));
+    const own = member.isQuarantined ? 0 : member.currentRevision;
+    stream.create(request, Math.max(own, failover.forwarder.revisionSeenBy(this.#call)));
   }
 
   #authorize(range: WatchedKeys): Watcher | undefined {

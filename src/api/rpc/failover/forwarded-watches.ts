@@ -28,10 +28,15 @@ export interface ForwardedSink
   lost(message: string): void;
 }
 
+export type WatchRemote = Pick<
+  ClientCall,
+  "cancel" | "onEnd" | "onMessage" | "pauseMessages" | "queuedBytes" | "resumeMessages" | "send"
+>;
+
 export class ForwardedWatches {
   /** Watches whose cancellation has not been confirmed. */
   readonly canceling = new Set<WatchId>();
-  readonly #remote: ClientCall;
+  readonly #remote: WatchRemote;
   readonly #sink: ForwardedSink;
   readonly #onRevision: (revision: number) => void;
   /** `startRevision` is each watch's cursor. */
@@ -41,7 +46,7 @@ export class ForwardedWatches {
   #sentRevision = 0;
   #awaitsProgress = false;
 
-  constructor(remote: ClientCall, sink: ForwardedSink, onRevision: (revision: number) => void) {
+  constructor(remote: WatchRemote, sink: ForwardedSink, onRevision: (revision: number) => void) {
     this.#remote = remote;
     this.#sink = sink;
     this.#onRevision = onRevision;
@@ -84,9 +89,10 @@ export class ForwardedWatches {
   }
 
   /** The sink must pass on no further request until this one is answered. */
-  create(create: WatchCreateRequest): void {
+  create(create: WatchCreateRequest, seenRevision: number): void {
     assert(this.#creating === undefined, "forwarded watches are created one at a time");
     this.#creating = create;
+    this.#remote.send(encodeNote({ stream: { nextId: this.#nextId, sentRevision: seenRevision } }));
     this.#send({ kind: "create", create });
   }
 
