@@ -186,9 +186,9 @@ class WatchCall implements MovingSink {
   #reportCursors(): void {
     const { timers, electionTimeoutMs } = this.#context;
     const timer = timers.every(CURSOR_ELECTION_TIMEOUTS * electionTimeoutMs, () => {
-      const { nextRevision } = this.#source.stream;
+      const { watchCount, nextRevision } = this.#source.stream;
       if (this.isInFragments || !this.hasCapacity() || !Number.isSafeInteger(nextRevision)) return;
-      this.#call.send(encodeNote({ nextRevision }));
+      this.#call.send(encodeNote({ cursor: { watchCount, nextRevision } }));
     });
     this.#call.atEnd(() => timer.cancel());
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WatchCreateRequest } from "#wire";
 import { ForwardedWatches, type WatchRemote } from "./forwarded-watches.ts";
-import { decodeNote } from "./protocol.ts";
+import { decodeNote, encodeNote } from "./protocol.ts";
 
 function watchFrom(watchId: number, startRevision: number): WatchCreateRequest {
   const options = { progressNotify: false, filters: [], prevKv: false, fragment: false };
@@ -34,4 +34,12 @@ test("ForwardedWatches: a new watch after a later revision from elsewhere → th
     sent.map((message) => decodeNote(message)?.stream?.sentRevision),
     [9, undefined],
   );
+});
+
+test("ForwardedWatches: a cursor from a peer that has only some of the watches → skips no events", () => {
+  const { stream, remote } = forward(watchFrom(0, 6), watchFrom(1, 3));
+  remote.onMessage?.(encodeNote({ cursor: { watchCount: 1, nextRevision: 9 } }));
+  assert.equal(stream.nextRevision, 3);
+  remote.onMessage?.(encodeNote({ cursor: { watchCount: 2, nextRevision: 9 } }));
+  assert.equal(stream.nextRevision, 9);
 });

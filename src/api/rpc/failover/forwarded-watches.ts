@@ -81,6 +81,10 @@ export class ForwardedWatches {
     };
   }
 
+  get watchCount(): number {
+    return this.#watches.size;
+  }
+
   get nextRevision(): number {
     let lowest = Number.POSITIVE_INFINITY;
     for (const { startRevision } of this.#watches.values())
@@ -123,9 +127,11 @@ export class ForwardedWatches {
     this.#remote.send(marshal(encodeWatchRequest, request));
   }
 
-  #onNote({ watcher, nextRevision }: WatchNote): void {
+  #onNote({ watcher, cursor }: WatchNote): void {
     if (watcher !== undefined) this.#sink.allowed(watcher);
-    if (nextRevision !== undefined) this.#advance(this.#watches.values(), nextRevision);
+    // The serving member may not have received all resumed watches yet.
+    if (cursor?.watchCount !== this.watchCount) return;
+    this.#advance(this.#watches.values(), cursor.nextRevision);
   }
 
   /** Updates the cursors before it calls the sink, which may move the stream. */

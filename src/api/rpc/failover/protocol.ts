@@ -77,8 +77,8 @@ const WATCH_NOTE = object({
   resume: object({ request: string, watcher: WATCHER }).optional(),
   /** From it: who was allowed the watch that the next response creates. */
   watcher: WATCHER.optional(),
-  /** From it: every watch has been sent its events below this revision. */
-  nextRevision: count.optional(),
+  /** From it: all of its watches have been sent their events below this revision. */
+  cursor: object({ watchCount: count, nextRevision: count }).optional(),
 });
 export type WatchNote = Infer<typeof WATCH_NOTE>;
 
