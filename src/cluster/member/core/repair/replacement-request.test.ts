@@ -7,11 +7,16 @@ import { requestReplacement } from "./replacement-request.ts";
 const peer = (writes: string, hasLeader = true) =>
   JSON.stringify({ lineage: lineageOf(writes), hasLeader });
 const OLD_RELEASE = undefined;
+const WITHOUT_QUORUM = peer("a:7");
 
-/** A member with the writes "a:5" asks peers that all grant the request. */
+/** A member with the writes "a:5" asks peers that grant the request if they can. */
 async function outcomeWith(...histories: (string | undefined)[]): Promise<string> {
   const outcome = await requestReplacement(
-    { history: async (id) => histories[Number(id)], replace: async () => [] },
+    {
+      history: async (id) => histories[Number(id)],
+      replace: async (id) =>
+        histories[Number(id)] === WITHOUT_QUORUM ? Promise.reject(new Error("timed out")) : [],
+    },
     histories.map((_, at) => BigInt(at)),
     { id: 9n, peerUrls: [], isLearner: false },
     (heir) => permitToGiveUp(lineageOf("a:5"), heir),
@@ -27,4 +32,8 @@ test("requestReplacement: the leader lacks a write → no other peer is asked in
 test("requestReplacement: one peer lags, or none can be compared → the member is replaced", async () => {
   assert.equal(await outcomeWith(peer("a:4"), peer("a:5")), "granted");
   assert.equal(await outcomeWith(OLD_RELEASE, OLD_RELEASE), "granted");
+});
+
+test("requestReplacement: one peer lags, and one with all writes cannot commit → no divergence is reported", async () => {
+  assert.equal(await outcomeWith(peer("a:4"), WITHOUT_QUORUM), "no-quorum");
 });

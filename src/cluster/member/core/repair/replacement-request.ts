@@ -32,11 +32,14 @@ export async function requestReplacement(
   const isUncovered = [...histories.values()].some(
     (theirs) => theirs?.hasLeader === true && permitFor(theirs.lineage) === undefined,
   );
+  let blockage: Blockage = isUncovered ? "uncovered" : "no-quorum";
   for (const [peer, theirs] of histories) {
     // A peer forwards the request, so its own data must say something about its leader's.
     if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
     const permit = permitFor(theirs?.lineage);
     if (permit === undefined) continue;
+    // A peer that lacks the writes may only lag behind this one.
+    blockage = "no-quorum";
     try {
       const members = await network.replace?.(peer, lost);
       if (members !== undefined) return { kind: "granted", members, permit };
@@ -50,7 +53,7 @@ export async function requestReplacement(
   const messages = refusals.map((error) => errorText(error));
   if (refusals.includes(RUNS_ELSEWHERE))
     return { kind: "refused", blockage: "duplicate", messages };
-  return { kind: "refused", blockage: isUncovered ? "uncovered" : "no-quorum", messages };
+  return { kind: "refused", blockage, messages };
 }
 
 /** Whether a peer that has a leader is known to hold the writes `own`, or to have waived them. */
