@@ -16,7 +16,7 @@ export const CLIENT_LIBRARY: readonly Mutant[] = [
     patches: [
       {
         file: "src/api/rpc/watch.ts",
-        search: "if (this.#permissions.predatesAuth(store))",
+        search: 'if (ids.some((id) => this.watcherOf(id).username === ""))',
         replace: "if (false)",
       },
       {
