@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LeaseAnswer } from "#peer-api";
-import { SimulatedCluster } from "./harness.ts";
+import { refusalOf, SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
 const ID = 77n;
@@ -141,13 +141,13 @@ test("lease: an isolated leader → expires no lease, and soon stops renewing (L
   cluster.network.partition([[old.host], cluster.followers().map(({ host }) => host)]);
   const second = await cluster.untilLeader(old);
   await cluster.until(() => old.running.leader === 0n, "the old leader to step down");
-  const refused = cluster.refusal(keepAlive(cluster, old));
+  const refused = refusalOf(keepAlive(cluster, old));
   for (let turn = 0; turn < 10; turn += 1) {
     await cluster.run(1_000);
     await cluster.settled(keepAlive(cluster, second));
   }
   assert.ok(isThere(old, cluster) && isThere(second, cluster));
-  assert.match((await refused).message, /timed out|no leader|not a primary/);
+  assert.match((await cluster.settled(refused)).message, /timed out|no leader|not a primary/);
   cluster.network.heal();
   await cluster.untilApplied();
   assert.equal(await cluster.settled(keepAlive(cluster, old)), 4);
