@@ -127,7 +127,7 @@ export class Invariants {
     const id = `${header.memberPrefix}/${header.sequence}`;
     const known = this.#requests.get(id);
     this.#requests.set(id, entry);
-    if (known === undefined) return;
+    if (known === undefined || known.index === entry.index) return;
     // An ID can recur after a clock was set back. Either entry may end with a leader's digest.
     const length = Math.max(known.data.length, entry.data.length) - ENTRY_DIGEST_BYTES;
     if (!known.data.subarray(0, length).equals(entry.data.subarray(0, length))) return;
