@@ -87,7 +87,7 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
     return victim;
   }
 
-  /** Waits for a correct local read and no alarm; returns the errors. A wrong value throws. */
+  /** Waits for a correct read, no alarm and readiness; returns the errors. A wrong value throws. */
   async function healed(member: ClusterMember, number: number, round: number): Promise<string[]> {
     const refusals: string[] = [];
     await poll(
@@ -103,7 +103,8 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
         assert.equal(answer.value.kvs[0]?.value.toString(), valueOf(number, round).toString());
         // This fails while a quarantined leader hands over.
         const listed = await member.client.call(METHODS.alarm, {});
-        return listed.ok && listed.value.alarms.length === 0;
+        if (!listed.ok || listed.value.alarms.length > 0) return false;
+        return (await http(`${member.clientUrl}/readyz`)).status === 200;
       },
       HEALED_MS_MAX,
     );
@@ -116,7 +117,7 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
     await member.client.must(METHODS.defragment, {});
   }
 
-  test("store: values are corrupted under a running member → reads fail rather than return wrong data, it gets a peer's store, and writes continue", async () => {
+  test("store: values are corrupted under a running member → another member answers its reads, it gets a peer's store, and writes continue", async () => {
     const prng = new Prng(SEED);
     for (let round = 1; round <= ROUNDS; round += 1) {
       if (round > 1 && round % CLUSTER_ROUNDS === 1) {
@@ -129,8 +130,10 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
       await written(victim);
       assert.ok(flip(storeFileOf(victim), valueOf(number, round)) > 0);
       const other = cluster.members.find((member) => member !== victim) as ClusterMember;
-      const refusals = await healed(victim, number, round);
-      assert.ok(refusals.length > 0, "the damage was met");
+      const repairs = (): number => victim.server.log.split("repair complete").length;
+      const before = repairs();
+      assert.deepEqual(await healed(victim, number, round), []);
+      await poll("the damage was met", () => repairs() > before);
       await other.client.must(METHODS.put, { key: Buffer.from("goes on"), value: keyOf(round) });
       await cluster.assertAlike();
     }
@@ -199,7 +202,8 @@ for (const [what, damage] of Object.entries(LATENT_DAMAGE)) {
     }
     damage(storeFileOf(leader));
     LATENT_DAMAGE.record(storeFileOf(follower));
-    assert.equal((await follower.client.call(METHODS.range, { key: keyOf(1) })).ok, false);
+    // A read would be forwarded, and could show the leader its corruption early.
+    assert.equal((await follower.client.call(METHODS.hashKv, {})).ok, false);
     for (const { server } of [leader, follower]) {
       await server.says("repair complete", { deadlineMs: HEALED_MS_MAX });
     }
