@@ -174,6 +174,18 @@ test("failover: another library's write during an election → it waits, and goe
   assert.ok("response" in (await cluster.settled(caller.call(follower, PUT, putOf("k"), 5_000))));
 });
 
+test("failover: an election has ended → no member counts as slow for having waited", async (t) => {
+  const { cluster, leader, follower, other, isolate } = await setUp(t);
+  const states = new Set<string>();
+  for (const {
+    running: { serving },
+  } of [follower, other])
+    serving.onCheck(() => states.add(serving.state));
+  isolate(leader);
+  await cluster.run(4_000);
+  assert.deepEqual([...states], ["serving", "cut off"]);
+});
+
 const SLOWDOWNS: Record<string, (world: World) => void> = {
   "every disk": ({ cluster }) => {
     for (const node of cluster.nodes) node.diskDelayMaxMs = 700;

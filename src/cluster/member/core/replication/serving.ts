@@ -147,6 +147,8 @@ export class Serving implements MemberServing {
     if (raft.leader === NONE) return this.#checker.leaderLost();
     raft.isCutOff = false;
     this.#checker.leaderElected();
+    this.#isLate = false;
+    this.#slowTicks = 0;
     if (this.#checker.stall !== undefined) this.#probe();
   }
 
