@@ -11,6 +11,7 @@ function pair(
   isRemoved: (id: bigint) => boolean = () => false,
   isStrict = false,
   membership = IDS.map((id) => ({ id, isVoter: true })),
+  listedVoters: readonly bigint[] = [],
 ) {
   const views = new Map<bigint, RollbackDetectorView>();
   const members = new Map<bigint, RollbackDetector>();
@@ -31,6 +32,7 @@ function pair(
       view: () => views.get(id) as RollbackDetectorView,
       others: () => membership.filter((other) => other.id !== id),
       isRemoved,
+      listedVoters,
       send: deliver,
       save: () => Promise.resolve(true),
       onNewBootEpoch: () => undefined,
@@ -151,4 +153,26 @@ test("RollbackDetector: an acknowledged index that commits later is stable from 
   views.set(1n, { ...leads, committed: 4 });
   deliver({ ...message, type: MessageType.HEARTBEAT, from: 1n, to: 2n });
   assert.equal(stable(), 3);
+});
+
+test("RollbackDetector: strict, and a second voter restarts before it has any data → it votes for the first", async () => {
+  const { members, views, deliver } = pair(() => false, true, [], [1n]);
+  const empty = { term: 0, votedTerm: 0, lastTerm: 0, lastIndex: 0, committed: 0, applied: 0 };
+  views.set(2n, { ...views.get(2n), ...empty });
+  const joiner = members.get(2n) as RollbackDetector;
+  assert.deepEqual(joiner.missing, [1n]);
+  deliver({ ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 2n });
+  await new Promise(setImmediate);
+  const vote = {
+    ...emptyRaftMessage(),
+    type: MessageType.VOTE,
+    from: 1n,
+    to: 2n,
+    term: 7,
+    logTerm: 6,
+  };
+  assert.deepEqual(
+    [2, 3].map((index) => joiner.takes({ ...vote, index })),
+    [false, true],
+  );
 });

@@ -186,8 +186,15 @@ export class RollbackDetector {
 
   /** Voters whose handshake is not done yet. */
   get missing(): readonly bigint[] {
-    const voters = this.#options.others().filter(({ isVoter }) => isVoter);
-    return voters.filter(({ id }) => !this.#compared.has(id)).map(({ id }) => id);
+    return this.#otherVoters().filter((id) => !this.#compared.has(id));
+  }
+
+  /** With `strict`, a member that has joined and has no log yet goes by the list of its join. */
+  #otherVoters(): readonly bigint[] {
+    const { others, protection, view, listedVoters = [] } = this.#options;
+    const voters = others().flatMap(({ id, isVoter }) => (isVoter ? id : []));
+    const isEmpty = voters.length === 0 && view().lastIndex === 0;
+    return isEmpty && protection === "strict" ? listedVoters : voters;
   }
 
   /** Checks the disk against this member's own watermark from the witness file. */
@@ -267,8 +274,8 @@ export class RollbackDetector {
    * vote.
    */
   #isCovered(candidate: Position): boolean {
-    const voters = this.#options.others().filter(({ isVoter }) => isVoter);
-    const compared = voters.flatMap(({ id }) => this.#compared.get(id) ?? []);
+    const voters = this.#otherVoters();
+    const compared = voters.flatMap((id) => this.#compared.get(id) ?? []);
     const quorum = quorumSize(voters.length + 1);
     if (compared.length < voters.length + 1 - quorum + 1) return false;
     return compared.every(

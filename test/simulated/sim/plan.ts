@@ -84,8 +84,7 @@ const OUTAGE_REST_MS = 5_000;
 export function makePlan(options: PlanOptions): Plan {
   const plan = options.hasSites === true ? planSites(options) : planOneSite(options);
   const prng = new Prng(plan.traffic.seed + 4);
-  const isChosen =
-    prng.chance(FORWARDING_SHARE) && options.faults === undefined && plan.members > 1;
+  const isChosen = prng.chance(FORWARDING_SHARE) && options.faults === undefined;
   if (!(options.hasForwarding ?? isChosen)) return plan;
   // Patient clients would all spend an outage waiting for writes from before it was noticed.
   const timeoutMs = Math.min(plan.traffic.timeoutMs, prng.pick([1_000, 1_000, 10_000]));
