@@ -111,9 +111,13 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   const waiter = answering(context, call, (times: LeaseAnswer) => {
     // Check read permission for the lease's keys as the leader lists them: this member may lag.
     if (request.keys) context.access.requireKeys(call, times.keys);
+    const seen = context.failover.forwarder.revisionSeenBy(call);
     call.respond(
       encodeMessage(LeaseTimeToLiveResponseSchema, {
-        header: coldHeader(context),
+        header: {
+          ...coldHeader(context),
+          revision: BigInt(Math.max(member.currentRevision, seen)),
+        },
         ID: request.ID,
         TTL: BigInt(times.ttlSeconds),
         grantedTTL: BigInt(times.grantedTtlSeconds),
