@@ -468,7 +468,14 @@ export class Agent {
     const { clock, logger } = this.#options;
     const incarnation = this.#cluster()?.incarnation;
     assert(this.#running === undefined, "data is given up only after its member has stopped");
-    const directory = await this.#storage.setAside(reason, incarnation, clock.wallMs(), permit);
+    const { committed } = await this.#options.host.readHoldings();
+    const directory = await this.#storage.setAside(
+      reason,
+      incarnation,
+      clock.wallMs(),
+      permit,
+      committed,
+    );
     logger.warn("moved this host's former member data aside", { reason, directory });
     await this.#readDirectory();
     this.#isRemoved = false;

@@ -9,8 +9,11 @@
  *
  * A member that crashed may not know that its last entries were committed. They make a fork if
  * the cluster that lacks them was rolled back, since it may have acknowledged them.
+ *
+ * A returning member may only remember that its peers once had more entries, none of them a write.
+ * Peers that have a leader keep it apart too, and it is replaced, since its log may differ.
  */
-import { abridged, areForked, LINEAGE, type Lineage } from "#lineage";
+import { abridged, areForked, coverage, LINEAGE, type Lineage } from "#lineage";
 import { boolean, type Infer, object, parseAs } from "#schema";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import { MEMBERS_MAX } from "./watermarks.ts";
@@ -19,6 +22,11 @@ const { HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP } = MessageT
 const VOTING: ReadonlySet<number> = new Set([PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP]);
 /** A vote carries no more spans than this, so that it needs no extra round trip. */
 const VOTE_SPANS_MAX = 64;
+/**
+ * A member that is kept apart waits this many election timeouts. If only a minority was rolled
+ * back, it gets a leader meanwhile, and that minority is repaired instead.
+ */
+const APART_TIMEOUTS = 4;
 
 /** What a member tells its peers about its data. */
 export type History = Infer<typeof HISTORY>;
@@ -43,6 +51,8 @@ export interface ForkFilterOptions {
   /** Whether the watermarks in a message show that this member's disk was rolled back. */
   readonly showsRollback: (message: Message) => boolean;
   readonly send: (message: Message) => void;
+  readonly nowMs: () => number;
+  readonly electionTimeoutMs: number;
   /** Called for each message that shows its sender to be forked. */
   readonly onFork: (peer: bigint, theirs: History) => void;
 }
@@ -50,6 +60,8 @@ export interface ForkFilterOptions {
 export class ForkFilter {
   readonly #options: ForkFilterOptions;
   readonly #forked = new Set<bigint>();
+  /** Since when each rolled-back peer has kept this member apart. */
+  readonly #apartSinceMs = new Map<bigint, number>();
 
   constructor(options: ForkFilterOptions) {
     this.#options = options;
@@ -85,7 +97,7 @@ export class ForkFilter {
     if (this.#forked.size < MEMBERS_MAX) this.#forked.add(from);
     if (type === HELLO) {
       const response = { ...emptyRaftMessage(), type: HELLO_RESP, from: id, to: from };
-      const wasRolledBack = lineage === theirs.logged;
+      const wasRolledBack = lineage === theirs.logged || this.#hasNothingNew(message, theirs);
       send({ ...response, history: JSON.stringify({ ...own(), wasRolledBack }) });
     }
     onFork(from, { ...theirs, lineage });
@@ -96,8 +108,28 @@ export class ForkFilter {
   #forkIn(message: Message, theirs: History): Lineage | undefined {
     const { lineage, logged = lineage, hasLeader } = this.#options.own();
     if (areForked(theirs.wasRolledBack ? logged : lineage, theirs.lineage)) return theirs.lineage;
+    if (this.#hasNothingNew(message, theirs)) return theirs.lineage;
+    if (message.type === HELLO_RESP && this.#isKeptApart(message.from, theirs))
+      return theirs.lineage;
     const isForked = hasLeader && areForked(lineage, theirs.logged);
     return isForked && this.#options.showsRollback(message) ? theirs.logged : undefined;
+  }
+
+  #hasNothingNew(message: Message, theirs: History): boolean {
+    if (theirs.hasLeader || !this.#options.showsRollback(message)) return false;
+    const { lineage, hasLeader } = this.#options.own();
+    return hasLeader && coverage(lineage, theirs.logged ?? theirs.lineage) === "holds";
+  }
+
+  #isKeptApart(peer: bigint, { wasRolledBack, hasLeader }: History): boolean {
+    const { own, nowMs, electionTimeoutMs } = this.#options;
+    if (wasRolledBack !== true || !hasLeader || own().hasLeader) {
+      this.#apartSinceMs.delete(peer);
+      return false;
+    }
+    const sinceMs = this.#apartSinceMs.get(peer) ?? nowMs();
+    if (this.#apartSinceMs.size < MEMBERS_MAX) this.#apartSinceMs.set(peer, sinceMs);
+    return nowMs() - sinceMs >= APART_TIMEOUTS * electionTimeoutMs;
   }
 
   #isForked(peer: bigint): boolean {

@@ -100,7 +100,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     if (made !== undefined) giveOwner(place.paths.member, made);
   }
   onStep("installing the recovered data");
-  await moveMemberAside(place, move, options.permit);
+  await moveMemberAside(place, move, options.permit, survivor.holdings.logged);
 }
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */

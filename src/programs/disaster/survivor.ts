@@ -11,16 +11,17 @@ import { CLUSTER_INCARNATION, decodeMemberRecord, type MemberRecord } from "#app
 import { type AppliedPoint, type Backend, openStoreReadOnly, scanAll } from "#backend";
 import {
   changeMembers,
+  currentStore,
   type DataDirectory,
   findDataDirectory,
   formatId,
   holdingsOf,
-  readPeers,
-  readWatermarks,
-  readBootEpoch,
-  readCurrentAt,
   isRecoveryInterrupted,
   pathsOf,
+  readBootEpoch,
+  readCurrentAt,
+  readPeers,
+  readWatermarks,
   requestOf,
 } from "#datadir";
 import {
@@ -201,26 +202,19 @@ class Inspection {
   }
 
   async run(): Promise<Survivor> {
-    const { member, store, incoming, replaced } = this.#paths;
-    const candidates: string[] = [];
-    for (const path of [store, incoming, replaced]) {
-      const isUsed = (await hostDisk.exists(path)) && (await hostDisk.list(path)).length > 0;
-      if (isUsed) candidates.push(path);
-    }
-    if (candidates.length === 0) this.#faults.push(`there is no store in ${store}`);
-    // An interrupted snapshot install leaves two stores. Use the first that matches the WAL.
-    for (const candidate of candidates) {
-      this.#faults.length = 0;
-      this.#members.clear();
-      this.#divergent.clear();
-      this.#storeDirectory = candidate;
-      await this.#try(() => this.#readStore(candidate));
-      await this.#try(() => this.#readLog());
-      if (this.#faults.length === 0) break;
-    }
+    const paths = this.#paths;
+    await this.#try(async () => {
+      const store = await currentStore({ disk: hostDisk, paths, openBackend: openStoreReadOnly });
+      if (!(await hostDisk.exists(store)) || (await hostDisk.list(store)).length === 0)
+        throw new Error(`there is no store in ${store}`);
+      this.#storeDirectory = store;
+      await this.#readStore(store);
+    });
+    if (this.#storeDirectory !== undefined) await this.#try(() => this.#readLog());
     await this.#try(() => this.#readRepairFacts());
     // Opening the store may have created LMDB's lock file, which must belong to the data's owner.
-    if (this.#storeDirectory !== undefined) giveOwner(member, this.#storeDirectory);
+    for (const store of [paths.store, paths.incoming, paths.replaced])
+      if (await hostDisk.exists(store)) giveOwner(paths.member, store);
     return {
       ...this.#place,
       ...this.#replicaFacts(),
@@ -262,7 +256,6 @@ class Inspection {
   }
 
   async #readStore(directory: string): Promise<void> {
-    this.#store = undefined;
     await closing(openStoreReadOnly(directory), async (backend) => {
       this.#readMembers(backend);
       const store = await openStore(backend, { yieldToLoop: pause });
@@ -295,7 +288,6 @@ class Inspection {
 
   /** Reads the WAL from the store's applied index. Without a store, still finds the WAL's end. */
   async #readLog(): Promise<void> {
-    this.#log = undefined;
     const { wal } = this.#paths;
     if (!(await walExists(hostDisk, wal))) {
       throw new Error(`there is no WAL in ${wal}; if it is elsewhere, give --wal-dir`);

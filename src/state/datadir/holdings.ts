@@ -2,9 +2,16 @@
 import { type Backend, isStoreDamage } from "#backend";
 import { closing, codeOf } from "#base";
 import type { Disk } from "#io";
-import { type Holdings, type Lineage, LineageRecorder, UNKNOWN_HOLDINGS } from "#lineage";
-import { readWal, WalCorrupt, walExists } from "#wal";
+import {
+  EMPTY_LINEAGE,
+  type Holdings,
+  type Lineage,
+  LineageRecorder,
+  UNKNOWN_HOLDINGS,
+} from "#lineage";
+import { readFirstPoint, readWal, WalCorrupt, walExists } from "#wal";
 import type { Entry } from "#wire";
+import { currentStore } from "./install-store.ts";
 import type { DataPlace } from "./journal.ts";
 import { requestOf } from "./replay.ts";
 
@@ -49,9 +56,10 @@ export async function inspectHoldings(
   { disk, paths }: DataPlace,
   openReadOnly: (directory: string) => Promise<Backend>,
 ): Promise<Holdings> {
-  // A crash between the two renames of an install leaves only the new store.
-  const directory = (await disk.exists(paths.store)) ? paths.store : paths.incoming;
   try {
+    const directory = await currentStore({ disk, paths, openBackend: openReadOnly }).catch(
+      (error: unknown) => (error instanceof WalCorrupt ? paths.store : Promise.reject(error)),
+    );
     return await closing(openReadOnly(directory), (store) =>
       readHoldings(disk, paths.wal, store).catch((error: unknown) => {
         if (!(error instanceof WalCorrupt)) throw error;
@@ -61,5 +69,23 @@ export async function inspectHoldings(
   } catch (error) {
     if (codeOf(error) !== "ENOENT" && !isStoreDamage(error)) throw error;
     return UNKNOWN_HOLDINGS;
+  }
+}
+
+/**
+ * The writes in a WAL without its store. All entries count, because only the store knew that the
+ * last ones were committed. Undefined if the WAL is corrupt.
+ */
+export async function readWalWrites(disk: Disk, directory: string): Promise<Lineage | undefined> {
+  try {
+    const applied = await readFirstPoint(disk, directory);
+    const recorder = LineageRecorder.open({ applied, get: () => undefined });
+    for await (const batch of (await readWal(disk, directory, applied)).batches())
+      for (const entry of batch) recorder.record(entry.index, entry.term, requestOf(entry));
+    const { spans, unnamedUpTo } = recorder.current;
+    return spans.length === 0 && unnamedUpTo === applied.index ? EMPTY_LINEAGE : recorder.current;
+  } catch (error) {
+    if (error instanceof WalCorrupt) return undefined;
+    throw error;
   }
 }

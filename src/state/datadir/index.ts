@@ -49,6 +49,7 @@ export {
   requireSpaceForStore,
 } from "./import-store.ts";
 export {
+  currentStore,
   finishInstall,
   installStore,
 } from "./install-store.ts";
@@ -79,4 +80,11 @@ export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
 export { FILE_COPY_WARNING, isEtcdGuard } from "./etcd-guard.ts";
-export { holdingsOf, inspectHoldings, type KnownHoldings, readHoldings } from "./holdings.ts";
+export {
+  holdingsOf,
+  inspectHoldings,
+  type KnownHoldings,
+  readHoldings,
+  readWalWrites,
+} from "./holdings.ts";
+export { readUsedFlags, writeUsedFlags } from "./used-flags.ts";

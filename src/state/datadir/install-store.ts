@@ -12,7 +12,7 @@
 import { closing, codeOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
-import type { Permit } from "#lineage";
+import type { Lineage, Permit } from "#lineage";
 import { readSnapshots, walExists } from "#wal";
 import { importedPoint } from "./import-store.ts";
 import { type DataPlace, removeDurably } from "./journal.ts";
@@ -22,12 +22,18 @@ import { keepStore } from "./set-aside.ts";
  * Swaps the new store in. Requires that the import is complete, that its snapshot record is durable
  * in the WAL, and that no backend is open in `paths.store` or `paths.incoming`.
  */
-export function installStore(place: DataPlace, { keepsReplaced }: Installation): Promise<void> {
+export function installStore(
+  place: DataPlace,
+  { permit, data, keepsReplaced }: Installation,
+): Promise<void> {
+  permit.assertCovers(data);
   return swap(place, keepsReplaced);
 }
 
 interface Installation {
   readonly permit: Permit;
+  /** The writes of the old store. */
+  readonly data: Lineage | undefined;
   /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
   readonly keepsReplaced?: boolean;
 }
@@ -57,27 +63,27 @@ export interface FinishOptions extends DataPlace {
  */
 export async function finishInstall(options: FinishOptions): Promise<InstallOutcome> {
   const { disk, paths } = options;
-  const isIncoming = await disk.exists(paths.incoming);
-  if (await disk.exists(paths.replaced)) {
-    const isMissing = !(await hasFiles(disk, paths.store));
-    if (isMissing && isIncoming) {
-      await putInPlace(options);
-      return "installed";
-    }
-    if (isMissing) {
-      await disk.rename(paths.replaced, paths.store);
-      await disk.syncDirectory(paths.member);
-      return "unchanged";
-    }
-    await removeDurably(disk, paths.replaced);
-  }
-  if (!isIncoming) return "unchanged";
-  if (await isRecorded(options)) {
-    await swap(options);
+  const current = await currentStore(options);
+  if (current === paths.incoming) {
+    await ((await hasFiles(disk, paths.store)) ? swap(options) : putInPlace(options));
     return "installed";
   }
-  await removeDurably(disk, paths.incoming);
+  if (current === paths.replaced) {
+    await disk.rename(paths.replaced, paths.store);
+    await disk.syncDirectory(paths.member);
+  }
+  for (const path of [paths.replaced, paths.incoming])
+    if (await disk.exists(path)) await removeDurably(disk, path);
   return "unchanged";
+}
+
+/** The directory of a stopped member's store, as its next start chooses it. Changes nothing. */
+export async function currentStore(options: FinishOptions): Promise<string> {
+  const { disk, paths } = options;
+  const isIncoming = await disk.exists(paths.incoming);
+  if ((await disk.exists(paths.replaced)) && !(await hasFiles(disk, paths.store)))
+    return isIncoming ? paths.incoming : paths.replaced;
+  return isIncoming && (await isRecorded(options)) ? paths.incoming : paths.store;
 }
 
 async function putInPlace({ disk, paths }: DataPlace, keepsReplaced = false): Promise<void> {

@@ -8,7 +8,7 @@
  *   <wal>.before-disaster-<label>/<file>    or inside <wal>
  */
 import { parentOf } from "#base";
-import type { Permit } from "#lineage";
+import type { Lineage, Permit } from "#lineage";
 import {
   type DataPlace,
   finishJournal,
@@ -47,8 +47,10 @@ export interface RecoveryPaths<Path = string> {
 export function moveMemberAside(
   place: DataPlace,
   move: Quarantine | RecoveryMove,
-  _permit: Permit,
+  permit: Permit,
+  data: Lineage | undefined,
 ): Promise<string> {
+  permit.assertCovers(data);
   return resumeMove(place, move);
 }
 

@@ -11,7 +11,7 @@
  */
 import { ignoring } from "#base";
 import type { Disk } from "#io";
-import type { Permit } from "#lineage";
+import type { Lineage, Permit } from "#lineage";
 import type { ClusterOrigin, PeerMember } from "#peer-api";
 import { DataDirectoryError } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
@@ -63,7 +63,9 @@ export function writeRejoin(
   root: string,
   rejoin: Rejoin,
   permit: Permit,
+  data: Lineage | undefined,
 ): Promise<void> {
+  permit.assertCovers(data);
   return writeNote(disk, root, permit.losesWrites ? { ...rejoin, isWaived: true } : rejoin);
 }
 

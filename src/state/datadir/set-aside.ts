@@ -1,6 +1,6 @@
 /** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
 import type { Disk } from "#io";
-import type { Permit } from "#lineage";
+import type { Lineage, Permit } from "#lineage";
 import { type Rename, runJournal } from "./journal.ts";
 import { type DataDirectory, entryName } from "./layout.ts";
 import { walFilesToMove } from "./move-aside.ts";
@@ -14,8 +14,10 @@ const LOG_MARK = entryName("damagedWal");
 export async function setStoreAside(
   disk: Disk,
   paths: DataDirectory,
-  _permit: Permit,
+  permit: Permit,
+  data: Lineage | undefined,
 ): Promise<string> {
+  permit.assertCovers(data);
   const place = await keepStore(disk, paths, paths.store);
   await disk.makeDirectory(paths.store, 0o700);
   await disk.syncDirectory(paths.member);
@@ -45,8 +47,10 @@ export async function keepStore(
 export async function setLogAside(
   disk: Disk,
   paths: DataDirectory,
-  _permit: Permit,
+  permit: Permit,
+  data: Lineage | undefined,
 ): Promise<void> {
+  permit.assertCovers(data);
   const { wal } = paths;
   if (!(await disk.exists(wal))) return;
   const names = await walFilesToMove({ disk, paths });

@@ -1,19 +1,30 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chosenOver, lineageOf as of } from "../../../test/support/fixtures/lineage.ts";
-import { permitToBegin, permitToGiveUp } from "./gate.ts";
+import { permitToBegin, permitToGiveUp, permitWithoutData } from "./gate.ts";
 
-test("permitToGiveUp: only for a side that holds the writes, has waived them, or cannot be compared", () => {
+test("permitToGiveUp: only for a side that holds the writes, or has waived them", () => {
   const own = of("a:5");
-  assert.equal(permitToGiveUp(own, of("a:5 b:9"))?.losesWrites, false);
-  assert.equal(permitToGiveUp(own, undefined)?.losesWrites, false);
-  assert.equal(permitToGiveUp(own, chosenOver(of("a:4"), own))?.losesWrites, true);
-  assert.equal(permitToGiveUp(own, of("a:4 b:9")), undefined);
+  assert.equal(permitToGiveUp(own, of("a:5 b:9"), "refuse")?.losesWrites, false);
+  assert.equal(permitToGiveUp(own, chosenOver(of("a:4"), own), "refuse")?.losesWrites, true);
+  assert.equal(permitToGiveUp(own, of("a:4 b:9"), "allow"), undefined);
+});
+
+test("permitToGiveUp: the sides cannot be compared → as the caller says", () => {
+  assert.equal(permitToGiveUp(of("a:5"), undefined, "allow")?.losesWrites, false);
+  assert.equal(permitToGiveUp(of("a:5"), undefined, "refuse"), undefined);
 });
 
 test("permitToGiveUp: an operator's consent does not extend to later writes", () => {
-  assert.equal(permitToGiveUp(of("a:5"), of("a:4"), of("a:5"))?.losesWrites, true);
-  assert.equal(permitToGiveUp(of("a:6"), of("a:4"), of("a:5")), undefined);
+  assert.equal(permitToGiveUp(of("a:5"), of("a:4"), "allow", of("a:5"))?.losesWrites, true);
+  assert.equal(permitToGiveUp(of("a:6"), of("a:4"), "allow", of("a:5")), undefined);
+});
+
+test("permit: used for other data than was compared → an assertion fails", () => {
+  const permit = permitToGiveUp(of("a:5"), of("a:6"), "refuse")!;
+  permit.assertCovers(of("a:6"));
+  assert.throws(() => permit.assertCovers(of("a:7")), /a permit covers/);
+  assert.throws(() => permitWithoutData().assertCovers(of("a:1")), /a permit covers/);
 });
 
 test("permitToBegin: every write in sight is held, or was shown", () => {

@@ -5,45 +5,65 @@
  * 1. Data is given up only for a side that holds its writes, or has waived them.
  * 2. A new history holds all writes in sight, or waives those that an operator was shown.
  * 3. Consent names writes, and never extends to later ones.
- * 4. Where nothing can be compared, the caller's own rules decide, as they did up to 0.5.0.
+ * 4. Where nothing can be compared, the caller must say what happens.
+ * 5. A permit names the data that it covers, and whatever moves data asserts that.
  */
+import { assert } from "#base";
 import { coverage, spansToWaive } from "./compare.ts";
-import type { Lineage, Span } from "./lineage.ts";
+import { EMPTY_LINEAGE, type Lineage, type Span } from "./lineage.ts";
 
 class Permit {
-  readonly #waived: readonly Span[];
+  readonly #covered: readonly (Lineage | undefined)[];
+  /** What a new history must record with `withDecision`. */
+  readonly waived: readonly Span[];
   /** Whether acknowledged writes are given up. Such data is never deleted by automation. */
   readonly losesWrites: boolean;
 
-  constructor(losesWrites: boolean, waived: readonly Span[] = []) {
+  constructor(
+    covered: readonly (Lineage | undefined)[],
+    losesWrites: boolean,
+    waived: readonly Span[] = [],
+  ) {
+    this.#covered = covered;
     this.losesWrites = losesWrites;
-    this.#waived = waived;
+    this.waived = waived;
   }
 
-  /** What a new history must record with `withDecision`. */
-  get waived(): readonly Span[] {
-    return this.#waived;
+  /** `data` is what is about to be moved. Undefined if it cannot be read. */
+  assertCovers(data: Lineage | undefined): void {
+    const mark = data?.spans.at(-1);
+    const isCovered = this.#covered.some((one) => coverage(one, data) !== "lacks");
+    assert(mark === undefined || isCovered, "a permit covers the data that is moved", mark);
   }
 }
 export type { Permit };
 
 /**
- * Allows giving up the data `own` for that of `heir`. `shown` is the data of which an operator has
- * said that it may go.
+ * Allows giving up the data `own` for that of `heir`. `ifUnknown` applies if the two cannot be
+ * compared: "allow" needs other evidence, such as Raft's or an operator's decision. `shown` is the
+ * data of which an operator has said that it may go.
  */
 export function permitToGiveUp(
   own: Lineage | undefined,
   heir: Lineage | undefined,
+  ifUnknown: "allow" | "refuse",
   shown?: Lineage,
 ): Permit | undefined {
   const found = coverage(heir, own);
-  if (found !== "lacks") return new Permit(found === "waived");
-  return shown !== undefined && coverage(shown, own) === "holds" ? new Permit(true) : undefined;
+  if (found === "holds" || found === "waived") return new Permit([own, heir], found === "waived");
+  if (found === "unknown" && ifUnknown === "allow") return new Permit([own, heir], false);
+  const isShown = shown !== undefined && coverage(shown, own) === "holds";
+  return isShown ? new Permit([shown], true) : undefined;
 }
 
-/** For a member that has never stored anything, or whose store or WAL cannot be read. */
+/** Covers no write: for a member that has never stored anything, or files that cannot be read. */
 export function permitWithoutData(): Permit {
-  return new Permit(false);
+  return new Permit([EMPTY_LINEAGE], false);
+}
+
+/** For data whose lineage stays on record, and must pass the gate before the member is replaced. */
+export function permitOnRecord(recorded: Lineage | undefined): Permit {
+  return new Permit([recorded], false);
 }
 
 /**
@@ -64,10 +84,10 @@ export function permitToBegin(
 /** As `permitToBegin`, where the operator was shown all that is in sight. */
 export function permitByConsent(own: Lineage | undefined, shown: readonly Lineage[]): Permit {
   const waived = own === undefined ? [] : spansToWaive(own, shown);
-  return new Permit(waived.length > 0, waived);
+  return new Permit([own], waived.length > 0, waived);
 }
 
 /** For the restore of a snapshot file, from which no host and no other backup is in sight. */
 export function permitToBeginAlone(): Permit {
-  return new Permit(false);
+  return new Permit([], false);
 }

@@ -14,6 +14,7 @@ export { forkSides } from "./fork-sides.ts";
 export {
   type Permit,
   permitByConsent,
+  permitOnRecord,
   permitToBegin,
   permitToBeginAlone,
   permitToGiveUp,

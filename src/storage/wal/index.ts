@@ -1,7 +1,14 @@
 export { WalCorrupt } from "./errors.ts";
 export { brokenPath, type CreateWalOptions, createWal, resumeWal } from "./open.ts";
 export { type ArchiveHead, ArchiveReader, ArchiveWriter } from "./archive.ts";
-export { type LogPoint, readSnapshots, readWal, WalReader } from "./reader.ts";
+export {
+  type LogPoint,
+  readFirstPoint,
+  readOwner,
+  readSnapshots,
+  readWal,
+  WalReader,
+} from "./reader.ts";
 export { type GrowingLog, RangeReader } from "./range-reader.ts";
 export type { WalMetadata, WalSnapshot } from "./record.ts";
 export { listSegments, SEGMENT_BYTES, walExists } from "./segment.ts";

@@ -240,9 +240,7 @@ export class WalReader {
   }
 
   #takeMetadata(segment: SegmentReader): void {
-    const { dataLo, dataHi } = segment.frame;
-    const metadata = readMetadata(segment.window, dataLo, dataHi);
-    if (metadata === undefined) throw segment.fault("undecodable metadata", "member and cluster");
+    const metadata = metadataAt(segment);
     const known = this.metadata ?? metadata;
     if (known.nodeId !== metadata.nodeId || known.clusterId !== metadata.clusterId) {
       throw segment.fault(describe(metadata), describe(known));
@@ -323,11 +321,49 @@ export async function readWal(
 
 /** Reads the whole WAL and returns its last 64 snapshot records, oldest first. */
 export async function readSnapshots(disk: Disk, directory: string): Promise<WalSnapshot[]> {
+  return (await scan(disk, directory)).snapshots;
+}
+
+/** Reads the whole WAL and returns the earliest position from which it has every entry. */
+export async function readFirstPoint(disk: Disk, directory: string): Promise<LogPoint> {
+  const { terms, lastIndex, lastTerm } = await scan(disk, directory);
+  const index = terms.baseIndex;
+  if (index >= lastIndex) return { index: lastIndex, term: lastTerm };
+  return { index, term: terms.term(index) ?? 0 };
+}
+
+/** The member that wrote the WAL, from the head of its first segment. Throws WalCorrupt. */
+export async function readOwner(disk: Disk, directory: string): Promise<WalMetadata | undefined> {
+  const [first, next] = await listSegments(disk, directory);
+  if (first === undefined) return undefined;
+  const file = await disk.open(first.path, "read");
+  const segment = new SegmentReader(file, { isLast: next === undefined, crc: undefined });
+  try {
+    await segment.open();
+    while (!segment.isAtEnd) {
+      for (let type = segment.next(); type !== 0; type = segment.next())
+        if (type === RecordType.METADATA) return metadataAt(segment);
+      if (!segment.isAtEnd) await segment.fill();
+    }
+    return undefined;
+  } finally {
+    await segment.close();
+  }
+}
+
+async function scan(disk: Disk, directory: string): Promise<WalReader> {
   const segments = await listSegments(disk, directory);
   const end = { index: Number.MAX_SAFE_INTEGER - 1, term: 0 };
   const reader = new WalReader({ disk, directory }, segments, end, 0);
   await reader.drain();
-  return reader.snapshots;
+  return reader;
+}
+
+function metadataAt(segment: SegmentReader): WalMetadata {
+  const { dataLo, dataHi } = segment.frame;
+  const metadata = readMetadata(segment.window, dataLo, dataHi);
+  if (metadata === undefined) throw segment.fault("undecodable metadata", "member and cluster");
+  return metadata;
 }
 
 function describe(metadata: WalMetadata): string {

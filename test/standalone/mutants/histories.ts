@@ -12,7 +12,7 @@ export const HISTORIES: readonly Mutant[] = [
     patches: [
       {
         file: GATE,
-        search: 'if (found !== "lacks") return',
+        search: 'if (found === "holds" || found === "waived") return',
         replace: "if (heir?.spans.length !== 0) return",
       },
     ],
@@ -97,7 +97,7 @@ export const HISTORIES: readonly Mutant[] = [
   {
     name: "history-waived-data-pruned",
     story: "Data that an operator gave up is deleted like the leftovers of a repair.",
-    patches: [{ file: GATE, search: "new Permit(true)", replace: "new Permit(false)" }],
+    patches: [{ file: GATE, search: "[shown], true)", replace: "[shown], false)" }],
     trial: { kind: "histories", scope: "no-agents" },
   },
 ];

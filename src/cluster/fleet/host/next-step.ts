@@ -135,7 +135,7 @@ function leaveFor(heir: HostReport | undefined, self: HostReport, reason: LeaveR
   const own = stakeOf(self);
   // Members without an agent send no report, and tell of a removal only if they have the writes.
   const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
-  const permit = permitToGiveUp(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage);
+  const permit = permitToGiveUp(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage, "allow");
   if (permit !== undefined) return { kind: "leave", reason, permit };
   // The report of a cluster that has only just removed this member may be older than its last
   // write. So may a follower's, since a leader commits writes beyond its own removal.

@@ -23,7 +23,7 @@ import {
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
-import { type Permit, permitWithoutData } from "#lineage";
+import { type Lineage, type Permit, permitWithoutData } from "#lineage";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
 import { CLUSTER_REF, isSameCluster } from "../record.ts";
 import type { StoredMember } from "../report.ts";
@@ -119,9 +119,10 @@ export class HostStorage {
     incarnation: string | undefined,
     wallMs: number,
     permit: Permit,
+    data: Lineage | undefined,
   ): Promise<string> {
     const label = asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
-    return moveMemberAside(this.#place, { kind: "move", label }, permit);
+    return moveMemberAside(this.#place, { kind: "move", label }, permit, data);
   }
 
   /** The WAL's directory, if it holds a WAL. */
@@ -143,7 +144,7 @@ export class HostStorage {
     }
     const directory = await this.findWal();
     if (directory !== undefined)
-      await setLogAside(this.#disk, this.#place.paths, permitWithoutData());
+      await setLogAside(this.#disk, this.#place.paths, permitWithoutData(), undefined);
     return directory;
   }
 

@@ -17,7 +17,7 @@ import {
   writeBootEpoch,
 } from "#datadir";
 import type { Clock, Disk } from "#io";
-import { permitWithoutData } from "#lineage";
+import { permitOnRecord } from "#lineage";
 import { createWal } from "#wal";
 import type { Opening } from "./options.ts";
 
@@ -36,8 +36,9 @@ export async function abandonLog(options: Opening, known: KnownPeers, cause: Err
     why: "without its WAL, this member's votes and acknowledgements are unknown",
     done: "moving store and WAL aside, and asking the leader to replace this member",
   });
-  if (hasStore) await setStoreAside(disk, paths, permitWithoutData());
-  await setLogAside(disk, paths, permitWithoutData());
+  const permit = permitOnRecord(heldWrites);
+  if (hasStore) await setStoreAside(disk, paths, permit, found?.committed);
+  await setLogAside(disk, paths, permit, found?.committed);
   const metadata = { nodeId: known.id, clusterId: known.clusterId };
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();
 }

@@ -3,6 +3,7 @@ import { parentOf } from "#base";
 import {
   EMPTY_DATA_DIRECTORY,
   nextBootEpoch,
+  readWalWrites,
   readWatermarks,
   type StoredBootEpoch,
   withLoss,
@@ -10,14 +11,15 @@ import {
   writeRejoin,
 } from "#datadir";
 import { permitWithoutData } from "#lineage";
+import { walExists } from "#wal";
 import { rejoinNote } from "../core/cluster/discovery.ts";
 import type { JoinMode } from "../core/cluster/start-mode.ts";
 import type { BootState } from "../core/repair/rollback-recovery.ts";
-import type { Opening } from "./options.ts";
+import type { Opening, Recovery } from "./options.ts";
 
 /** The new epoch is durable before any peer is told of it. */
 export async function beginBootEpoch(
-  opening: Opening,
+  opening: Recovery,
   join: JoinMode | undefined,
 ): Promise<BootState> {
   const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
@@ -35,7 +37,13 @@ export async function beginBootEpoch(
   let { rejoin } = opening;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
-    await writeRejoin(disk, paths.root, rejoin, permitWithoutData());
+    await writeRejoin(
+      disk,
+      paths.root,
+      rejoin,
+      permitWithoutData(),
+      opening.local.machine.lineage.current,
+    );
   }
   await writeBootEpoch(disk, paths.bootEpoch, stored);
   const watermarks = await readWatermarks(disk, paths.watermarks);
@@ -45,10 +53,14 @@ export async function beginBootEpoch(
     });
   }
   const witness = await openWitness(opening);
-  // A flag that was left in place gives up nothing that the member has not reported since.
-  const isLeftOver = next.base > 0 && next.base === next.epoch - 1 && next.lost === undefined;
-  const acceptsLoss = acceptsRollback && !isLeftOver;
-  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss };
+  // Every start writes the epoch before the WAL, so this WAL has outlived its data directory.
+  const isWalOrphaned =
+    next.epoch === 1 &&
+    opening.local.backend.applied.index === 0 &&
+    (await walExists(disk, paths.wal));
+  const walWrites = isWalOrphaned ? await readWalWrites(disk, paths.wal) : undefined;
+  const acceptsLoss = acceptsRollback;
+  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss, walWrites };
 }
 
 /** Opens this member's rollback-detection file in a directory that other members may share. */

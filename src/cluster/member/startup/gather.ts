@@ -10,6 +10,7 @@ import {
   openDataDirectory,
   readHoldings,
   readPeers,
+  readWalWrites,
   recordFormat,
   resumeRejoin,
   SnapshotInbox,
@@ -24,8 +25,10 @@ import { bestReport } from "../core/cluster/discovery.ts";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { knownLoss } from "./abandon-log.ts";
+import { unusedConsent } from "./consent.ts";
 import type { EmptySurvey } from "./empty-start.ts";
 import { isElectionSettled } from "./force-check.ts";
+import { ForeignWal, type ForeignWalFacts } from "./foreign-wal.ts";
 import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
@@ -62,7 +65,8 @@ export async function openDirectory(
   const eventLog = keptEvents ?? (await EventLog.open({ ...options, path: paths.eventLog }));
   const { logSegmentBytes: segmentBytes } = options.settings;
   const walOptions = segmentBytes === undefined ? { clock } : { clock, segmentBytes };
-  return { ...options, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
+  const consent = await unusedConsent(options, paths);
+  return { ...options, ...consent, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
 }
 
 async function isForceDue(
@@ -85,7 +89,7 @@ async function isForceDue(
 export async function gather(
   opening: Opening,
   isWalNew: boolean,
-): Promise<Gathered | LostWalFacts> {
+): Promise<Gathered | LostWalFacts | ForeignWalFacts> {
   const { disk, paths, name, discovery, surveyEmpty, clock } = opening;
   const recordedLoss = await knownLoss(disk, paths);
   let recovery: Recovery | undefined;
@@ -106,6 +110,7 @@ export async function gather(
     return { kind: "readable", ...found, ...survey, ...self, known, reports, recovery, log };
   } catch (cause) {
     await recovery?.local.close(true);
+    if (cause instanceof ForeignWal) return gatherForeignWal(opening, cause);
     // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
     const isLeftover = cause instanceof StoreBehindLog && recordedLoss !== undefined;
     if (!(isLeftover || cause instanceof WalCorrupt || cause instanceof LogLost)) throw cause;
@@ -122,6 +127,21 @@ export async function gather(
         : [];
     return { kind: "wal-lost", cause, known, mayReplace, mayReturn, reports };
   }
+}
+
+async function gatherForeignWal(opening: Opening, cause: ForeignWal): Promise<ForeignWalFacts> {
+  const { disk, paths, discovery, clock } = opening;
+  const { mismatch } = cause;
+  const hasLeader = (all: readonly PeerReport[]): boolean => all.some(({ isLeader }) => isLeader);
+  return {
+    kind: "wal-foreign",
+    cause,
+    ...mismatch,
+    walWrites: await readWalWrites(disk, paths.wal),
+    peerUrls: discovery?.peerUrls ?? [],
+    wallMs: clock.wallMs(),
+    reports: await surveyUntil(opening, mismatch.known.members, hasLeader),
+  };
 }
 
 async function withStore(opening: Opening): Promise<Recovery> {

@@ -56,7 +56,7 @@ export function planJoinIncarnation(
   }
   const mode = isVoteNeeded ? ({ ...join, recovery: "accept-loss" } as const) : join;
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";
-  const permit = permitToGiveUp(lineage, progressOf(report).lineage, lineage);
+  const permit = permitToGiveUp(lineage, progressOf(report).lineage, "allow", lineage);
   assert(permit !== undefined, "an operator may give up the writes that a stopped member has");
   return { note: rejoinNote(mode, asideLabel(wallMs, reason)), permit };
 }

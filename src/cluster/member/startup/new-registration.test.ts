@@ -34,9 +34,17 @@ for (const [name, change] of Object.entries<Partial<PeerReport>>({
   "another incarnation": { incarnation: "bb" },
   "nobody was added": { members: [] },
   "the list is outdated": { members: [{ ...ADDED, id: SELF.id }] },
-  "the new member has run": { members: [{ ...ADDED, clientUrls: ["http://h3:2379"] }] },
+  "the new member has run under etcd": {
+    isHoldfast: false,
+    members: [{ ...ADDED, clientUrls: ["http://h3:2379"] }],
+  },
 })) {
   test(`planNewRegistration: ${name} → the data stays`, () => {
     assert.equal(noteAfter(change), undefined);
   });
 }
+
+test("planNewRegistration: the host ran once without its volume → that member is replaced", () => {
+  const note = noteAfter({ members: [{ ...ADDED, clientUrls: ["http://h3:2379"] }] });
+  assert.deepEqual([note?.id, note?.recovery], [4n, "replace"]);
+});

@@ -1,7 +1,8 @@
 /**
  * Start scripts for etcd take a member for empty unless `member/snap/db` is a file, and then remove
  * it and add it again. Under Holdfast they do so at every start, so a member that finds itself
- * removed takes the new registration at its peer URL.
+ * removed takes the new registration at its peer URL. So does one whose host ran once without its
+ * volume, and was given a new ID then.
  */
 import { asideLabel, formatId, type Rejoin, writeRejoin } from "#datadir";
 import { type Lineage, type Permit, permitToGiveUp } from "#lineage";
@@ -24,7 +25,7 @@ interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
   readonly lineage: Lineage | undefined;
 }
 
-/** Undefined if its cluster awaits no new member at its URL, or lacks one of its writes. Pure. */
+/** Undefined if its cluster lists no new member at its URL, or lacks one of its writes. Pure. */
 export function planNewRegistration(
   self: Removed,
   reports: readonly PeerReport[],
@@ -35,8 +36,11 @@ export function planNewRegistration(
   const report = bestReport(reports.filter(isOwn));
   const row = report && rowAt(report, self.peerUrls);
   if (report === undefined || row === undefined) return undefined;
-  if (row.id === self.id || hasServed(row)) return undefined;
-  const permit = permitToGiveUp(self.lineage, progressOf(report).lineage);
+  if (row.id === self.id) return undefined;
+  // Only Holdfast can replace a member that has served.
+  if (hasServed(row) && !report.isHoldfast) return undefined;
+  // etcd has no lineage. The cluster's own change of its members is the evidence then.
+  const permit = permitToGiveUp(self.lineage, progressOf(report).lineage, "allow");
   const note = rejoinNote(joinAs(report, row), asideLabel(wallMs, "added-again"));
   return permit && { note, permit };
 }
@@ -54,7 +58,13 @@ export async function takeNewRegistration(
   const self = { id, clusterId, incarnation, lineage, peerUrls: discovery.peerUrls };
   const plan = planNewRegistration(self, reports, clock.wallMs());
   if (plan === undefined) return false;
-  await writeRejoin(disk, dataDirectory, plan.note, plan.permit);
+  await writeRejoin(
+    disk,
+    dataDirectory,
+    plan.note,
+    plan.permit,
+    member.fleet.writes.all().committed,
+  );
   logger.warn(
     "this member was removed and added again; moving its data aside to copy the cluster's. If a " +
       "start script did that because member/snap/db is not a file, make it test with -e, not -f",

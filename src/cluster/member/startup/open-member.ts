@@ -11,7 +11,9 @@ import type { EventLog } from "#integrity";
 import type { RaftMember } from "../raft-member.ts";
 import { abandonLog } from "./abandon-log.ts";
 import { type Assembled, create, resume } from "./assemble.ts";
+import { markConsentUsed } from "./consent.ts";
 import { warnOfSilentPeers } from "./force-check.ts";
+import type { ForeignWalFacts } from "./foreign-wal.ts";
 import { gather, type Gathered, openDirectory } from "./gather.ts";
 import type { Opening, OpenMemberOptions } from "./options.ts";
 import { decideStart, type LostWalFacts, type StartDecision } from "./start-decision.ts";
@@ -45,7 +47,10 @@ export async function openMember(
   const facts = await gather(opening, isWalNew);
   let outcome: Assembled | Repeat | undefined;
   try {
-    outcome = await act(opening, facts, decideStart(facts));
+    const decision = decideStart(facts);
+    if (["resume", "rejoin", "empty"].includes(decision.kind))
+      await markConsentUsed(options, opening.paths);
+    outcome = await act(opening, facts, decision);
   } finally {
     if (outcome?.kind !== "assembled") {
       if (facts.kind === "readable") await facts.recovery.local.close(true);
@@ -59,7 +64,7 @@ export async function openMember(
 
 async function act(
   opening: Opening,
-  facts: Gathered | LostWalFacts,
+  facts: Gathered | LostWalFacts | ForeignWalFacts,
   decision: StartDecision,
 ): Promise<Assembled | Repeat> {
   const { disk, paths, logger, eventLog } = opening;
@@ -68,11 +73,21 @@ async function act(
     await abandonLog(opening, decision.known, decision.cause);
     return { kind: "wal-replaced", eventLog };
   }
+  if (decision.kind === "replace-both") {
+    assert(facts.kind === "wal-foreign", "only a foreign WAL is replaced with its store");
+    await writeRejoin(disk, paths.root, decision.note, decision.permit, facts.lineage);
+    logger.warn(
+      "the WAL and the store are of different members, as after a start without one volume; the " +
+        "leader has the writes of both, so moving them aside and rejoining",
+      { "wal-dir": paths.wal },
+    );
+    return { kind: "rejoin-recorded" };
+  }
   assert(facts.kind === "readable", "a member must not go on with a lost WAL");
   if (facts.isForced) warnOfSilentPeers(logger, facts, facts.reports);
   switch (decision.kind) {
     case "change-incarnation":
-      await writeRejoin(disk, paths.root, decision.note, decision.permit);
+      await writeRejoin(disk, paths.root, decision.note, decision.permit, facts.lineage);
       logger.warn("moving this member's data aside to join another incarnation", {
         "old-incarnation": facts.own,
         incarnation: facts.wanted,

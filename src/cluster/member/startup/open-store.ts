@@ -15,6 +15,7 @@ import {
   type WalSnapshot,
 } from "#wal";
 import type { LocalStore } from "../core/store/local-store.ts";
+import { refuseForeignWal } from "./foreign-wal.ts";
 import { checkStoreReachesWal, StoreBehindLog } from "./log-recovery.ts";
 import type { MemberOwner } from "../core/inputs.ts";
 import type { Loss, OpenedStore, Opening } from "./options.ts";
@@ -35,7 +36,7 @@ export async function openStore(options: OpenStoreOptions): Promise<OpenedStore>
     const isWhole = await isWalComplete(disk, paths);
     // If neither the WAL nor a peer can rebuild the store, fail and leave it to an operator.
     if (!isWhole && !(await hasOthers(options, base))) throw cause;
-    const place = await setStoreAside(disk, paths, permitWithoutData());
+    const place = await setStoreAside(disk, paths, permitWithoutData(), undefined);
     eventLog.note({
       kind: "damage",
       found: cause.message,
@@ -52,6 +53,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
   try {
     const { disk, paths } = options;
     const hasLog = await walExists(disk, paths.wal);
+    if (hasLog) await refuseForeignWal(options, backend);
     if (hasLog) await checkStoreReachesWal(disk, paths.wal, backend.applied.index);
     const isForced = options.forceNewCluster || options.acceptsRollback;
     if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);

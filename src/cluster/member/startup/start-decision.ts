@@ -9,6 +9,7 @@ import { quorumSize } from "#quorum";
 import { areQuorum, holdsData } from "../core/cluster/discovery.ts";
 import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
+import { type ForeignWalFacts, planRejoin } from "./foreign-wal.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
 
 /** The WAL is corrupt, or lacks entries that the store has applied. */
@@ -64,6 +65,8 @@ export type StartDecision =
   | { readonly kind: "replace-wal"; readonly cause: Error; readonly known: KnownPeers }
   /** Records that the data is to be moved aside for that of another incarnation. */
   | { readonly kind: "change-incarnation"; readonly note: Rejoin; readonly permit: Permit }
+  /** Records that a store and another member's WAL are both to be moved aside. */
+  | { readonly kind: "replace-both"; readonly note: Rejoin; readonly permit: Permit }
   /** Goes on with its data. With `force`, it first removes all other members. */
   | { readonly kind: "resume"; readonly force: Permit | undefined }
   /** Joins without data, under the ID that rejoin.json records. */
@@ -71,7 +74,11 @@ export type StartDecision =
   /** Bootstraps, joins or exits, as `how` says. */
   | { readonly kind: "empty"; readonly force: Permit | undefined; readonly how: EmptyStart };
 
-export function decideStart(facts: LostWalFacts | ReadableFacts): StartDecision {
+export function decideStart(facts: LostWalFacts | ForeignWalFacts | ReadableFacts): StartDecision {
+  if (facts.kind === "wal-foreign") {
+    const plan = planRejoin(facts);
+    return plan ? { kind: "replace-both", ...plan } : { kind: "exit", error: facts.cause };
+  }
   if (facts.kind === "wal-lost") return decideLostWal(facts);
   const { reports, rejoin, own, lineage } = facts;
   const cluster = { clusterId: facts.known?.clusterId, incarnation: own };

@@ -123,7 +123,8 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
 export function replacement(host: Holder, leader: Holder, isAccepted: boolean): Move[] {
   const own = lineageOn(host);
   if (own === undefined && !isAccepted) return [];
-  if (permitToGiveUp(own, lineageOn(leader), isAccepted ? own : undefined) === undefined) return [];
+  if (permitToGiveUp(own, lineageOn(leader), "allow", isAccepted ? own : undefined) === undefined)
+    return [];
   const text = `${leader.name} replaces ${host.name}${isAccepted ? ", which has --accept-rollback" : ""}`;
   const breach = isAccepted ? undefined : checkLeaving(host, [leader], "diverged");
   return [{ text, hosts: [emptied(host)], breach }];

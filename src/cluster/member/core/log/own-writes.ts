@@ -20,9 +20,11 @@ export interface OwnWritesOptions {
 export class OwnWrites {
   readonly #options: OwnWritesOptions;
   #countsWholeLog = false;
+  #held: Lineage | undefined;
 
   constructor(options: OwnWritesOptions) {
     this.#options = options;
+    this.#held = options.heldWrites;
   }
 
   get applied(): Lineage {
@@ -44,9 +46,14 @@ export class OwnWrites {
     this.#countsWholeLog = true;
   }
 
+  /** From now on these count, in place of a store that was lost. */
+  hold(writes: Lineage): void {
+    this.#held = writes;
+  }
+
   #read(bytesMax: number): KnownHoldings {
-    const { state, log, heldWrites } = this.#options;
-    if (heldWrites !== undefined) return { committed: heldWrites, logged: heldWrites };
+    const { state, log } = this.#options;
+    if (this.#held !== undefined) return { committed: this.#held, logged: this.#held };
     const { appliedIndex, lineage } = state.current.machine;
     const last = log.lastIndex();
     const found = appliedIndex < last ? log.slice(appliedIndex + 1, last + 1, bytesMax) : [];

@@ -199,10 +199,14 @@ export class IncarnationMonitor {
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
     const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
     this.#isLeaving = true;
-    await writeRejoin(disk, dataDirectory, note, permitWithoutData()).catch((error: unknown) => {
-      this.#isLeaving = false;
-      throw error;
-    });
+    // A request that changed nothing, such as the delete of a missing key, counts in a lineage.
+    const data = state.current.machine.holdsData ? this.#options.writes.applied : undefined;
+    await writeRejoin(disk, dataDirectory, note, permitWithoutData(), data).catch(
+      (error: unknown) => {
+        this.#isLeaving = false;
+        throw error;
+      },
+    );
     if (this.#isDone) return;
     this.#isDone = true;
     logger.warn("this member has no data and found its cluster running; rejoining it", {

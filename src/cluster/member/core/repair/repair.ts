@@ -64,6 +64,8 @@ export class Repair {
         filter.sends(message);
         options.network.send(message);
       },
+      nowMs: () => options.clock.monotonicMs(),
+      electionTimeoutMs: options.settings.electionTimeoutMs,
       onFork: (peer, { lineage, hasLeader }) => {
         forks.met(peer, lineage);
         if (hasLeader && options.raft.leader === NONE) rollback.leaderLacksWrites(lineage);
@@ -126,7 +128,8 @@ export class Repair {
     const heir = parseHistory(message.history)?.lineage;
     // Entries beyond the snapshot stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
-    const permit = permitToGiveUp(own, heir);
+    // etcd and earlier releases send no lineage. By Raft's rules, their snapshot has these writes.
+    const permit = permitToGiveUp(own, heir, "allow");
     // An install deletes the old store, so even waived writes take the way that keeps them.
     if (heir === undefined || permit?.losesWrites === false) return permit;
     this.#rollback.leaderLacksWrites(heir);

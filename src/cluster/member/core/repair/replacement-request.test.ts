@@ -19,7 +19,7 @@ async function outcomeWith(...histories: (string | undefined)[]): Promise<string
     },
     histories.map((_, at) => BigInt(at)),
     { id: 9n, peerUrls: [], isLearner: false },
-    (heir) => permitToGiveUp(lineageOf("a:5"), heir),
+    (heir) => permitToGiveUp(lineageOf("a:5"), heir, "allow"),
   );
   return outcome.blockage ?? outcome.kind;
 }

@@ -18,7 +18,7 @@ import {
 } from "#datadir";
 import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
 import type { Clock, Logger } from "#io";
-import { countLacking, type Lineage, permitToGiveUp } from "#lineage";
+import { countLacking, coverage, type Lineage, type Permit, permitToGiveUp } from "#lineage";
 import type { PeerMember, PeerNetwork } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import { writesText } from "#runbook";
@@ -55,6 +55,8 @@ export interface BootState {
   readonly rejoin: Rejoin | undefined;
   /** An operator has agreed to give up the writes that the member has at this start. */
   readonly acceptsLoss?: boolean;
+  /** The writes in the WAL, if that was found without its data directory. */
+  readonly walWrites?: Lineage | undefined;
   /** The witness file on another volume, and the watermarks that it held. */
   readonly witness:
     | { readonly path: string; readonly watermarks: readonly Watermark[] }
@@ -74,7 +76,7 @@ export interface RollbackRecoveryOptions
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
   readonly filter: Pick<IncarnationFilter, "sends">;
   readonly state: CurrentState<"alarmSet" | "machine">;
-  readonly writes: Pick<OwnWrites, "all" | "countWholeLog">;
+  readonly writes: Pick<OwnWrites, "all" | "countWholeLog" | "hold">;
   readonly network: Pick<PeerNetwork, "history" | "mayRespond" | "releaseOf" | "replace" | "send">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
@@ -85,7 +87,7 @@ export class RollbackRecovery {
   readonly detector: RollbackDetector;
   readonly #options: RollbackRecoveryOptions;
   /** The boot epoch file's content as written at this startup, without any loss found later. */
-  readonly #bootEpoch: StoredBootEpoch;
+  #bootEpoch: StoredBootEpoch;
   readonly #watermarks: PeerWatermarkFile;
   readonly witness: WitnessFile | undefined;
   readonly #rejoin: RejoinCompletion;
@@ -238,7 +240,7 @@ export class RollbackRecovery {
     const evidence =
       `log diverges: it holds ${writesText(countLacking(theirs, own))} that the others lack, and ` +
       `they held ${writesText(countLacking(own, theirs))} that it lacks`;
-    const mayGo = permitToGiveUp(own, theirs, this.#shown) !== undefined;
+    const mayGo = this.#permit(own, theirs) !== undefined;
     this.detector.prove({ reason: mayGo ? "overruled" : "diverged", evidence });
   }
 
@@ -250,7 +252,12 @@ export class RollbackRecovery {
   }
 
   #lossFound(loss: Loss): void {
-    const { boot, eventLog } = this.#options;
+    const { boot, eventLog, writes } = this.#options;
+    const heldWrites = boot.walWrites;
+    if (heldWrites !== undefined && coverage(writes.all().committed, heldWrites) !== "holds") {
+      writes.hold(heldWrites);
+      this.#bootEpoch = { ...this.#bootEpoch, heldWrites };
+    }
     if (boot.stored.lost === undefined) {
       const outcome =
         loss.reason === "diverged"
@@ -348,9 +355,12 @@ export class RollbackRecovery {
     const isLearner = row?.isLearner === true && wasVoter !== true;
     const lost = { id, peerUrls: row?.peerUrls ?? [], isLearner, staysLearner: isLearner };
     const own = this.#options.writes.all().committed;
-    return requestReplacement(network, this.#peers(), lost, (heir) =>
-      permitToGiveUp(own, heir, this.#shown),
-    );
+    return requestReplacement(network, this.#peers(), lost, (heir) => this.#permit(own, heir));
+  }
+
+  /** Without lineages, a member that is proven to have lost data yields to a working quorum. */
+  #permit(own: Lineage, heir: Lineage | undefined): Permit | undefined {
+    return permitToGiveUp(own, heir, "allow", this.#shown);
   }
 
   /** The logs differ only in the cluster's own entries, or an operator has chosen the leader's. */
@@ -401,7 +411,7 @@ export class RollbackRecovery {
     if (added === undefined) throw new Error("the response lists no member");
     const label = asideLabel(clock.wallMs(), reason === "empty" ? "empty" : "time-travel");
     const note = { stage: "moving", label, clusterId, oldId, id: added.id, members } as const;
-    await writeRejoin(disk, boot.paths.root, note, permit);
+    await writeRejoin(disk, boot.paths.root, note, permit, this.#options.writes.all().committed);
     logger.warn("moving the data aside and rejoining under a new member id", {
       "old-member-id": formatId(oldId),
       "member-id": formatId(added.id),

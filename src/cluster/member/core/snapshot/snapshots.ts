@@ -400,8 +400,9 @@ export class Snapshots {
     const old = state.current;
     const permit = this.#permit;
     assert(permit !== undefined, "a snapshot is installed only after it has passed the gate");
+    const data = old.machine.lineage.current;
     await old.retire();
-    await installStore({ disk, paths }, { ...how, permit });
+    await installStore({ disk, paths }, { ...how, permit, data });
     const backend = await openBackend(paths.store, { isChecked: true });
     const local = await openStore(backend);
     state.replace(local, confStateOf(local), how.keepsReplaced);

@@ -1,0 +1,101 @@
+/** Keeps a WAL from being replayed on a store that it does not belong to. */
+import type { Backend } from "#backend";
+import {
+  asideLabel,
+  DataDirectoryError,
+  type DataPlace,
+  formatId,
+  type KnownPeers,
+  readPeers,
+  type Rejoin,
+} from "#datadir";
+import { type Lineage, LineageRecorder, type Permit, permitToGiveUp } from "#lineage";
+import type { PeerReport } from "#peer-api";
+import { readOwner, readWal, WalCorrupt, type WalMetadata } from "#wal";
+import { joinAs, progressOf, rejoinNote, rowAt } from "../core/cluster/discovery.ts";
+
+interface Mismatch {
+  readonly known: KnownPeers;
+  readonly owner: WalMetadata;
+  /** The writes in the store. */
+  readonly lineage: Lineage;
+}
+
+/** Another member wrote the WAL. */
+export class ForeignWal extends DataDirectoryError {
+  readonly mismatch: Mismatch;
+
+  constructor(message: string, mismatch: Mismatch) {
+    super(message);
+    this.mismatch = mismatch;
+  }
+}
+
+export interface ForeignWalFacts extends Mismatch {
+  readonly kind: "wal-foreign";
+  readonly cause: Error;
+  readonly walWrites: Lineage | undefined;
+  readonly peerUrls: readonly string[];
+  readonly wallMs: number;
+  readonly reports: readonly PeerReport[];
+}
+
+/** Rejects with ForeignWal, DataDirectoryError or WalCorrupt. Changes nothing. */
+export async function refuseForeignWal(place: DataPlace, store: Backend): Promise<void> {
+  const { disk, paths } = place;
+  const known = await readPeers(disk, paths);
+  const lineage = LineageRecorder.open(store).current;
+  if (known === undefined) {
+    // A restore with the same flags gives the same IDs, and a log position that the old WAL has.
+    const mark = lineage.spans.at(-1);
+    const isRestored = mark?.writes === 0 && mark.index === store.applied.index;
+    if (!isRestored || (await disk.exists(paths.bootEpoch)) || (await endsAt(place, store))) return;
+    throw new DataDirectoryError(
+      `the WAL in ${paths.wal} does not belong to the store in ${paths.store}, which was restored ` +
+        "and has not run since; move both directories aside, and restore again with this " +
+        "member's --data-dir and --wal-dir",
+    );
+  }
+  const owner = await readOwner(disk, paths.wal);
+  if (owner === undefined || (owner.nodeId === known.id && owner.clusterId === known.clusterId))
+    return;
+  throw new ForeignWal(
+    `the WAL in ${paths.wal} belongs to member ${formatId(owner.nodeId)} of cluster ` +
+      `${formatId(owner.clusterId)}, but the store in ${paths.store} to member ${formatId(known.id)} ` +
+      `of cluster ${formatId(known.clusterId)}; correct --wal-dir, --data-dir or their mounts, or, ` +
+      "if this store's WAL is lost, move that WAL aside and start the other members first",
+    { known, owner, lineage },
+  );
+}
+
+async function endsAt({ disk, paths }: DataPlace, { applied }: Backend): Promise<boolean> {
+  try {
+    const reader = await readWal(disk, paths.wal, applied);
+    await reader.drain();
+    return reader.lastIndex === applied.index;
+  } catch (error) {
+    if (error instanceof WalCorrupt) return false;
+    throw error;
+  }
+}
+
+/**
+ * A host that ran once without one of its two volumes has the files of two of its members. It
+ * rejoins if its leader is known to have the writes of both. Pure.
+ */
+export function planRejoin(facts: ForeignWalFacts): { note: Rejoin; permit: Permit } | undefined {
+  const { known, owner, lineage, walWrites, peerUrls, wallMs, reports } = facts;
+  const leader = reports.find((one) => one.isLeader && one.clusterId === known.clusterId);
+  const row = leader && rowAt(leader, peerUrls);
+  if (leader === undefined || row === undefined || owner.clusterId !== known.clusterId)
+    return undefined;
+  const isOfPeer = leader.members.some(
+    (other) => other !== row && (other.id === owner.nodeId || other.id === known.id),
+  );
+  const theirs = progressOf(leader).lineage;
+  const permit = permitToGiveUp(lineage, theirs, "refuse");
+  if (isOfPeer || permitToGiveUp(walWrites, theirs, "refuse")?.losesWrites !== false)
+    return undefined;
+  const note = rejoinNote(joinAs(leader, row), asideLabel(wallMs, "added-again"));
+  return permit && { note, permit };
+}

@@ -1,0 +1,17 @@
+/**
+ * The flags that give up writes, have taken effect, and have been given at every start since. Each
+ * is an operator's consent once. The file is outside `member`, which such a flag may move aside.
+ */
+import { type DataPlace, removeDurably } from "./journal.ts";
+import { readWhole, writeWhole } from "./whole-file.ts";
+
+export async function readUsedFlags({ disk, paths }: DataPlace): Promise<string[]> {
+  return (await readWhole(disk, paths.usedFlags))?.toString().trim().split("\n") ?? [];
+}
+
+export async function writeUsedFlags(place: DataPlace, flags: readonly string[]): Promise<void> {
+  const { disk, paths } = place;
+  if ((await readUsedFlags(place)).join() === flags.join()) return;
+  if (flags.length === 0) return removeDurably(disk, paths.usedFlags);
+  await writeWhole(disk, paths.usedFlags, Buffer.from(`${flags.join("\n")}\n`));
+}
