@@ -481,6 +481,17 @@ tests:
           - { labels: '{alertname="HoldfastBackupFailing", instance="h1"}', value: 1 }
       - { expr: *firing, eval_time: 12m, exp_samples: [] }
 
+  - name: a fork is reported at once
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_health_findings{job="a", instance="h1", code="history-fork"}', values: 0 0 1 0 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="HoldfastFork"}', value: 1 }
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+
   - name: a finding lasts, and a rolling change goes on
     interval: 1m
     input_series:

@@ -313,6 +313,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot back up, or shares its backup location with a clone"
           description: Run holdfast health, which shows the error.
+      - alert: HoldfastFork
+        expr: max by (job) (holdfast_health_findings{code=~"history-fork|incarnation-conflict|diverged|diverged-no-quorum|rolled-back-forked|fenced"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The hosts of {{ $labels.job }} hold two histories"
+          description: Run holdfast health to compare them, and holdfast disaster on the side to keep.
       - alert: HoldfastFinding
         expr: max by (job, code) (holdfast_health_findings{code!="settings-changing"}) > 0
         for: 15m
