@@ -14,7 +14,7 @@ import { succeeds } from "./host/decide.ts";
 import { areRelated, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./host/forks.ts";
 import { isTakenForCopy } from "./host/unconfirmed.ts";
 import { votersOf } from "./plan/view.ts";
-import { type ClusterRef, hasVoterZones, isSameCluster, voterZonesAfter } from "./record.ts";
+import { type ClusterRef, isSameCluster, voterZonesAfter } from "./record.ts";
 import { type HostReport, isLeader, type MemberReport, namesOf } from "./report.ts";
 
 export const CUT_LINK_WARNING =
@@ -24,9 +24,6 @@ export const CUT_LINK_WARNING =
 const TAKEOVER_WARNING =
   "When they reach the new cluster, they stop and join it. One with writes that it lacks keeps its data\n" +
   "until you run this command again.";
-
-export const BACKUP_HINT =
-  "If `holdfast utl backup list` shows a later time, restore that backup instead.";
 
 const APART_NOTE =
   "This data comes from another address, so it may be a copy. The new cluster stays apart from the\n" +
@@ -251,7 +248,6 @@ function quorumLossText(
     "If the lost hosts can be started with their disks, do that instead.",
     ...(isMajorityLost ? [CUT_LINK_WARNING] : []),
     ...(isTakenForCopy(self) ? [APART_NOTE] : isMajorityLost ? [TAKEOVER_WARNING] : []),
-    ...(hasVoterZones(own.record) && isMajorityLost ? [BACKUP_HINT] : []),
     ...loss,
   ];
 }

@@ -1,7 +1,6 @@
 export { Agent } from "./agent.ts";
 export { clientRoutes, fleetMetrics, serveCommand } from "./client-api.ts";
 export {
-  BACKUP_HINT,
   checkDisaster,
   CUT_LINK_WARNING,
   type DisasterCheck,

@@ -2,7 +2,7 @@
 import type { MemberRecord } from "#apply";
 import { shellLine, timeText } from "#base";
 import { formatId } from "#datadir";
-import { BACKUP_HINT, CUT_LINK_WARNING } from "#fleet";
+import { CUT_LINK_WARNING } from "#fleet";
 import { quorumSize } from "#quorum";
 import type { LeftOut } from "./left-out.ts";
 import type { Survivor } from "./survivor.ts";
@@ -140,7 +140,6 @@ function missingLines({
     lines.push(
       `This replica last heard the leader at ${timeText(chosen.currentAtMs)}, and has every write before that.`,
       ...CUT_LINK_WARNING.split("\n"),
-      BACKUP_HINT,
     );
   }
   if (missing.known > 0) {
