@@ -7,6 +7,7 @@ const LEVELS = ["error", "warning", "progress"] as const;
 export interface Incident {
   /** An error if the cause or any symptom is one. */
   readonly level: (typeof LEVELS)[number];
+  /** If several hosts have the same finding, its `member` lists them. */
   readonly cause: Finding;
   /** One line for each, with all the hosts that have it. Their advice is left out. */
   readonly symptoms: readonly string[];
@@ -14,9 +15,17 @@ export interface Incident {
 
 /** `findings` are those of one assessment. Errors come first, and work in progress last. */
 export function incidentsOf(findings: readonly Finding[]): Incident[] {
-  const incidents = findings.flatMap((cause, at): Incident[] => {
-    if (cause.causedBy !== undefined) return [];
-    const symptoms = findings.filter(({ causedBy }) => causedBy === at);
+  const causes = findings.filter(({ causedBy }) => causedBy === undefined);
+  const alike = Map.groupBy(causes, ({ state, member, problem, risk, action }) =>
+    JSON.stringify([state, member === undefined, problem, risk, action]),
+  );
+  const incidents = [...alike.values()].flatMap((same): Incident[] => {
+    const first = same[0] as Finding;
+    const names = same.flatMap(({ member }) => member ?? []).sort();
+    const cause = names.length < 2 ? first : { ...first, member: names.join(", ") };
+    const symptoms = findings.filter(({ causedBy = -1 }) =>
+      same.some((one) => one === findings[causedBy]),
+    );
     const isError = [cause, ...symptoms].some(({ severity }) => severity === "error");
     const level = isError ? "error" : cause.isProgress === true ? "progress" : "warning";
     // A partition names its links itself.
