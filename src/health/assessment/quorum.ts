@@ -51,6 +51,7 @@ export function quorumFindings(
     return [
       ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
       ...(failureTolerance === 0 && isReduced ? [diagnose("no-fault-tolerance", { name })] : []),
+      ...(place?.isFleet === true ? [] : unpromoted(hosts, voters.length)),
     ];
   }
   const namesOf = (some: readonly Host[]): string[] => some.map((host) => host.name);
@@ -74,4 +75,14 @@ export function quorumFindings(
       emptied: namesOf(absent.filter(({ absence }) => absence?.idle?.state === "empty")),
     }),
   ];
+}
+
+/** The learners whose votes would let the cluster survive one more failure. */
+function unpromoted(hosts: readonly Host[], voters: number): Finding[] {
+  const learners = hosts.filter(
+    ({ role, isVoter, report }) => role === "learner" && !isVoter && report?.faults.length === 0,
+  );
+  const toleranceOf = (count: number): number => count - quorumSize(count);
+  if (toleranceOf(voters + learners.length) === toleranceOf(voters)) return [];
+  return learners.map(({ name, id = "" }) => diagnose("learner-not-promoted", { name, id }));
 }

@@ -2,7 +2,7 @@
 import { ctlLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { related, TWO_HISTORIES, VOTER_EFFECTS } from "./relations.ts";
-import { error, type Facts, list, progress, warning, withCommands } from "./row.ts";
+import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } from "./row.ts";
 
 const SEE_MEMBERS = "see the findings about the voters that cannot be reached or have no leader";
 
@@ -19,6 +19,11 @@ export const CLUSTER_STATES = {
   "no-fault-tolerance": related({ kind: "redundancy" }, (_: Facts) =>
     warning("no further voter may fail", "the next failure stops all writes", SEE_MEMBERS),
   ),
+  "learner-not-promoted": ({ id }: Facts<{ id: string }>) => {
+    const command = ctlLine("member promote", [id]);
+    const action = `once it has caught up, run \`${command}\`; if it is not to vote, restart it with --replica`;
+    return withCommands(warning("it is still a learner", REDUNDANCY, action), command);
+  },
   /** `voterZone` is the one of a fleet's two voter zones that has enough hosts for all votes. */
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,
