@@ -1,5 +1,5 @@
 /** The hosts' own findings, and those that only a comparison of their reports reveals. */
-import { NEARLY_USED_SHARE, PRIORITY_DEFAULT, secondsText } from "#base";
+import { ctlLine, NEARLY_USED_SHARE, PRIORITY_DEFAULT, secondsText } from "#base";
 import {
   diagnose,
   type Finding,
@@ -115,14 +115,29 @@ export function hostFindings(
       ...(settled.includes(member) ? linkFindings(settled, member) : []),
       ...addressFindings(member),
       ...(member.report?.findings.filter(isOwn) ?? []),
-    ];
+    ].map((finding) => unambiguous(finding, member, hosts));
   });
   return [
     ...ofMembers,
     ...picture.standbys.flatMap((one, at) =>
-      standbyFindings(picture, one, situationOf(rows.length + at)),
+      standbyFindings(picture, one, situationOf(rows.length + at)).map((finding) =>
+        unambiguous(finding, one, hosts),
+      ),
     ),
   ];
+}
+
+/** A rebuilt machine can have the name of the one that is to be drained. */
+function unambiguous(
+  finding: Finding,
+  { name, peerUrls: [url] = [] }: Pick<PictureStandby, "name" | "peerUrls">,
+  hosts: readonly Host[],
+): Finding {
+  if (url === undefined || hosts.filter((host) => host.name === name).length < 2) return finding;
+  const byUrl = (text: string): string =>
+    text.replace(ctlLine("fleet drain", [name]), () => ctlLine("fleet drain", [url]));
+  const { action, commands } = finding;
+  return { ...finding, action: byUrl(action), ...(commands && { commands: commands.map(byUrl) }) };
 }
 
 function presenceFindings(

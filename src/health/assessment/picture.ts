@@ -154,6 +154,8 @@ const PICTURE_MEMBER = object({
 export type PictureStandby = Infer<typeof PICTURE_STANDBY>;
 const PICTURE_STANDBY = object({
   ...HOST,
+  /** Since 0.7.0. */
+  peerUrls: array(string).optional(),
   /** The fleet removed its member, a voter, as dead. */
   wasVoter: boolean.optional(),
   /** The least difference between its clock and that of the member `peer`. */

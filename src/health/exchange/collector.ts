@@ -111,7 +111,7 @@ export class Collector {
   #compose(own: HostHealth, sinceMs: number, isRoot: boolean): Picture {
     const { id: self, exchange, alarms } = this.#options;
     const healths: HostHealth[] = [];
-    const shown = ({ health, absence }: Outcome): Omit<PictureStandby, "name"> => {
+    const shown = ({ health, absence }: Outcome): Pick<PictureStandby, "absence" | "report"> => {
       if (health === undefined) return { absence };
       healths.push(health);
       return { report: reportFor(health, isRoot) };
@@ -124,8 +124,8 @@ export class Collector {
       };
     });
     const standbys = this.#options.standbys().map((standby) => {
-      const { peerUrls, release, ...row } = standby;
-      const outcome = ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release);
+      const { release, ...row } = standby;
+      const outcome = ofStandby(exchange.outcomeOf(row.peerUrls, sinceMs), release);
       const { report, absence } = shown(outcome);
       if (outcome.health === undefined || report === undefined) return { ...row, absence };
       const findings = [...report.findings, ...this.#options.findingsOf(standby, isRoot)];

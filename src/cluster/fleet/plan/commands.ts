@@ -111,7 +111,15 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
     })),
     ...record.drained.map((id) => ({ id, name: id })),
   ];
-  const matches = known.filter(({ id, name }) => id === wanted || name === wanted);
+  // Unlike a host's ID, its peer URL may be shown to anyone, so advice uses it for a shared name.
+  const atUrl = [
+    ...view.members.map(({ hostId, peerUrls }) => ({ id: hostId, peerUrls })),
+    ...missingStandbys(view).map(({ host, peerUrls }) => ({ id: host, peerUrls })),
+    ...hosts,
+  ].find(({ peerUrls }) => peerUrls.includes(wanted));
+  const matches = known.filter(
+    ({ id, name }) => [wanted, atUrl?.id].includes(id) || name === wanted,
+  );
   const [host] = matches;
   if (host === undefined) {
     // The record has only the id of a drained host, and an id may be confidential.

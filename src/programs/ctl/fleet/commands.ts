@@ -130,7 +130,8 @@ export const drain: Command = {
   arity: [1, 1],
   description:
     "A standby takes the member's place first. Without one, the cluster has one voter fewer. The host's\n" +
-    "data is kept. Once the command succeeds without --no-wait, the host can be switched off.",
+    "data is kept. Once the command succeeds without --no-wait, the host can be switched off.\n" +
+    "<host> is its name, its ID or its peer URL.",
   examples: [
     { line: "etcdctl fleet drain db3", says: "move the member off db3" },
     { line: "etcdctl fleet drain db3 --undo", says: "make db3 a standby again" },
@@ -141,7 +142,7 @@ export const drain: Command = {
     await sendCommand(context, { kind: "drain", host, undo });
     const stop = new StopWait();
     const rowsOf = (now: FleetStatus): HostStatus[] =>
-      now.hosts.filter(({ id, name }) => id === host || name === host);
+      now.hosts.filter(({ id, name, peerUrls }) => [id, name, ...peerUrls].includes(host));
     const isDone = (now: FleetStatus): boolean => {
       const rows = rowsOf(now);
       // If the host votes or is not needed, whatever blocks the fleet is irrelevant here.
