@@ -84,7 +84,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   peer: { never: ["backend"] },
   // The backup module compresses, encrypts and verifies backups on threads of its own.
   backup: { uses: ["integrity"], never: STATE_MACHINES, usesNode: true },
-  fleet: { uses: ["member", "peer"], never: ["storage"] },
+  recovery: { uses: ["member"], never: ["io", "storage"] },
+  fleet: { uses: ["member", "peer", "recovery"], never: ["storage"] },
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
@@ -185,7 +186,13 @@ export const LINE_COLUMNS_MAX = 100;
 export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/process/fleet/ start it",
-  "src/programs/server/agent/serve-disaster.ts": "the suites under test/process/fleet/ start it",
+  "src/cluster/recovery/running-member.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/disaster-work.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/member-host.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/monitor.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/peer-facts.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/replaced-file.ts": "test/process/recovery/ runs it",
+  "src/programs/server/recovery/serve-disaster.ts": "test/process/recovery/ runs it",
   "src/programs/server/agent/process-host.ts": "the suites under test/process/fleet/ start it",
   "src/programs/server/agent/fleet-service.ts":
     "test/simulated/service/method-policy.test.ts calls it",

@@ -53,8 +53,9 @@ export async function healthProblem(
     (member.status().leader === 0n ? "RAFT NO LEADER" : rangeError(await read()));
   if (failure !== undefined) return failure;
   // A voter that is rejoining as a learner rejects client requests, so report it as unhealthy.
-  const isRejoining = member.faults().some(({ state }) => state === "rejoining");
-  return isRejoining ? "REJOINING AS LEARNER" : undefined;
+  const states = member.faults().map(({ state }) => state);
+  if (states.includes("rejoining")) return "REJOINING AS LEARNER";
+  return states.includes("fenced") ? "FENCED" : undefined;
 }
 
 function localProblem(member: Member, excluded: readonly string[]): string | undefined {

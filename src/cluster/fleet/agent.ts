@@ -1,6 +1,6 @@
 /**
  * One host of a fleet. It polls the other hosts, starts and stops its own member as
- * host/next-step.ts says, and manages the cluster while that member leads. All I/O is injected.
+ * host/decide.ts says, and manages the cluster while that member leads. All I/O is injected.
  */
 import type { AgentState } from "#assessment";
 import { assert, errorText, toError } from "#base";
@@ -8,17 +8,34 @@ import { errors } from "#errors";
 import type { KnownStandby } from "#exchange";
 import { sleep, type Timer, waitAtMost } from "#io";
 import { type Holdings, type Permit, permitWithoutData } from "#lineage";
+import {
+  areInStep,
+  type Choice,
+  choiceOf,
+  type ClusterRef,
+  type DisasterPlan,
+  Fence,
+  isOtherSideRunning,
+  lineageFields,
+  parseId,
+  stateOf,
+  STOP_TIMEOUTS,
+  type StoredMember,
+  verdictOn,
+} from "#recovery";
 import type { Finding } from "#runbook";
-import { type Choice, choiceOf, isOtherSideRunning } from "./choice.ts";
-import type { DisasterPlan } from "./disaster-check.ts";
-import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
-import { areInStep, lineageFields } from "./host/forks.ts";
+import {
+  decideHost,
+  holdersAfter,
+  type HostDecision,
+  type HostStep,
+  nextStep,
+} from "./host/decide.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
-import { type HostStep, nextStep } from "./host/next-step.ts";
 import { HostStorage } from "./host/storage.ts";
 import { HostWarnings } from "./host-warnings.ts";
-import { LocalMember, parseId } from "./local-member.ts";
+import { LocalMember } from "./local-member.ts";
 import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { Overview } from "./overview.ts";
@@ -30,16 +47,13 @@ import {
   RestoreWithdrawn,
   type Start,
 } from "./ports.ts";
-import type { ClusterRef } from "./record.ts";
-import type { HostReport, StoredMember } from "./report.ts";
+import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
 /** A report is valid for this many election timeouts. */
 const REPORT_TIMEOUTS = 3;
 /** A report lists at most this many of the directories moved aside, the newest ones. */
 const ASIDE_REPORTED_MAX = 8;
-/** After a choice, the other side gets this many election timeouts to stop. */
-const STOP_TIMEOUTS = 10;
 /** Steps after which the next one follows at once. */
 const PARTIAL_STEPS: readonly HostStep["kind"][] = [
   "inspect",
@@ -52,6 +66,7 @@ interface Running {
   readonly hosted: HostedMember;
   readonly local: LocalMember;
   readonly manager: Manager;
+  readonly fence: Fence;
   end?: "removed" | "replaced";
 }
 
@@ -153,7 +168,7 @@ export class Agent {
       ...(this.#isOpening && { isOpening: true }),
       ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),
       member: local?.report(others),
-      ...(this.#hasData &&
+      ...((this.#hasData || this.#orphanedWal !== undefined) &&
         lineageFields(withLineage ? (local?.holdings ?? this.#holdings) : undefined)),
       ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
       ...(this.#isRemoved && { isRemoved: true }),
@@ -164,7 +179,10 @@ export class Agent {
       silent: this.#neighbors.silent(listings),
       unresolved: listings.filter(({ hosts }) => hosts === undefined).map((entry) => entry.name),
       setAside: this.#setAside,
-      unfit: local === undefined ? this.#options.host.unfitness : undefined,
+      unfit:
+        local === undefined
+          ? (this.#options.host.unfitness ?? (this.#orphanedWal && this.#note))
+          : undefined,
       ...(this.#options.host.cannotRestart === true && { cannotRestart: true }),
       note: this.#note,
     };
@@ -244,6 +262,7 @@ export class Agent {
     const url = overview.leaderUrl();
     await (url === undefined ? this.choose(choice) : this.#options.transport.choose(url, choice));
     await this.#running?.local.barrier();
+    this.#updateFence();
   }
 
   /** On the leader only. */
@@ -297,18 +316,26 @@ export class Agent {
     const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
     await this.#neighbors.poll(
       [...this.#memory.listed(), ...urls.filter((url) => this.mayContact(url))],
-      (other) => self.hasData && !areInStep(self, other),
+      (other) => stateOf(self).name !== "empty" && !areInStep(self, other),
     );
   }
 
   #tick(): void {
     void this.#poll();
+    this.#updateFence();
     const { hosts, input } = this.overview();
     this.#observer.tick(input);
     this.#warnings.update(hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(input.hosts.slice(1));
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
+  }
+
+  #updateFence(): void {
+    if (this.#running === undefined) return;
+    const { local, fence } = this.#running;
+    const hosts = this.hosts();
+    local.fence(fence.update(verdictOn(hosts), hosts, this.#options.clock.monotonicMs()));
   }
 
   readonly #fail = (error: unknown): void => {
@@ -330,6 +357,9 @@ export class Agent {
     if (this.#isClosed) return;
     if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
+    // An operator may have moved that WAL aside.
+    if (this.#orphanedWal !== undefined && (await this.#storage.findWal()) === undefined)
+      await this.#readDirectory();
     await this.#memory.remember(this.hosts());
     const original = await this.#memory.findOriginal(this.hosts());
     // --join may only just have led to the original. Its report must come before any decision.
@@ -350,7 +380,7 @@ export class Agent {
     const { pledge, memberUrls } = this.#memory.state;
     const propose = (side: readonly HostReport[]): HostDecision =>
       decideHost(self, side, pledge, memberUrls, this.#holders);
-    return nextStep(self, others, propose, this.#running?.local.isQuarantined);
+    return nextStep(self, others, propose, this.#running?.local.isInRepair);
   }
 
   async #execute(decision: HostStep): Promise<void> {
@@ -358,11 +388,15 @@ export class Agent {
     switch (decision.kind) {
       case "none":
       case "wait":
+      case "fence":
         return;
       case "resume":
       case "bootstrap":
         return this.#startMember({ kind: decision.kind });
       case "join":
+        await this.#storage.refuseLateMount();
+        // The new member would resume a WAL that has been mounted since the last look.
+        if ((await this.#storage.findWal()) !== undefined) return this.#readDirectory();
         return this.#startMember(joinMode(decision));
       case "suspend":
         logger.warn("stopping the member", { reason: decision.reason });
@@ -378,7 +412,12 @@ export class Agent {
         this.#holdings = await host.readHoldings();
         return;
       case "leave":
-        return this.#leave(decision.reason, decision.permit);
+        if (decision.reason !== "wal") return this.#leave(decision.reason, decision.permit);
+        await this.#storage.setWalAside(this.#options.clock.wallMs(), decision.permit);
+        logger.warn("moved aside a WAL whose data directory was lost", {
+          directory: this.#orphanedWal,
+        });
+        return this.#readDirectory();
       case "pledge":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
         // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
@@ -422,11 +461,6 @@ export class Agent {
     let hosted: HostedMember;
     this.#isOpening = true;
     try {
-      const directory =
-        start.kind === "join" ? await this.#storage.setOrphanedWalAside() : undefined;
-      if (directory !== undefined) {
-        logger.warn("moved aside a WAL whose data directory was lost", { directory });
-      }
       hosted = await host.startMember(start);
     } catch (error) {
       if (error instanceof RestoreWithdrawn) return this.#readDirectory();
@@ -443,8 +477,14 @@ export class Agent {
     };
     const fail = this.#fail;
     const manager = new Manager({ local, view, initialSize: settings.size, clock, logger, fail });
-    const running: Running = { hosted, local, manager };
+    const running: Running = {
+      hosted,
+      local,
+      manager,
+      fence: new Fence(settings.electionTimeoutMs),
+    };
     this.#running = running;
+    this.#updateFence();
     void hosted.ended.then((end) => {
       if (this.#running !== running) return;
       if (end instanceof Error) return this.#fail(end);
@@ -486,7 +526,12 @@ export class Agent {
     this.#setAside = (await this.#storage.listAside()).slice(-ASIDE_REPORTED_MAX);
     this.#stored = await this.#storage.storedMember();
     const hasData = await this.#storage.hasData();
-    this.#orphanedWal = hasData ? undefined : await this.#storage.findWal();
+    const orphanedWal = hasData ? undefined : await this.#storage.findWal();
+    if (orphanedWal !== undefined) {
+      const writes = await this.#storage.readWalWrites();
+      this.#holdings = { committed: writes, logged: writes };
+    } else if (this.#orphanedWal !== undefined) this.#holdings = undefined;
+    this.#orphanedWal = orphanedWal;
     this.#hasData = hasData;
   }
 

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EMPTY_LINEAGE, type Lineage } from "#lineage";
+import { forkFindings } from "#recovery";
 import { host, member } from "../../../test/support/fixtures/fleet-reports.ts";
-import { fleetFindings, forkFindings } from "./findings.ts";
+import { fleetFindings } from "./findings.ts";
 import { blocked } from "./plan/step.ts";
 
 const CONVERGED = { state: "converged", text: "3 of 3 voters are healthy" } as const;

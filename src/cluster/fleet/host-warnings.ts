@@ -1,10 +1,8 @@
 /** Logs the problems among a fleet's hosts that only an operator can resolve. */
 import type { Logger } from "#io";
+import { areRivals, type ClusterRef, isSameCluster, succeeds } from "#recovery";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
-import { succeeds } from "./host/decide.ts";
 import type { ObserverInput } from "./observer.ts";
-import { type ClusterRef, isSameCluster } from "./record.ts";
-import type { HostReport } from "./report.ts";
 
 /** Logs each problem once, and again if it comes back. */
 export class HostWarnings {
@@ -42,14 +40,17 @@ function foreignTexts(hosts: ObserverInput["hosts"]): string[] {
   if (own === undefined) return [];
   const isReplaced = (old: ClusterRef, by: ClusterRef): boolean =>
     hosts.some((host) => isSameCluster(host.cluster, by) && succeeds(host, old));
-  return hosts.flatMap(({ name, peerUrls, cluster }: HostReport) => {
+  return hosts.flatMap((host) => {
+    const { name, peerUrls, cluster } = host;
     if (cluster === undefined || isSameCluster(cluster, own)) return [];
     if (isReplaced(cluster, own) || isReplaced(own, cluster)) return [];
     return (
       `${name} (${peerUrls[0]}) belongs to another cluster: ${clusterText(cluster)}, while this ` +
       `host belongs to ${clusterText(own)}. Writes to one cluster do not reach the other. ` +
-      "Choose the cluster to keep; on each host of the other, stop the agent, move its data " +
-      "directory aside and start it again"
+      (areRivals(hosts[0], host)
+        ? "Run `holdfast disaster` on a host of the cluster to keep"
+        : "Choose the cluster to keep; on each host of the other, stop the agent, move its data " +
+          "directory aside and start it again")
     );
   });
 }

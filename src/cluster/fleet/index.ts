@@ -1,13 +1,7 @@
 export { Agent } from "./agent.ts";
 export { clientRoutes, fleetMetrics, serveCommand } from "./client-api.ts";
-export {
-  checkDisaster,
-  CUT_LINK_WARNING,
-  type DisasterCheck,
-  type DisasterPlan,
-  survivorZones,
-} from "./disaster-check.ts";
-export type { BackupSide } from "./disaster-sides.ts";
+export { LocalMember } from "./local-member.ts";
+export { survivorZones, voterZonesNotes } from "./survivor-zones.ts";
 export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
 export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
@@ -26,4 +20,3 @@ export { recordAfterDisaster } from "./record.ts";
 export type { HostBackups } from "./report.ts";
 export { standbyRoutes } from "./standby-routes.ts";
 export type { FleetStatus, HostStatus } from "./status.ts";
-export { hasGivenWay } from "./choice.ts";

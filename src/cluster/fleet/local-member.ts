@@ -1,29 +1,23 @@
 /** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
 import { formatId } from "#datadir";
+import { errors } from "#errors";
 import type { Holdings } from "#lineage";
 import { promised } from "#member";
-import { NONE } from "#raft";
+import {
+  type Choice,
+  type ClusterRef,
+  holdingsOf,
+  type HostFacts,
+  isSameCluster,
+  memberFacts,
+  type MemberRow,
+  parseId,
+} from "#recovery";
 import { AlarmType } from "#wire";
 import type { Action } from "./plan/step.ts";
 import type { ManagedMember } from "./ports.ts";
-import {
-  type ClusterRef,
-  type FleetRecord,
-  isSameCluster,
-  mayGetLeadership,
-  readRecord,
-} from "./record.ts";
-import {
-  hasSameUrls,
-  hostRunning,
-  type HostReport,
-  type MemberReport,
-  type MemberRow,
-} from "./report.ts";
-
-export function parseId(hex: string): bigint {
-  return BigInt(`0x${hex}`);
-}
+import { amend, type FleetRecord, mayGetLeadership, readRecord, replacing } from "./record.ts";
+import { hasSameUrls, type HostReport, hostRunning, type MemberReport } from "./report.ts";
 
 export class LocalMember {
   readonly id: string;
@@ -59,20 +53,22 @@ export class LocalMember {
     return this.#member.fleet.logPosition().committed;
   }
 
-  /** With a leader, the rest of the log is about to be applied, and is not read. */
   get holdings(): Holdings {
-    const { leader, fleet } = this.#member;
-    if (leader === NONE || fleet.hasLostData()) return fleet.writes.recent();
-    const { applied } = fleet.writes;
-    return { committed: applied, logged: applied };
+    return holdingsOf(this.#member);
   }
 
   get storeBytes(): number {
     return this.#member.fleet.storeBytes();
   }
 
-  get isQuarantined(): boolean {
-    return this.#member.isQuarantined;
+  get isInRepair(): boolean {
+    const { isQuarantined, fleet } = this.#member;
+    return isQuarantined && (!fleet.isFenced() || fleet.hasLostData());
+  }
+
+  /** With a reason, the member refuses clients. */
+  fence(reason: string | undefined): void {
+    this.#member.fleet.fence(reason);
   }
 
   /** Ids whose rollback recovery has begun and not ended. */
@@ -105,30 +101,16 @@ export class LocalMember {
     return this.#member.fleet.matchIndex(parseId(id));
   }
 
-  report(others: readonly HostReport[]): MemberReport {
-    const { leader, raftTerm, currentRevision, incarnation, clusterVersion, fleet } = this.#member;
-    const { applied, lastTerm, lastIndex } = fleet.logPosition();
-    const { lagMs, unfitness } = this.#member.replica;
-    const ids = others.flatMap(({ member, stored }) => member?.id ?? stored?.memberId ?? []);
+  report(others: readonly HostFacts[]): MemberReport {
+    const { incarnation, clusterVersion, fleet } = this.#member;
+    const record =
+      incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation);
     return {
-      id: this.id,
-      // A member that lost data has left Raft, and only remembers who led then.
-      leader: leader === NONE || fleet.hasLostData() ? undefined : formatId(leader),
-      term: raftTerm,
-      applied,
-      lastTerm,
-      lastIndex,
-      revision: currentRevision,
+      ...memberFacts(this.#member, { isPublished: this.#isPublished, record, others }),
       clusterVersion,
       keptMinorVersion: fleet.keptMinorVersion,
-      isServing: this.#isPublished && !this.isQuarantined,
       ...fleet.fitness(),
-      hasLostData: fleet.hasLostData() || undefined,
-      lagMs: lagMs && Math.floor(lagMs),
-      unfit: unfitness,
-      members: this.#rows(),
-      removed: ids.filter((id) => this.#member.isRemovedMember(parseId(id))),
-      record: incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation),
+      record,
     };
   }
 
@@ -168,7 +150,17 @@ export class LocalMember {
     return promised((waiter) => this.#member.readIndex(waiter));
   }
 
-  /** Leader only. Resolves when the record, and so every earlier entry, is applied here. */
+  /** Commits an operator's choice of this cluster's history over another. */
+  async choose({ waived, replaces }: Choice, wallMs: number): Promise<void> {
+    await this.barrier();
+    const { record } = this.report([]);
+    if (record === undefined) throw errors.NotLeader;
+    const text = "an operator kept this history, and gave up another";
+    const event = { at: new Date(wallMs).toISOString(), text };
+    await this.commit(amend(replacing(record, replaces), {}, event), JSON.stringify(waived));
+  }
+
+  /** Resolves when the record, and so every earlier entry, is applied here. */
   async commit(record: FleetRecord, waived?: string): Promise<void> {
     const { name = "", clientUrls = [] } = this.#rows().find(({ id }) => id === this.id) ?? {};
     const attributes = { name, clientUrls: [...clientUrls] };

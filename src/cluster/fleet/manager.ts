@@ -2,7 +2,7 @@
 import { assert, AssertionError, errorText } from "#base";
 import { errors } from "#errors";
 import type { Clock, Logger } from "#io";
-import type { Choice } from "./choice.ts";
+import type { Choice } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
 import { assertSafe, assertSafeRestart } from "./plan/invariants.ts";
@@ -10,7 +10,7 @@ import { plan } from "./plan/plan.ts";
 import { recordStandbys } from "./plan/standbys.ts";
 import type { Step } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
-import { amend, replacing } from "./record.ts";
+import { amend } from "./record.ts";
 
 /** Most plan steps that are carried out in one tick. */
 const STEPS_MAX = 8;
@@ -67,16 +67,8 @@ export class Manager {
   }
 
   /** Commits an operator's choice of this cluster's history over another. */
-  choose({ waived, replaces }: Choice): Promise<void> {
-    return this.#inTurn(async () => {
-      const { local, clock, view } = this.#options;
-      await local.barrier();
-      const record = view()?.record;
-      if (record === undefined) throw errors.NotLeader;
-      const text = "an operator kept this history, and gave up another";
-      const event = { at: new Date(clock.wallMs()).toISOString(), text };
-      await local.commit(amend(replacing(record, replaces), {}, event), JSON.stringify(waived));
-    });
+  choose(choice: Choice): Promise<void> {
+    return this.#inTurn(() => this.#options.local.choose(choice, this.#options.clock.wallMs()));
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {

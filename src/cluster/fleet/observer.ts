@@ -5,10 +5,11 @@
 import { storePassMsMax } from "#base";
 import type { Clock } from "#io";
 import { quorumSize } from "#quorum";
+import { isSameCluster, leaderAmong, sharesUrl } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetView, type Progress, viewOf, votersOf } from "./plan/view.ts";
-import { isRunOn, isSameCluster, readRecord } from "./record.ts";
-import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
+import { isRunOn, readRecord } from "./record.ts";
+import type { HostReport, MemberReport } from "./report.ts";
 
 /** After this many election timeouts without a leader, every member's downtime count is reset. */
 const LEADERLESS_TIMEOUTS = 5;

@@ -1,14 +1,13 @@
 /** What an agent says about its fleet, from one set of the hosts' reports. It changes nothing. */
 import type { AgentState } from "#assessment";
 import type { KnownStandby } from "#exchange";
+import { forkFindings, isLeader, isSameCluster, leaderAmong, withoutForks } from "#recovery";
 import type { Finding } from "#runbook";
-import { fleetFindings, forkFindings } from "./findings.ts";
+import { fleetFindings } from "./findings.ts";
 import { agentStateOf, knownStandbys } from "./health-state.ts";
-import { withoutForks } from "./host/forks.ts";
 import type { Observer, ObserverInput } from "./observer.ts";
 import { plan } from "./plan/plan.ts";
-import { isSameCluster } from "./record.ts";
-import { type HostReport, isLeader, leaderAmong } from "./report.ts";
+import type { HostReport } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
 import { zoneFindings } from "./zone-findings.ts";
 

@@ -7,9 +7,9 @@ import {
   type HttpStreamRequest,
   readAll,
 } from "#io";
+import { CHOICE } from "#recovery";
 import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
-import { CHOICE } from "./choice.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
 import { HOST_REPORT, type HostReport } from "./report.ts";

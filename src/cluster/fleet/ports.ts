@@ -2,7 +2,7 @@
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
 import type { Holdings } from "#lineage";
 import type { RaftMember, StartMode } from "#member";
-import type { Choice } from "./choice.ts";
+import type { Choice } from "#recovery";
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";

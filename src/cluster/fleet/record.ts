@@ -2,16 +2,11 @@
  * The fleet record: what the operator asked for and what the leader has decided. It is replicated
  * through the Raft log as a whole, so the next leader continues where the last one stopped.
  */
+import { type ClusterRef, SUCCESSION_FIELDS } from "#recovery";
 import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from "#schema";
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
-
-export type ClusterRef = Infer<typeof CLUSTER_REF>;
-export const CLUSTER_REF = object({
-  id: hexId,
-  incarnation: string.optional(),
-});
 
 /** Which host a member runs on. It is still known when the host is down. */
 export type Placement = Infer<typeof PLACEMENT>;
@@ -79,12 +74,7 @@ export const FLEET_RECORD = object({
   /** The host whose learner failed last. Other standbys are tried first. */
   failedHost: string.optional(),
   restart: RESTART.optional(),
-  /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
-  predecessors: array(CLUSTER_REF),
-  /** The predecessors after a recovery without an agent, until the agent shows where it runs. */
-  unsettled: array(CLUSTER_REF).optional(),
-  /** The cluster from a copy of which this one was made. Only the other copies join it. */
-  copiedFrom: CLUSTER_REF.optional(),
+  ...SUCCESSION_FIELDS,
   events: array(FLEET_EVENT),
 });
 
@@ -127,13 +117,6 @@ export function mayGetLeadership(record: FleetRecord, id: string): boolean {
     ({ memberId, host, zone }) =>
       memberId === id && (drained.includes(host) || !mayVoteIn(zone, record)),
   );
-}
-
-/** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
-export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {
-  if (a === undefined || a.id !== b?.id) return false;
-  const isKnown = a.incarnation !== undefined && b.incarnation !== undefined;
-  return !isKnown || a.incarnation === b.incarnation;
 }
 
 /**

@@ -2,10 +2,10 @@
 import { STANDBY_REASON } from "#assessment";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
 import { exposition } from "#prometheus";
+import { isSameCluster } from "#recovery";
 import type { Agent } from "./agent.ts";
 import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
 import type { PublicId } from "./public-status.ts";
-import { isSameCluster } from "./record.ts";
 
 /** What the member would report on /version. */
 export interface ServerVersions {

@@ -1,20 +1,14 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
 import { compareKeys } from "#base";
 import { quorumSize, type ZoneTolerance, zoneTolerance } from "#quorum";
+import { type ClusterRef, isSameCluster, namesOf, sharesUrl } from "#recovery";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { cutOffFrom } from "./plan/links.ts";
 import { missingStandbys } from "./plan/standbys.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
 import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
-import {
-  type ClusterRef,
-  type FleetEvent,
-  isRunOn,
-  isSameCluster,
-  type RecordedStandby,
-  type Restart,
-} from "./record.ts";
-import { type HostReport, namesOf, sharesUrl } from "./report.ts";
+import { type FleetEvent, isRunOn, type RecordedStandby, type Restart } from "./record.ts";
+import type { HostReport } from "./report.ts";
 
 export interface HostStatus {
   /** The host id. Empty for a member that has no agent. */

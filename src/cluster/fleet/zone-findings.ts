@@ -1,6 +1,6 @@
 /** Compares the hosts' zone flags with the voter zones that the cluster has stored. Pure. */
+import { isSameCluster } from "#recovery";
 import { diagnose, type Finding } from "#runbook";
-import { isSameCluster } from "./record.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
-import type { IncarnationSide } from "./member-states.ts";
 import type { Place } from "./place.ts";
 import { diagnose } from "./states.ts";
 
@@ -14,8 +13,7 @@ test("diagnosis: a cluster bootstrapped twice → both groups of members get the
   ];
   assert.equal(findingText(here), findingText(there));
   assert.match(here.problem, /aa \(m2, m3: 0 keys, revision 1\) and \w+ \(m1: 5 keys, revision 6/);
-  assert.match(here.action, /data of m1, restart m2, m3 with --join-incarnation=0+bb/);
-  assert.match(here.action, /data of m2, m3, restart m1 with --join-incarnation=0+aa/);
+  assert.match(here.action, /^run `holdfast disaster` .* side to keep/);
 });
 
 test("parseFindings: keeps problem reports of an unknown kind, and drops malformed ones", () => {
@@ -34,21 +32,6 @@ test("parseFindings: keeps problem reports of an unknown kind, and drops malform
   );
 });
 
-test("diagnosis: a cluster bootstrapped twice → the advice is to keep the members that have data", () => {
-  const action = (ours: IncarnationSide, theirs: IncarnationSide): string => {
-    const here = diagnose("incarnation-conflict", { name: "", ours, theirs });
-    const there = diagnose("incarnation-conflict", { name: "", ours: theirs, theirs: ours });
-    assert.equal(findingText(here), findingText(there));
-    return here.action;
-  };
-  const old = { incarnation: "bb", members: ["m1"], keys: 5, revision: 6 };
-  const young = { incarnation: "aa", members: ["m2"], keys: 1, revision: 2 };
-  assert.match(action(old, young), /^to keep the data of m1, .*; to keep the data of m2, /);
-  assert.doesNotMatch(action(old, { ...young, keys: 0, isEmpty: true }), /data of m2|=aa/);
-  const restored = { ...old, incarnation: undefined };
-  assert.match(action(restored, { ...young, keys: 9 }), /^to keep the data of m1, stop m2, move/);
-});
-
 test("diagnose: the audit log cannot be written → the advice fits the cause", () => {
   const actionFor = (isPathUnusable: boolean) =>
     diagnose("audit-log-failing", { name: "m", cause: "/ENOENT/audit.log", isPathUnusable }).action;
@@ -56,19 +39,7 @@ test("diagnose: the audit log cannot be written → the advice fits the cause", 
   assert.match(actionFor(false), /^free space/);
 });
 
-test("diagnose: the members of a lost cluster return after a recovery → the advice is to add them first", () => {
-  const ours = { incarnation: "aa", members: ["m3"], keys: 9, revision: 1e9 };
-  const theirs = { incarnation: "bb", members: ["m1", "m2"], keys: 5, revision: 6 };
-  const { action } = diagnose("incarnation-conflict", {
-    name: "",
-    ours,
-    theirs: { ...theirs, unlisted: ["m1", "m2"] },
-  });
-  assert.match(action, /^to keep the data of m3, stop m1, m2 .* member add .* against m3 .*=aa;/);
-  assert.match(action, /to keep the data of m1, m2, restart m3 with --join-incarnation=bb/);
-});
-
-test("diagnose: the voters return after a recovery from a replica → they are to become replicas", () => {
+test("diagnose: the voters return after a recovery from a replica → both sides name the recovered one", () => {
   const west = { incarnation: "aa", parent: "bb", members: ["w"], keys: 9, revision: 1e9 };
   const east = { incarnation: "bb", members: ["e"], keys: 9, revision: 6, unlisted: ["e"] };
   const ours = { ...west, wasLearner: true };
@@ -76,7 +47,6 @@ test("diagnose: the voters return after a recovery from a replica → they are t
   const there = diagnose("incarnation-conflict", { name: "", ours: east, theirs: ours });
   assert.equal(findingText(there), here);
   assert.match(here, /the first was recovered or restored from the second/);
-  assert.match(here, /add NAME --learner .* against w and start it with --replica --join-/);
 });
 
 test("diagnose: a member is lost → the remedy is one that works where the cluster runs", () => {
@@ -118,7 +88,7 @@ test("diagnosis: an old host beside its restored fleet → one command, which a 
   const theirs = { ...ours, incarnation: "bb", members: ["m2"], parent: "aa", writes: 3 };
   const place = { runner: "pod", isFleet: true } as Place;
   const { action } = diagnose("incarnation-conflict", { name: "", place, ours, theirs });
-  assert.match(action, /^run `holdfast disaster` on a host of the side to keep/);
+  assert.match(action, /^run `holdfast disaster` .* of the side to keep/);
 });
 
 test("diagnosis: backups with other writes → a copy is first told to leave the location", () => {

@@ -39,47 +39,6 @@ function descent(a: IncarnationSide, b: IncarnationSide): string {
   return isChildOf(b, a) ? "; the second was recovered or restored from the first" : "";
 }
 
-function choice(kept: IncarnationSide, other: IncarnationSide, isFleet: boolean): string {
-  // An agent adds its host's member itself, and empty voters would never elect a learner.
-  if (isFleet || kept.hasNoVoter === true) {
-    return (
-      `to keep the data of ${list(kept.members)}, stop ${list(other.members)} and move their data ` +
-      `directories aside, run \`holdfast disaster\` on ${kept.members[0]} if it has no leader then, ` +
-      `and ${isFleet ? "start them again" : "add them as that says"}`
-    );
-  }
-  if (kept.incarnation === undefined) {
-    return (
-      `to keep the data of ${list(kept.members)}, stop ${list(other.members)}, move their data ` +
-      `directories aside and start them again beside ${list(kept.members)}`
-    );
-  }
-  const { unlisted = [] } = other;
-  const flag = `--join-incarnation=${kept.incarnation}`;
-  // The two sites swap their roles.
-  const isReplica = kept.wasLearner === true && isChildOf(kept, other);
-  const steps =
-    unlisted.length === 0
-      ? `restart ${list(other.members)} with ${flag}`
-      : `stop ${list(other.members)} and, one at a time, add ${list(unlisted)} with ` +
-        `\`holdfast ctl member add NAME ${isReplica ? "--learner " : ""}--peer-urls=ITS_PEER_URLS\` against ${list(kept.members)} ` +
-        `and start it with ${isReplica ? "--replica " : ""}${flag}`;
-  return `to keep the data of ${list(kept.members)}, ${steps}`;
-}
-
-/** Advises which side to keep: a restored or recovered one, else the larger; an empty one last. */
-function choices(sides: readonly [IncarnationSide, IncarnationSide], isFleet: boolean): string {
-  const rank = (own: IncarnationSide, other: IncarnationSide): number => {
-    const isRecovered = (other.unlisted ?? []).length > 0 && own.revision > other.revision;
-    if (own.isEmpty) return -1;
-    return own.incarnation === undefined || isRecovered ? Number.MAX_SAFE_INTEGER : own.keys;
-  };
-  const [a, b] = sides;
-  const [first, second] = rank(b, a) > rank(a, b) ? [b, a] : sides;
-  const both = [choice(first, second, isFleet), choice(second, first, isFleet)];
-  return both.slice(0, second.isEmpty && !first.isEmpty ? 1 : 2).join("; ");
-}
-
 /** One of two histories of a cluster. */
 export interface ForkSide {
   readonly hosts: readonly string[];
@@ -96,22 +55,10 @@ function forkText({ hosts, revision, writes }: ForkSide): string {
   return `${list(hosts)} (revision ${revision}) with ${writesText(writes)} that the other side lacks`;
 }
 
-const CHOOSE_IN_FLEET =
-  "run `holdfast disaster` on a host of the side to keep, and then restart the other side's " +
-  "clients; its hosts move their data aside, where `holdfast utl diff` finds the writes";
-
-/** In a fleet, one command resolves every fork. */
-function choose({ place }: Facts, withoutAgents: string): string {
-  return place?.isFleet === true ? CHOOSE_IN_FLEET : withoutAgents;
-}
-
-function choicesInFleet(a: IncarnationSide, b: IncarnationSide): string {
-  // Writes are counted only between sides with a common past, which that command can compare.
-  if (a.writes !== undefined && b.writes !== undefined) {
-    return `${CHOOSE_IN_FLEET}; if that finds nothing to recover, stop the other side and move its data aside`;
-  }
-  return `${choices([a, b], true)}. Then restart the clients, since revisions may be issued again`;
-}
+const DISASTER = "run `holdfast disaster` with the data directory of a running host";
+const CHOOSE =
+  `${DISASTER} of the side to keep, and then restart the other side's clients; its hosts join ` +
+  "and move their data aside, where `holdfast utl diff` finds the writes";
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
@@ -144,9 +91,7 @@ export const MEMBER_STATES = {
       return error(
         `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}${descent(a, b)}`,
         "they do not replicate to each other, and each side may hold the only copy of its data",
-        facts.place?.isFleet === true
-          ? choicesInFleet(a, b)
-          : `${choices([a, b], false)} (their data is moved aside, not deleted)${flagsAt(facts.place)}`,
+        CHOOSE,
       );
     },
   ),
@@ -154,20 +99,25 @@ export const MEMBER_STATES = {
     error(
       `the cluster has two histories: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
       "they do not replicate to each other, and each side may hold the only copy of acknowledged writes",
-      choose(
-        facts,
-        "stop the members of the side to give up, and move their data directories aside, with any " +
-          "--wal-dir; if the side to keep has no leader, run `holdfast disaster` on it; then add them back empty",
-      ),
+      CHOOSE,
     ),
+  ),
+  fenced: related(
+    { ...TWO_HISTORIES, kind: "divergence", fails: "incarnation" },
+    ({ reason }: Facts<{ reason: string }>) =>
+      error(
+        `it keeps its data and refuses clients: ${reason}`,
+        "clients that know only this side cannot read or write",
+        CHOOSE,
+      ),
   ),
   stranded: related(
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
-    ({ name, incarnation, place }: Facts<{ incarnation: string }>) =>
+    ({ incarnation }: Facts<{ incarnation: string }>) =>
       error(
         `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
         REDUNDANCY,
-        `restart ${name} with --join-incarnation=${incarnation} (its data is moved aside, not deleted)${flagsAt(place)}`,
+        CHOOSE,
       ),
   ),
   "rolled-back": related(REPLACEMENT, ({ evidence }: Facts<{ evidence: string }>) =>
@@ -177,20 +127,14 @@ export const MEMBER_STATES = {
       AUTOMATIC,
     ),
   ),
-  "rolled-back-no-quorum": related(
-    STUCK,
-    ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
-      error(
-        `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
-          "cannot be replaced, because the other members have no leader",
-        "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
-        "start any stopped members; if there are none, " +
-          (facts.place?.isFleet === true
-            ? "run `holdfast disaster` on the host whose data you want to keep; it may give up " +
-              "acknowledged writes, and first shows what the other hosts would lose"
-            : `restart ${name} once with --accept-rollback (of several rolled-back members, the one ` +
-              `with the highest revision), which may give up acknowledged writes${flagsAt(facts.place)}`),
-      ),
+  "rolled-back-no-quorum": related(STUCK, (facts: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
+        "cannot be replaced, because the other members have no leader",
+      "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
+      `start any stopped members; if there are none, ${DISASTER} whose data you want to keep; ` +
+        "it may give up acknowledged writes, and first shows what the other hosts would lose",
+    ),
   ),
   "rolled-back-forked": related(
     DIVERGENCE,
@@ -200,42 +144,25 @@ export const MEMBER_STATES = {
           `${facts.revision}, and the other members have no leader`,
         "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
           "writes that the other lacks",
-        choose(
-          facts,
-          "start any stopped members, and copy the data directories; to keep an intact member's data, " +
-            "stop the others and restart it once with --force-new-cluster; to keep the writes since " +
-            "the rollback, restart each member that reports one once with --accept-rollback, and then " +
-            "the intact one",
-        ),
+        `start any stopped members; then ${CHOOSE}`,
       ),
   ),
-  diverged: related(
-    DIVERGENCE,
-    ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
-      error(
-        `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
-          `it holds revision ${facts.revision}, and other members were probably rolled back`,
-        "it may hold the only copy of acknowledged writes, and the others go on without them",
-        choose(
-          { name, ...facts },
-          `to keep the data of ${name}, stop the others and restart ${name} once with ` +
-            `--force-new-cluster; to keep theirs, restart ${name} once with --accept-rollback`,
-        ),
-      ),
+  diverged: related(DIVERGENCE, (facts: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
+        `it holds revision ${facts.revision}, and other members were probably rolled back`,
+      "it may hold the only copy of acknowledged writes, and the others go on without them",
+      CHOOSE,
+    ),
   ),
   "diverged-no-quorum": related(
     DIVERGENCE,
-    ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    (facts: Facts<{ evidence: string; revision: number }>) =>
       error(
         `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +
           `revision ${facts.revision}, and the other members have no leader`,
         "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
-        choose(
-          { name, ...facts },
-          `to keep the data of ${name}, stop the others and restart ${name} once with ` +
-            "--force-new-cluster; to keep theirs, restart those that report a rollback once with " +
-            `--accept-rollback, and then ${name}`,
-        ),
+        CHOOSE,
       ),
   ),
   empty: related(REPLACEMENT, (_: Facts) =>
@@ -248,18 +175,13 @@ export const MEMBER_STATES = {
       AUTOMATIC,
     ),
   ),
-  "empty-no-quorum": related(
-    STUCK,
-    ({ name, incarnation }: Facts<{ incarnation: string | undefined }>) =>
-      error(
-        "it has lost its data and cannot rejoin, because the other members have no leader",
-        "the cluster is unavailable, and another member may hold the only copy of the data",
-        "start any stopped members; if they are lost too, " +
-          (incarnation === undefined
-            ? "run `holdfast disaster` on the member that has data"
-            : `restart ${name} with --join-incarnation=${incarnation}`) +
-          ", which gives up the writes that no running member has",
-      ),
+  "empty-no-quorum": related(STUCK, (_: Facts<{ incarnation: string | undefined }>) =>
+    error(
+      "it has lost its data and cannot rejoin, because the other members have no leader",
+      "the cluster is unavailable, and another member may hold the only copy of the data",
+      `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
+        "gives up the writes that no running member has",
+    ),
   ),
   "duplicate-member": related({ ...DATA_LOSS, explains: ["lag", "forwarding"] }, (_: Facts) =>
     error(

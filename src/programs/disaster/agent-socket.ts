@@ -1,14 +1,14 @@
 /**
- * How `holdfast disaster` talks to a running agent: one JSON line each way, on a unix socket in the
- * data directory. Whoever can open it could also recover the files directly.
+ * How `holdfast disaster` talks to a running agent or member: one JSON line each way, on a unix
+ * socket in the data directory. Whoever can open it could also recover the files directly.
  */
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { entryName } from "#datadir";
-import type { DisasterCheck, DisasterPlan } from "#fleet";
 import { errorText } from "#base";
 import { withSocketPath } from "#host";
+import type { DisasterCheck, DisasterPlan } from "#recovery";
 
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
@@ -102,7 +102,7 @@ export async function askAgent(
   if (socket === undefined) return undefined;
   socket.write(`${request}\n`);
   const reply = await text(socket);
-  if (reply === "") throw new Error("the agent stopped before it answered; start it and try again");
+  if (reply === "") throw new Error("the host stopped before it answered; start it and try again");
   return JSON.parse(reply) as AgentReply;
 }
 

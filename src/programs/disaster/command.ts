@@ -19,13 +19,14 @@ import {
   switchFlag,
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
-import { type DirectoryLock, explainFileError, hostDisk } from "#host";
+import { DirectoryInUse, type DirectoryLock, explainFileError, hostDisk } from "#host";
 import { isWithout, permitByConsent } from "#lineage";
 import { compareHashes } from "./compare-hashes.ts";
 import { readBackups } from "./read-backups.ts";
 import { recover } from "./recover.ts";
 import { rejoinText, restartAgentText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
+import { withRequestedSocket } from "./socket-request.ts";
 import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
 import {
   type IntactSurvivor,
@@ -53,14 +54,14 @@ const WAL_DIR_FLAG: FlagSpec = {
   help: "the member's --wal-dir, if it had one; give it once per data directory, in the same order",
 };
 
-const YES_FLAG = switchFlag("yes", "with a running agent, recover without asking");
+const YES_FLAG = switchFlag("yes", "on a running host, recover without asking");
 
 const INSPECT: DisasterCommand = {
   usage: "[options] [<data-dir>...]",
   examples: [
     {
       line: "holdfast disaster",
-      says: "on a host whose agent is running: show what may be missing, ask, and recover",
+      says: "on a host whose agent or member is running: show what may be missing, ask, and recover",
     },
     {
       line: "holdfast disaster /var/lib/etcd",
@@ -104,14 +105,15 @@ const RECOVER: DisasterCommand = {
 
 const DISASTER: Program<Invocation<DisasterIo>> = {
   name: "holdfast disaster",
-  summary: "recovers a cluster that has permanently lost a majority of its members",
+  summary: "recovers a cluster that has permanently lost a majority of its members, or has split",
   description: `Examples:
   holdfast disaster
   holdfast disaster /var/lib/etcd
   holdfast disaster recover /var/lib/etcd --yes
 
-On a host of a fleet, leave the agent running: the command asks, and the agent does the rest.
-Otherwise stop the members that use these directories first. If the disks of the lost majority can
+Run it on the side to keep, and leave the agent or member running: it shows what would be lost and
+asks, and the other hosts follow. It also inspects and recovers the directories of stopped members.
+If the disks of the lost majority can
 be brought back, on the same hosts or on others with the same addresses, start those members instead.`,
   usageExitCode: Exit.USAGE,
   leadingFlags: [WAL_DIR_FLAG, YES_FLAG],
@@ -162,17 +164,26 @@ async function withAgent(
   const confirm = async (question: string) =>
     flags.on("yes") || (await askYes(question, io, (lines ??= userLines(process.stdin, "stdin"))));
   try {
-    const isRecovered = await recoverThroughAgent(directory, {
-      stdout: (text) => io.stdout(text),
-      confirm,
-    });
+    const ask = (): Promise<boolean | undefined> =>
+      recoverThroughAgent(directory, { stdout: (text) => io.stdout(text), confirm });
+    const isRecovered =
+      (await ask()) ??
+      ((await isInUse(directory)) ? await withRequestedSocket(directory, ask) : undefined);
     if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
   } finally {
     await lines?.return(undefined);
   }
   if (directories.length > 0) return undefined;
   throw new FlagError(
-    `no agent is running on ${directory}; name the data directory of an agent or of a stopped member`,
+    `no agent is running on ${directory}; name the data directory of an agent or a member`,
+  );
+}
+
+/** Any other failure to lock the directory is reported when it is read. */
+function isInUse(directory: string): Promise<boolean> {
+  return takeLock({ directory, walDirectory: undefined }).then(
+    (lock) => lock.release().then(() => false),
+    (error: unknown) => error instanceof DirectoryInUse,
   );
 }
 

@@ -15,7 +15,7 @@ import {
 } from "#datadir";
 import { hostDisk } from "#host";
 import type { Disk } from "#io";
-import { permitWithoutData } from "#lineage";
+import { permitByConsent, permitWithoutData } from "#lineage";
 import {
   makeMember,
   type MemberOptions,
@@ -42,7 +42,12 @@ async function intact(place: Place): Promise<IntactSurvivor> {
 async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
   const paths = pathsOf(place.directory, place.walDirectory);
   if ((await finishInterrupted({ disk, paths })) === "recovery") return;
-  await recover(await intact(place), { disk, permit: permitWithoutData(), onStep: () => {} });
+  const found = await intact(place);
+  await recover(found, {
+    disk,
+    permit: permitByConsent(found.holdings.logged, []),
+    onStep: () => {},
+  });
 }
 
 /** Asserts that `place` has all that the fixture wrote, and is a single-member cluster. */

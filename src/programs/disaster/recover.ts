@@ -14,7 +14,7 @@
 import { lstatSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { closing } from "#base";
-import { type DisasterPlan, recordAfterDisaster } from "#fleet";
+import { recordAfterDisaster } from "#fleet";
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
 import {
   CLUSTER_ANCESTRY,
@@ -47,6 +47,7 @@ import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } fr
 import { type Permit, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
+import type { DisasterPlan } from "#recovery";
 import { createWal, readWal, SEGMENT_BYTES } from "#wal";
 import { encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";

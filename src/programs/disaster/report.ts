@@ -2,8 +2,8 @@
 import type { MemberRecord } from "#apply";
 import { shellLine, timeText } from "#base";
 import { formatId } from "#datadir";
-import { CUT_LINK_WARNING } from "#fleet";
 import { quorumSize } from "#quorum";
+import { CUT_LINK_WARNING } from "#recovery";
 import type { LeftOut } from "./left-out.ts";
 import type { Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";

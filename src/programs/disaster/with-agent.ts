@@ -1,17 +1,13 @@
-/** Both sides of `holdfast disaster` when a fleet agent is running: the command and the agent. */
-import type { DisasterPlan } from "#fleet";
+/** Both sides of `holdfast disaster` on a running host: the command, and the agent or member. */
 import { hostDisk } from "#host";
 import { isWithout, permitByConsent } from "#lineage";
+import type { DisasterPlan } from "#recovery";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
 import { recover } from "./recover.ts";
 import { recoveredText } from "./report.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { isIntact, assessSurvivors } from "./verdict.ts";
 
-const SERVICE_IS_BACK =
-  "The service is back. New hosts join by themselves. So do returning ones, which keep their old data\n" +
-  "aside, unless they have writes that this host lacks, or this host has another address than before.\n" +
-  '"holdfast health" shows them.\n';
 const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
 const HALF_DONE =
   "Your first answer stays in effect. The hosts with those later writes keep their data, and stay\n" +
@@ -58,9 +54,9 @@ async function confirm(
   }
   const result = await askAgent(directory, offer === undefined ? "recover" : `recover ${offer.id}`);
   if (result === undefined || result.refusal !== undefined) {
-    throw new Error(result?.refusal ?? "the agent has stopped; start it and try again");
+    throw new Error(result?.refusal ?? "the agent or member has stopped; start it and try again");
   }
-  dialog.stdout(isKept ? result.text : `${result.text}\n${SERVICE_IS_BACK}`);
+  dialog.stdout(result.text);
   return true;
 }
 

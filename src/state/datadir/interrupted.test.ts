@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { ignoring, parentOf, Prng } from "#base";
 import { SimulatedDisk } from "#fakes";
 import type { Disk } from "#io";
+import { permitWithoutData } from "#lineage";
 import { findDataDirectory } from "./data-directory.ts";
 import { finishInterrupted } from "./interrupted.ts";
 import type { DataPlace } from "./journal.ts";
@@ -94,7 +95,9 @@ async function assertAtomic(
   after: Files,
 ): Promise<void> {
   let halfDone = 0;
-  for await (const disk of crashes(before, (place) => moveMemberAside(place, move))) {
+  for await (const disk of crashes(before, (place) =>
+    moveMemberAside(place, move, permitWithoutData(), undefined),
+  )) {
     const left = await filesOf(disk);
     const holds = (files: Files): boolean =>
       Object.entries(files).every(([path, text]) => left[path] === text);
@@ -114,7 +117,9 @@ async function assertAtomic(
 
 /** Only `member` has been renamed. */
 async function halfMoved(): Promise<SimulatedDisk> {
-  for await (const disk of crashes(OLD, (place) => moveMemberAside(place, MOVE))) {
+  for await (const disk of crashes(OLD, (place) =>
+    moveMemberAside(place, MOVE, permitWithoutData(), undefined),
+  )) {
     if (!(await disk.exists("/d/member"))) return disk;
   }
   return assert.fail("the member was never moved");
@@ -126,7 +131,10 @@ test("moveMemberAside: power loss at any step, and again at the next start → a
 
 test("moveMemberAside: the label is taken → member and WAL get the same new one", async () => {
   const disk = await diskWith({ ...OLD, "/w/1.wal.quarantine-T": "earlier" });
-  assert.equal(await moveMemberAside({ disk, paths }, MOVE), "/d/member.quarantine-T+");
+  assert.equal(
+    await moveMemberAside({ disk, paths }, MOVE, permitWithoutData(), undefined),
+    "/d/member.quarantine-T+",
+  );
   const names = ["0.wal.quarantine-T+", "1.wal.quarantine-T", "1.wal.quarantine-T+"];
   assert.deepEqual(await disk.list("/w"), names);
 });
@@ -245,7 +253,9 @@ test("finishInterrupted: the start has created a --wal-dir inside member again �
   const files = { "/d/member/format": "old", "/d/disaster.draft/member/format": "new" };
   const move = { kind: "recovery", label: "T", wal: undefined } as const;
   const found: string[] = [];
-  for await (const disk of crashes(files, (place) => moveMemberAside(place, move))) {
+  for await (const disk of crashes(files, (place) =>
+    moveMemberAside(place, move, permitWithoutData(), undefined),
+  )) {
     if (await disk.exists("/d/member")) continue;
     await disk.makeDirectory("/d/member/wal/lock");
     await finishInterrupted({ disk, paths: pathsOf("/d") });

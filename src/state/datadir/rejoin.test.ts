@@ -138,7 +138,7 @@ test("resumeRejoin: waived data, with a crash at any step → it and its WAL are
     const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));
     for (const label of later) {
       const paths = await openDataDirectory(disk, "/d", "/w");
-      await setLogAside(disk, paths);
+      await setLogAside(disk, paths, permitWithoutData(), undefined);
       disk.place("/w/0.wal", Buffer.from("later log"));
       await writeRejoin(disk, "/d", rejoin(label), permitWithoutData());
       await resumeRejoin(disk, "/d", "/w");

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parentOf } from "#base";
 import { SimulatedDisk } from "#fakes";
+import { permitWithoutData } from "#lineage";
 import { openDataDirectory } from "./data-directory.ts";
 import { setLogAside, setStoreAside, STORES_ASIDE_MAX } from "./set-aside.ts";
 
@@ -12,7 +13,7 @@ test("setStoreAside: renames the store, leaves an empty directory and keeps only
     const file = await disk.open(`${paths.store}/data`, "create");
     await file.writeDurable(Buffer.from(`store ${round}`), 0);
     await file.close();
-    const place = await setStoreAside(disk, paths);
+    const place = await setStoreAside(disk, paths, permitWithoutData(), undefined);
     assert.equal(place, `/data/member/store.damaged-${round}`);
     assert.equal((await disk.readFile(`${place}/data`)).toString(), `store ${round}`);
     assert.deepEqual(await disk.list(paths.store), []);
@@ -25,13 +26,13 @@ test("setStoreAside: renames the store, leaves an empty directory and keeps only
 test("setLogAside: renames the segments in place and keeps only the newest copies", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
-  await setLogAside(disk, paths);
+  await setLogAside(disk, paths, permitWithoutData(), undefined);
   await disk.makeDirectory(paths.wal);
   for (let round = 1; round <= 4; round += 1) {
     for (const name of ["a.wal", "b.wal"]) {
       await (await disk.open(`${paths.wal}/${name}`, "create")).close();
     }
-    await setLogAside(disk, paths);
+    await setLogAside(disk, paths, permitWithoutData(), undefined);
   }
   const wanted = [3, 4].flatMap((round) => [`a.wal.damaged-${round}`, `b.wal.damaged-${round}`]);
   assert.deepEqual((await disk.list(paths.wal)).sort(), wanted.sort());
@@ -43,7 +44,7 @@ test("setLogAside: the WAL shares its directory with other data → moves only t
     const paths = await openDataDirectory(disk, "/data", wal);
     const others = [paths.bootEpoch, paths.peers, paths.agentState];
     for (const path of [...others, `${wal}/a.wal`]) disk.place(path, Buffer.from("x"));
-    await setLogAside(disk, paths);
+    await setLogAside(disk, paths, permitWithoutData(), undefined);
     for (const path of [...others, `${wal}/a.wal.damaged-1`])
       assert.ok(await disk.exists(path), path);
   }

@@ -28,7 +28,7 @@ test("isVacant: ignores the lock, lost+found and empty directories, but no other
 
 test("setLogAside and resumeRejoin: leave the lock and lost+found in the WAL directory", async () => {
   const damaged = await volume();
-  await setLogAside(damaged, pathsOf("/d", "/w"));
+  await setLogAside(damaged, pathsOf("/d", "/w"), permitWithoutData(), undefined);
   assert.deepEqual(await damaged.list("/w"), ["0.wal.damaged-1", "lock", "lost+found"]);
 
   const rejoining = await volume();

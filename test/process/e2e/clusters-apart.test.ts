@@ -1,10 +1,11 @@
 /** --initial-cluster-token keeps clusters apart, and empty members never outvote a restored one. */
 import assert from "node:assert/strict";
-import { renameSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { advice, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { holdfastCommand, poll, run, temporaryDirectory } from "../../support/harness/process.ts";
 import { writeCompat } from "#datadir";
@@ -142,19 +143,11 @@ for (const token of [TOKEN, "restored"]) {
     for (const key of ["new1", "new2"]) await put(m2, key);
     m1.launch();
     for (const member of three.members) {
-      assert.match(
-        await advice(member, "incarnation-conflict"),
-        /Next: to keep the data of m1, stop/,
-      );
+      assert.match(await advice(member, "incarnation-conflict"), /Next: run `holdfast disaster`/);
       assert.equal((await page(member, "/readyz")).status, 503);
     }
     assert.doesNotMatch(m1.server.log, /first writes/);
-    for (const member of [m2, m3]) await member.stop();
-    for (const member of [m2, m3]) {
-      renameSync(member.dataDirectory, `${member.dataDirectory}.aside`);
-      t.after(() => rmSync(`${member.dataDirectory}.aside`, { recursive: true }));
-      member.launch();
-    }
+    await keepDataOf(m1.dataDirectory);
     await untilAllHave(three, ["old"]);
   });
 }

@@ -16,6 +16,7 @@ import {
   reported,
   untilVoters,
 } from "../../support/harness/diagnosis.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { LoopbackNetwork } from "../../support/harness/network.ts";
 import { Operator } from "../../support/harness/operator.ts";
@@ -169,10 +170,7 @@ test("diagnosis: a wiped member took writes in a new cluster that has no incarna
   const text = await reported(m3, "stranded");
   assert.equal(await shown([m1], m3, "stranded"), text);
   await prove(new Operator([m1]), "m3 stranded", {
-    async remedy() {
-      await m3.stop();
-      m3.launch([/restart m3 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
-    },
+    remedy: () => keepDataOf(m1.dataDirectory),
   });
   await untilVoters(three, 3);
   assert.deepEqual(await keysOf(m3), ["old"]);
@@ -205,7 +203,7 @@ test("diagnosis: two rolled-back members wrote without the third → they serve,
   await advice(m2, "history-fork");
   assert.equal((await page(m2, "/readyz")).status, 200);
   assert.deepEqual(await keysOf(m2), ["new", "old"]);
-  assert.match(text, /stop the others and restart m1 once with --force-new-cluster/);
+  assert.match(text, /run `holdfast disaster`/);
   assert.equal(await shown(three.members, m1, "diverged"), text);
   for (const member of three.members) await member.stop();
   await m1.launch(["--force-new-cluster"]).ready();

@@ -13,6 +13,7 @@ import {
   reported,
   untilVoters,
 } from "../../support/harness/diagnosis.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { poll } from "../../support/harness/process.ts";
@@ -63,12 +64,9 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   const { code, stdout } = await health(three.members);
   assert.equal(code, 5);
   assert.match(stdout, /^m2 +\w+ +recovering /m);
-  assert.match(
-    stdout,
-    /^! (m[23]): disk rollback detected .* restart \1 once with --accept-rollback/m,
-  );
+  assert.match(stdout, /^! m[23]: disk rollback detected .* run `holdfast disaster`/m);
   assert.match(stdout, /^ {4}- m[23]: disk rollback detected/m);
-  assert.doesNotMatch(stdout, /unreachable|never started|disaster/);
+  assert.doesNotMatch(stdout, /unreachable|never started|--accept-rollback/);
 
   // After a restart of m1, no member serves gRPC.
   await m1.stop();
@@ -78,7 +76,7 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
     new Operator(three.members),
     ["m2 rolled-back-no-quorum", "m3 rolled-back-no-quorum"],
     {
-      remedy: () => m2.stop().then(() => m2.launch(["--accept-rollback"])),
+      remedy: () => keepDataOf(m1.dataDirectory),
     },
   );
   await untilVoters(three, 3);

@@ -71,11 +71,16 @@ async function disaster(t: TestContext): Promise<Scene> {
   isOver = true;
   await load;
   for (const member of lost) member.wipe();
-  const { code, stdout } = await new Shell(temporaryDirectory("shell")).run(
-    `holdfast disaster ${survivor.dataDirectory}`,
+  const shell = new Shell(temporaryDirectory("shell"));
+  await poll(
+    "the running survivor asks, and gets no answer",
+    async () => {
+      const { code, stdout } = await shell.run(`holdfast disaster ${survivor.dataDirectory}`);
+      assert.equal(code, 1);
+      return /has no quorum[^]*Nothing was changed/.test(stdout);
+    },
+    60_000,
   );
-  assert.equal(code, 1);
-  assert.match(stdout, new RegExp(`in use by process ${survivor.server.pid}: stop it first`));
   await survivor.kill();
   const origin = temporaryDirectory("origin");
   copyData(survivor.dataDirectory, origin);

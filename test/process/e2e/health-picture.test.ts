@@ -32,7 +32,6 @@ import {
   holdfastCommand,
   poll,
   removeWhileInUse,
-  run,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
 
@@ -305,7 +304,7 @@ test("revocation: only one host's secret file has it → the other refuses the c
   await poll("no finding", async () => (await codes()) === "", WAIT_MS);
 });
 
-test("disaster: the lost members return → following health's advice makes one cluster again", {
+test("disaster: the lost members return → they join the recovered one by themselves", {
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const three = await ProcessCluster.start("holdfast", { members: 3 });
@@ -319,35 +318,8 @@ test("disaster: the lost members return → following health's advice makes one 
   });
   await m3.start();
   await put(m3, "new");
-  await Promise.all([m1.start(), m2.start()]);
-  let text = "";
-  const hasBoth = async () =>
-    /add m1, m2 with/.test((text = await advice(m3, "incarnation-conflict")));
-  await poll("m3 has met both", hasBoth, WAIT_MS);
-  // The old members know nothing of it, and their side must not advise discarding m3's data.
-  const seenFromOld = codesIn((await health([m1], "-w", "json")).stdout).join();
-  assert.match(seenFromOld, /incarnation-conflict/);
-  assert.doesNotMatch(seenFromOld, /address-taken/);
-  assert.match(text, /Next: to keep the data of m3,/);
-  const [, flag = ""] =
-    /keep the data of m3, stop m1, m2 .*? with (--join-incarnation=\w+)/.exec(text) ?? [];
-  await Promise.all([m1.stop(), m2.stop()]);
-  for (const { name, peerUrl } of [m1, m2]) {
-    const add = [
-      ...args,
-      "ctl",
-      `--endpoints=${m3.address}`,
-      "member",
-      "add",
-      name,
-      `--peer-urls=${peerUrl}`,
-    ];
-    await poll(`${name} is added`, async () => (await run(program, add)).code === 0, WAIT_MS);
-    await three.members
-      .find((one) => one.name === name)
-      ?.launch([flag])
-      .ready();
-  }
+  for (const member of [m1, m2]) member.launch();
+  for (const { server } of [m1, m2]) await server.says(/rejoined as voter/);
   await untilVoters(three, 3);
   assert.deepEqual(await keysOf(m1), ["new", "old"]);
 });

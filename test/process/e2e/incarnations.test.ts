@@ -8,6 +8,7 @@ import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { advice, health, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
@@ -46,11 +47,11 @@ async function split(t: TestContext, flags: readonly string[] = []): Promise<Pro
   return three;
 }
 
-/** Runs the restarts that the conflict message suggests for keeping the data of `kept`. */
-async function keep(three: ProcessCluster, text: string, kept: string): Promise<void> {
-  const pattern = new RegExp(`keep the data of ${kept}, restart (.+?) with (--\\S+=\\w+)`);
-  const [, names = "", flag = ""] = pattern.exec(text) ?? assert.fail(text);
-  const losers = three.members.filter(({ name }) => names.split(", ").includes(name));
+/** Restarts the other side with the incarnation that the message gives for `kept`. */
+async function joinByFlag(three: ProcessCluster, text: string, kept: string): Promise<void> {
+  const [, id] = new RegExp(`(\\w{16}) \\(${kept}:`).exec(text) ?? assert.fail(text);
+  const flag = `--join-incarnation=${id}`;
+  const losers = three.members.filter(({ name }) => !kept.includes(name));
   for (const member of losers) await member.stop();
   for (const member of losers) member.launch([flag]);
   await untilVoters(three, 3);
@@ -68,7 +69,7 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
       const sides = [/\(m1: 1 keys, revision 2\)/, /\(m2, m3: 2 keys, revision 3\)/];
       return status === 503 && sides.every((side) => side.test(text));
     });
-    await member.server.says(/"level":"error".*different incarnations.*--join-incarnation=/);
+    await member.server.says(/"level":"error".*different incarnations.*`holdfast disaster`/);
   }
   assert.doesNotMatch(texts.join(), /delete |remove /);
   const { code, stdout } = await health(three.members);
@@ -76,8 +77,8 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   assert.doesNotMatch(stdout, /never started|does not respond/);
   assert.deepEqual(readdirSync(three.member(0).dataDirectory).filter(isAside), []);
   await prove(new Operator(three.members), "incarnation-conflict", {
-    says: /keep the data of m1, restart m2, m3/,
-    remedy: (text) => keep(three, text, "m1"),
+    says: /run `holdfast disaster`/,
+    remedy: () => keepDataOf(three.member(0).dataDirectory).then(() => untilVoters(three, 3)),
   });
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
@@ -103,11 +104,11 @@ test("a wiped majority: --accept-rollback does not make the survivor join the ne
 
   m1.launch();
   await advice(m1, "incarnation-conflict");
-  await keep(three, text, "m2, m3");
+  await joinByFlag(three, text, "m2, m3");
   assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
 });
 
-test("a wiped majority: waits while the survivor runs, and suggests a command that works", {
+test("a wiped majority: waits while the survivor runs, and --join-incarnation lets it vote", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -117,8 +118,10 @@ test("a wiped majority: waits while the survivor runs, and suggests a command th
   for (const member of [m2, m3]) member.launch();
   const text = await advice(m2, "empty-no-quorum");
   assert.match((await health([m1])).stdout, /^! m2: it has lost its data and cannot rejoin/m);
+  assert.match(text, /run `holdfast disaster`/);
+  const [, id] = /"incarnation":"(\w+)"/.exec((await page(m1, "/health/details")).text)!;
   await m2.stop();
-  m2.launch([/restart m2 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
+  m2.launch([`--join-incarnation=${id}`]);
   await untilVoters(three, 3);
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
 });

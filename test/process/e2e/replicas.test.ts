@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "#client";
-import { findingText } from "#runbook";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
@@ -143,26 +142,11 @@ test("replicas: without agents", async (t) => {
   });
 
   await t.test(
-    "the old voter returns → health at both sites says how it becomes a replica",
+    "the old voter returns with --replica → it follows the recovered site as a replica",
     async () => {
-      await voter.start();
-      const advice =
-        /writes? that the other side lacks; .*recovered or restored from .*add NAME --learner .* --replica --join-incarnation/;
-      await new Operator([voter]).until("the conflict at the old site", ({ findings }) =>
-        findings.some((finding) => advice.test(findingText(finding))),
-      );
+      await voter.launch(["--replica"]).says(/rejoined as learner/);
       const recovered = new Operator([replica]);
-      await prove(recovered, "incarnation-conflict", {
-        says: advice,
-        async remedy(text) {
-          await voter.stop();
-          const add = quoted(text, "holdfast ctl member add");
-          await recovered.run(
-            add.replace("NAME", voter.name).replace("ITS_PEER_URLS", voter.peerUrl),
-          );
-          await startReplica(voter, /--join-incarnation=\w+/.exec(text)?.[0] ?? "");
-        },
-      });
+      await recovered.until("a healthy cluster", ({ isHealthy }) => isHealthy);
       assert.match(await recovered.ctl("health"), new RegExp(`${voter.name} +\\w+ +replica`));
     },
   );

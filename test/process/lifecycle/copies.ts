@@ -138,7 +138,7 @@ export const COPIES: Steps = {
   },
   // Velero and other tools take the snapshots of the volumes one after another.
   "roll-back-all": {
-    applies: (setup) => has(setup, "fleet") && setup.members === 3 && !has(setup, "witness"),
+    applies: (setup) => setup.members === 3 && !has(setup, "witness"),
     async take(site) {
       // A member that is copied later knows of writes that the leader has acknowledged since.
       const { leader } = await site.health();
@@ -158,7 +158,7 @@ export const COPIES: Steps = {
       }
       await site.sh(...site.servers.map((host) => `host start h${host}`));
       const byHand = async (): Promise<void> => {
-        await recoverByAgent(site, order.at(-1)!, "quorum-loss.md: In a fleet");
+        await recoverByAgent(site, order.at(-1)!, "quorum-loss.md: Recover the cluster");
         await site.reconnectApplication();
       };
       return { codes: ["rolled-back-no-quorum"], byHand };

@@ -73,7 +73,13 @@ const LONG_PLANS: readonly Plan[] = [
     (fleet): Plan => ({
       seed: 12,
       setup: { program: "current", members: 3, features: [...fleet, "wal-disk"] },
-      steps: ["hide-wals", ...fleet.map(() => "hide-data"), "restore-snapshot", "wipe-but-wal"],
+      steps: [
+        "hide-wals",
+        ...fleet.map(() => "hide-data"),
+        "restore-snapshot",
+        "wipe-but-wal",
+        "remount-data",
+      ],
     }),
   ),
   {

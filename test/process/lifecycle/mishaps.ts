@@ -221,6 +221,22 @@ export const MISHAPS: Steps = {
       return REPAIRS_ITSELF;
     },
   },
+  // A host boots once without its data volume.
+  "remount-data": {
+    applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),
+    async take(site, { host }) {
+      const [name, data] = [`h${host}`, `h${host}/disk/data`];
+      await site.sh(`host stop ${name}`, `mv ${data} ${data}-hidden`, `host start ${name}`);
+      await site.ready(host);
+      await site.sh(
+        `host stop ${name}`,
+        `rm -rf ${data}`,
+        `mv ${data}-hidden ${data}`,
+        `host start ${name}`,
+      );
+      return REPAIRS_ITSELF;
+    },
+  },
   "wipe-but-wal": {
     applies: (setup) => toleratesLoss(setup) && has(setup, "wal-disk"),
     async take(site, { host }) {

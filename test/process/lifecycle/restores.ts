@@ -1,18 +1,8 @@
 /** The manual's procedures after the loss of most hosts or all, for steps.ts. */
-import type { Finding } from "#runbook";
 import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
-import type { Mishap } from "./checks.ts";
 import { flagsOf, has } from "./features.ts";
 import { command } from "./manual.ts";
-import { deleteBackups } from "./mishaps.ts";
-import {
-  bootstrapFlags,
-  forgetBootstrap,
-  join,
-  joinAsReplica,
-  NOT_YET,
-  remove,
-} from "./procedures.ts";
+import { bootstrapFlags, forgetBootstrap, join, joinAsReplica, remove } from "./procedures.ts";
 import { Violation } from "./shell.ts";
 import type { Site } from "./site.ts";
 
@@ -164,16 +154,17 @@ export async function takeBack(site: Site, survivor: number, hosts: readonly num
   const ask = `${site.endpoints([survivor])} holdfast`;
   const choose = `host run h${survivor} holdfast disaster ${site.directories(survivor)} --yes`;
   for (const host of hosts) {
-    await site.until(
-      `{ ${ask} health | grep -q 'two histories' && ${choose}; ` +
-        `${ask} ctl fleet status | grep -qE '^\\W*h${host} .*(leader|voter|replica|standby) .*healthy'; }`,
-    );
+    const hasJoined = has(site, "fleet")
+      ? `ctl fleet status | grep -qE '^\\W*h${host} .*(leader|voter|replica|standby) .*healthy'`
+      : `health | grep -qE '^h${host} +\\w+ +(leader|follower|replica) '`;
+    const isAsked = `${ask} health | grep -qE 'two histories|different incarnations'`;
+    await site.until(`{ ${isAsked} && ${choose}; ${ask} ${hasJoined}; }`);
   }
 }
 
 export async function recoverStopped(site: Site, survivor: number): Promise<void> {
   const own = { "/var/lib/holdfast": site.directories(survivor) };
-  await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
+  await site.resumable(command("quorum-loss.md: Stopped members", "recover", own), 2);
 }
 
 /** The lost volumes were only not mounted. Their return costs the new cluster its quorum. */
@@ -187,16 +178,12 @@ async function returnOldDisks(site: Site, survivor: number, lost: readonly numbe
   await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
   await site.sh(...names.map((name) => `host start ${name}`));
   for (const name of names) await site.until(`grep -q 'an operator has replaced' ${name}/log`);
-  await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
+  await recoverByAgent(site, survivor, "quorum-loss.md: Recover the cluster");
   await takeBack(site, survivor, lost);
 }
 
 /** All hosts but one are lost. If they return, they have their old disks. */
-export async function recover(
-  site: Site,
-  survivor: number,
-  variant: string,
-): Promise<Mishap | void> {
+export async function recover(site: Site, survivor: number, variant: string): Promise<void> {
   const isReturn = variant === "hosts-return";
   const lost = site.servers.filter((host) => host !== survivor);
   const keepsDisks = variant === "old-disks-return";
@@ -206,7 +193,7 @@ export async function recover(
   site.application.mayHaveLost(site.safeWrites);
   if (has(site, "fleet")) {
     await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
-    await recoverByAgent(site, survivor, "quorum-loss.md: In a fleet");
+    await recoverByAgent(site, survivor, "quorum-loss.md: Recover the cluster");
     for (const host of lost) await site.configure(host);
     await site.sh(...lost.map((host) => `host start h${host}`));
     if (isReturn) await takeBack(site, survivor, lost);
@@ -225,39 +212,7 @@ export async function recover(
   if (!isReturn) return await rebuild(site, survivor);
 
   await site.start([survivor]);
-  await site.start(lost);
-  return {
-    codes: ["incarnation-conflict"],
-    byHand: ([finding]) => rejoin(site, survivor, finding!),
-  };
-}
-
-/** What `incarnation-conflict` says to type for each other host, to keep the survivor's data. */
-export function adviceToKeep(site: Site, survivor: number, { action, problem }: Finding) {
-  const keeps = new RegExp(`^to keep the data of (h\\d+, )*h${survivor},`);
-  const choice = action.split("; ").find((each) => keeps.test(each)) ?? "";
-  const [flags] = /(--replica )?--join-incarnation=\w+/.exec(choice) ?? [];
-  if (flags === undefined) throw new Violation("the advice can be followed", action);
-  const [add] = /holdfast ctl member add[^`]*/.exec(choice) ?? [];
-  return {
-    async join(host: number): Promise<void> {
-      const own = add?.replace("NAME", `h${host}`).replace("ITS_PEER_URLS", site.url(host, 2380));
-      if (own !== undefined) await site.retry(own, NOT_YET);
-      await site.start([host], `--replica= ${flags}`);
-      await site.configure(host);
-      await site.setEndpoints();
-    },
-    /** quorum-loss.md asks for this. */
-    async deleteOldBackups(): Promise<void> {
-      const old = problem.match(/\b[0-9a-f]{16}\b/g)!.find((id) => !flags.endsWith(id));
-      if (has(site, "directory", "bucket")) await deleteBackups(site, old!);
-    },
-  };
-}
-
-async function rejoin(site: Site, survivor: number, finding: Finding): Promise<void> {
-  const advice = adviceToKeep(site, survivor, finding);
-  await site.sh(...site.servers.flatMap((host) => (host === survivor ? [] : `host stop h${host}`)));
-  await rebuild(site, survivor, (_, host) => advice.join(host));
-  await advice.deleteOldBackups();
+  await site.sh(...lost.map((host) => `host start h${host}`));
+  await takeBack(site, survivor, lost);
+  await site.reconnectApplication();
 }

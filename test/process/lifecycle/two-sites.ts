@@ -6,7 +6,7 @@ import { CUT_OFF } from "./drift.ts";
 import { DEAD_AFTER_SECONDS, has, type Setup } from "./features.ts";
 import { command } from "./manual.ts";
 import { joinAsReplica, promote, removeMember, setReplicas, voterZones } from "./procedures.ts";
-import { adviceToKeep, rebuild, recoverByAgent, recoverStopped, takeBack } from "./restores.ts";
+import { rebuild, recoverByAgent, recoverStopped, takeBack } from "./restores.ts";
 import { Violation, WAIT_MS_MAX } from "./shell.ts";
 import type { Site } from "./site.ts";
 import type { Steps } from "./step.ts";
@@ -162,18 +162,13 @@ async function loseSite(site: Site, variant: string, random: Prng): Promise<Mish
     return;
   }
   const survivor = await recoverWithoutAgents(site);
-  await comeBack();
-  const byHand: Mishap["byHand"] = async ([finding]) => {
-    const advice = adviceToKeep(site, survivor, finding!);
-    await site.until(`${site.endpoints(old)} holdfast health | grep -q 'different incarnations'`);
-    await site.sh(...old.map((host) => `host stop h${host}`));
-    for (const host of old) {
-      site.replicas.push(host);
-      await advice.join(host);
-    }
-    await advice.deleteOldBackups();
-  };
-  return { codes: ["incarnation-conflict"], byHand };
+  // The old site comes back as replicas.
+  if (!isDead) await site.sh(...old.map((host) => `host stop h${host}`), "host split");
+  site.replicas = old;
+  for (const host of old) await site.configure(host);
+  await site.sh(...old.map((host) => `host start h${host}`));
+  await takeBack(site, survivor, old);
+  await site.setEndpoints();
 }
 
 /** The voters come back without data, and must not forget the replicas while those restart. */
@@ -210,7 +205,7 @@ async function recoverWithoutAgents(site: Site): Promise<number> {
   await site.sh(...site.hosts.map((host) => `host stop h${host}`));
   const all = site.hosts.map((host) => site.directories(host)).join(" ");
   const own = { "/var/lib/holdfast /mnt/copy-of-m2": all };
-  const said = await site.sh(command("quorum-loss.md: Without agents", "copy-of-m2", own));
+  const said = await site.sh(command("quorum-loss.md: Stopped members", "copy-of-m2", own));
   const [, best] =
     /(?:Most advanced|Would recover): \S*?h(\d+)\/disk[^]*last heard the leader/.exec(said) ?? [];
   if (best === undefined) throw new Violation("a recovery says what may be lost", said);

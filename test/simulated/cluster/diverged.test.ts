@@ -40,10 +40,10 @@ async function diverged() {
   return { cluster, intact, others, restart };
 }
 
-test("diverged cluster: the suggested command to keep the intact member's data works", async () => {
+test("diverged cluster: --force-new-cluster keeps the intact member's data", async () => {
   const { cluster, intact, others, restart } = await diverged();
   await prove(observe(cluster, [intact]), "diverged-no-quorum", {
-    says: /stop the others and restart m1 once with --force-new-cluster/,
+    says: /run `holdfast disaster`/,
     remedy() {
       for (const node of others) node.crash();
       return restart(intact, { forceNewCluster: true });
@@ -53,7 +53,7 @@ test("diverged cluster: the suggested command to keep the intact member's data w
   await cluster.close();
 });
 
-test("diverged cluster: the suggested command to keep the other members' data works", async () => {
+test("diverged cluster: --accept-rollback keeps the other members' data", async () => {
   const { cluster, intact, others, restart } = await diverged();
   const { id } = intact;
   await restart(others[1], { acceptsRollback: true });
@@ -70,7 +70,13 @@ test("diverged cluster: the suggested command to keep the other members' data wo
 /** Two of three members roll back to old disks, then outgrow the third's log while it is down. */
 async function outgrown(
   seed: number,
-  { hasWatermarks = true, takesWrites = true, hasSnapshots = hasWatermarks, hasWal = true } = {},
+  {
+    hasWatermarks = true,
+    takesWrites = true,
+    hasSnapshots = hasWatermarks,
+    hasWal = true,
+    hasFlag = false,
+  } = {},
 ) {
   const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
   const cluster = await SimulatedCluster.start({
@@ -86,6 +92,7 @@ async function outgrown(
     node.crash();
     return cluster.settled(node.start(options));
   };
+  if (hasFlag) await restart(intact, { acceptsRollback: true });
   await cluster.run(1_500);
   const images = others.map((node) => ({ node, image: node.image() }));
   for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
@@ -102,7 +109,7 @@ async function outgrown(
     for (let count = 0; takesWrites && count < 30; count += 1)
       await cluster.put("new", String(count));
   }
-  const { id } = await cluster.settled(intact.start());
+  const { id } = await cluster.settled(intact.start({ acceptsRollback: hasFlag }));
   await cluster.run(20_000);
   assert.equal(intact.id, id, "the intact member is not replaced");
   const { store } = intact.running.core.state.current;
@@ -137,7 +144,7 @@ test("rollback of a majority: it has taken no write → it stops, until the oper
   const { cluster, intact, others, restart, rejoined } = await outgrown(4, { takesWrites: false });
   assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
   await prove(observe(cluster), "rolled-back-forked", {
-    says: /restart each member that reports one once with --accept-rollback/,
+    says: /run `holdfast disaster`/,
     async remedy() {
       for (const node of [...others, intact]) await restart(node, { acceptsRollback: true });
     },
@@ -156,7 +163,7 @@ test("rollback of a majority: no peer remembers its later state → the intact m
   await cluster.run(10_000);
   assert.equal(stateOf(intact), "diverged");
   await prove(observe(cluster), "diverged", {
-    says: /to keep theirs, restart m\d once with --accept-rollback/,
+    says: /run `holdfast disaster`/,
     remedy: () => restart(intact, { acceptsRollback: true }),
   });
   await rejoined();
@@ -188,7 +195,7 @@ test("forced cluster: the majority was only cut off, and has written since → i
   await cluster.run(10_000);
   for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "new")), "1");
   await prove(observe(cluster, [forced]), "history-fork", {
-    says: /stop the members of the side to give up/,
+    says: /run `holdfast disaster`/,
     remedy() {
       for (const node of others) node.crash();
     },
@@ -199,5 +206,35 @@ test("forced cluster: the majority was only cut off, and has written since → i
 test("rollback of a majority: the intact member has also lost its WAL → it is not replaced unasked", async () => {
   const { cluster, intact } = await outgrown(8, { hasWal: false });
   assert.equal(stateOf(intact), "diverged");
+  await cluster.close();
+});
+
+test("--accept-rollback: left in place since an earlier start → gives up no later write", async () => {
+  const { cluster, intact, restart } = await outgrown(9, { hasFlag: true });
+  const { id } = intact;
+  await restart(intact, { acceptsRollback: true });
+  await cluster.run(10_000);
+  assert.deepEqual([intact.id, stateOf(intact)], [id, "diverged"]);
+  await cluster.close();
+});
+
+test("rollback of a majority: the third voter returns with no write that it lacks → only that one is replaced", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 10, size: 3 });
+  cluster.invariants.check = () => undefined;
+  await cluster.put("old", "1");
+  await cluster.run(1_500);
+  const [third, ...others] = cluster.nodes;
+  const images = others.map((node) => ({ node, id: node.id, image: node.image() }));
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) await cluster.settled(node.start());
+  await cluster.run(5_000);
+  for (const node of cluster.nodes) node.crash();
+  for (const { node, image } of images) node.putBack(image);
+  for (const node of others) await cluster.settled(node.start());
+  await cluster.put("new", "1");
+  await cluster.settled(third.start());
+  await cluster.run(20_000);
+  for (const { node, id } of images) assert.deepEqual([node.id, stateOf(node)], [id, undefined]);
+  assert.equal(await cluster.settled(cluster.getOn(third, "new")), "1");
   await cluster.close();
 });

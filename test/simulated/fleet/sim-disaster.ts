@@ -15,10 +15,11 @@ import {
   readPeers,
   Replay,
 } from "#datadir";
-import { type Agent, type DisasterPlan, recordAfterDisaster, survivorZones } from "#fleet";
+import { type Agent, recordAfterDisaster, survivorZones } from "#fleet";
 import { systemDigests } from "#host";
 import { permitByConsent, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
+import type { DisasterPlan } from "#recovery";
 import { createWal, readWal } from "#wal";
 import { encodeStateDigest, RECORDS } from "#wire";
 import { REVISION_BUMP } from "../../../src/programs/disaster/recover.ts";

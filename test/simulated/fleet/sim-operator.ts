@@ -1,7 +1,7 @@
 /** The operator of a simulated fleet, who runs `holdfast disaster` and notes what it printed. */
 import assert from "node:assert/strict";
-import { type Agent, checkDisaster, type DisasterPlan } from "#fleet";
-import { forkFindings } from "../../../src/cluster/fleet/findings.ts";
+import type { Agent } from "#fleet";
+import { checkDisaster, type DisasterPlan, forkFindings } from "#recovery";
 import { recover } from "./sim-disaster.ts";
 import { keysOnDisk } from "./sim-disk-keys.ts";
 import type { SimulatedHost, World } from "./sim-host.ts";

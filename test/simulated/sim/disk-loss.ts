@@ -200,12 +200,9 @@ class DiskLossRun {
     if (newest !== undefined) return [[newest, { acceptsRollback: true }]];
     const empties = [...saying("empty-no-quorum"), ...saying("stranded")].flatMap(
       (node): [ClusterNode, StartOptions][] => {
-        const text = node.running
+        const [joinIncarnation] = node.running
           .faults()
-          .filter(({ state }) => state !== "incarnation-conflict")
-          .map(({ action }) => action)
-          .join();
-        const joinIncarnation = /--join-incarnation=(\w+)/.exec(text)?.[1];
+          .flatMap(({ parameters }) => (parameters?.["incarnation"] as string | undefined) ?? []);
         return joinIncarnation === undefined ? [] : [[node, { joinIncarnation }]];
       },
     );

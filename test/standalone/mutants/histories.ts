@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const GATE = "src/state/lineage/gate.ts";
-const NEXT_STEP = "src/cluster/fleet/host/next-step.ts";
+const VERDICT = "src/cluster/recovery/verdict.ts";
 
 export const HISTORIES: readonly Mutant[] = [
   {
@@ -23,7 +23,7 @@ export const HISTORIES: readonly Mutant[] = [
     story: "Holdfast 0.5: `disaster` called a host's data the newest while its backups held more.",
     patches: [
       {
-        file: "src/cluster/fleet/disaster-check.ts",
+        file: "src/cluster/recovery/disaster-check.ts",
         search: "newerBackups(self, saved)",
         replace: "newerBackups(self, [])",
       },
@@ -61,7 +61,7 @@ export const HISTORIES: readonly Mutant[] = [
       "Holdfast 0.5: a copy gave up its own writes, because its twin was at the listed address.",
     patches: [
       {
-        file: NEXT_STEP,
+        file: VERDICT,
         search: 'leaveFor(leader ?? twin, self, "copy")',
         replace: 'leaveFor(self, self, "copy")',
       },
@@ -71,14 +71,14 @@ export const HISTORIES: readonly Mutant[] = [
   {
     name: "history-silence-overrides-gate",
     story: "A report that omits the lineage is taken for one of a release that has none.",
-    patches: [{ file: NEXT_STEP, search: "heir.omitsLineage === true", replace: "false" }],
+    patches: [{ file: VERDICT, search: "heir.omitsLineage === true", replace: "false" }],
     trial: { kind: "histories", scope: "stale" },
   },
   {
     name: "history-replaced-cluster-serves",
     story: "Holdfast 0.5: the old majority served again while the recovered cluster had no leader.",
     patches: [
-      { file: NEXT_STEP, search: "= leaderlessSuccessor(self, others)", replace: "= undefined" },
+      { file: VERDICT, search: ": leaderlessSuccessor(self, others)", replace: ": undefined" },
     ],
     trial: { kind: "histories", scope: "successor" },
   },
@@ -87,7 +87,7 @@ export const HISTORIES: readonly Mutant[] = [
     story: "`health` passes while a stopped host holds the only copy of a write.",
     patches: [
       {
-        file: "src/cluster/fleet/host/forks.ts",
+        file: "src/cluster/recovery/forks.ts",
         search: "member.hasLostData === true) return true;",
         replace: "member.hasLostData === true) return false;",
       },
@@ -99,5 +99,35 @@ export const HISTORIES: readonly Mutant[] = [
     story: "Data that an operator gave up is deleted like the leftovers of a repair.",
     patches: [{ file: GATE, search: "[shown], true)", replace: "[shown], false)" }],
     trial: { kind: "histories", scope: "no-agents" },
+  },
+  {
+    name: "history-orphaned-wal-unread",
+    story: "Holdfast 0.6: a fleet moved a WAL without its data aside, and did not read it.",
+    patches: [
+      {
+        file: VERDICT,
+        search: 'self.lineage, heir.lineage, "refuse"',
+        replace: 'undefined, heir.lineage, "allow"',
+      },
+    ],
+    trial: { kind: "histories", scope: "volumes" },
+  },
+  {
+    name: "history-split-has-two-writers",
+    story: "Holdfast 0.6: a restored host served beside the cluster that listed it.",
+    patches: [{ file: VERDICT, search: "fenceOf(self, others) ?? RUN", replace: "RUN" }],
+    trial: { kind: "histories", scope: "restores" },
+  },
+  {
+    name: "history-returning-volume-ends-member",
+    story: "Holdfast 0.6: a member exited for good after one boot without its volume.",
+    patches: [
+      {
+        file: "src/cluster/member/startup/new-registration.ts",
+        search: "hasServed(row) && !report.isHoldfast",
+        replace: "hasServed(row)",
+      },
+    ],
+    trial: { kind: "histories", scope: "volumes-no-agents" },
   },
 ];

@@ -11,10 +11,11 @@
  */
 import { compareKeys } from "#base";
 import { quorumSize } from "#quorum";
+import { namesOf } from "#recovery";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
-import { type HostReport, namesOf } from "../report.ts";
+import type { HostReport } from "../report.ts";
 import { chooseRestorer } from "./newest-backups.ts";
 
 export type Pledge = Infer<typeof PLEDGE>;

@@ -1,27 +1,29 @@
-/** Proposes what a host does with its member and data. next-step.ts has the last word. Pure. */
-import { type ClusterRef, isSameCluster } from "../record.ts";
+/** What an agent does next: what #recovery says about its data, or else its own part. Pure. */
 import {
-  hasSameUrls,
-  type HostReport,
+  type ClusterRef,
+  copyText,
+  hasAddress,
   isLeader,
+  isSameCluster,
   leaderAmong,
   type MemberRow,
   namesOf,
   sharesUrl,
-} from "../report.ts";
+  succeeds,
+  successorOf,
+  type Verdict,
+  verdictOn,
+  withoutForks,
+} from "#recovery";
+import { hasSameUrls, type HostReport } from "../report.ts";
 import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
-import { type CopyDecision, decideCopy } from "./copies.ts";
-import { copyText, hasAddress } from "./unconfirmed.ts";
 
 export type HostDecision =
   | BootstrapDecision
-  | CopyDecision
   | { readonly kind: "none" | "resume" | "restart" }
-  /** The member was removed, and its data is to be moved aside. */
-  | { readonly kind: "retire" }
   /** A standby forgets its cluster, which no longer exists. */
   | { readonly kind: "forget" }
-  /** Becomes a standby of the cluster. Any data is moved aside first. */
+  /** Becomes a standby of the cluster. */
   | { readonly kind: "enter"; readonly cluster: ClusterRef }
   | {
       readonly kind: "join";
@@ -31,6 +33,21 @@ export type HostDecision =
       /** The etcd version that imported members keep. */
       readonly keptMinorVersion?: number;
     };
+
+export type HostStep = HostDecision | Exclude<Verdict, { kind: "run" }>;
+
+/** `propose` calls `decideHost` with the hosts whose reports count. */
+export function nextStep(
+  self: HostReport,
+  others: readonly HostReport[],
+  propose: (others: readonly HostReport[]) => HostDecision,
+  isQuarantined = false,
+): HostStep {
+  const verdict = verdictOn([self, ...others]);
+  // A quarantined member is removed as part of its own repair, and then stops by itself.
+  if (verdict.kind === "stop-removed" && isQuarantined) return { kind: "none" };
+  return verdict.kind === "run" ? propose(withoutForks(self, others)) : verdict;
+}
 
 /**
  * `memberUrls` are the peer URLs of the members when this standby's cluster last had a leader.
@@ -45,24 +62,15 @@ export function decideHost(
 ): HostDecision {
   const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
   const leader = leaderAmong([self, ...own])?.member;
-  const isStranded = leader === undefined && (self.unconfirmed ?? []).length > 0;
-  const isSuccessor = (other: HostReport): boolean =>
-    succeeds(other, self.cluster) ||
-    (isStranded && isSameCluster(other.member?.record?.copiedFrom, self.cluster));
-  const successor = others.find((other) => isLeader(other) && isSuccessor(other));
-  if (successor?.cluster !== undefined) return { kind: "enter", cluster: successor.cluster };
+  const successor = successorOf(self, others);
+  if (successor !== undefined) return { kind: "enter", cluster: successor };
   if (self.originalAt !== undefined)
     return { kind: "wait", reason: copyText(self, self.originalAt) };
-  const copy = decideCopy(self, others);
-  if (copy !== undefined) return copy;
   if (self.hasData && self.member === undefined) return { kind: "resume" };
   if (self.cluster === undefined) return findCluster(self, others, pledge, holders);
 
   if (leader?.record?.restart?.current?.boot === self.boot) return { kind: "restart" };
-  if (self.member !== undefined) {
-    const { id } = self.member;
-    return { kind: own.some(({ member }) => member?.removed.includes(id)) ? "retire" : "none" };
-  }
+  if (self.member !== undefined) return { kind: "none" };
   if (leader === undefined) {
     if (isBeingRestored(self.cluster, memberUrls, others)) return { kind: "forget" };
     return { kind: "wait", reason: leaderless(self.cluster, own) };
@@ -93,11 +101,6 @@ export function holdersAfter(
     ...holders.filter(isSilent),
     ...others.filter(({ cluster, hasData }) => hasData && cluster),
   ];
-}
-
-/** Whether the host's cluster replaced `cluster` through `holdfast disaster`. */
-export function succeeds({ member }: HostReport, cluster: ClusterRef | undefined): boolean {
-  return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
 }
 
 function findCluster(

@@ -1,12 +1,11 @@
 /** Keeps agent.json up to date: the host's cluster, and the peer URLs that it may use. */
+import { hasAddress, isSameCluster, leaderAmong, type StoredMember } from "#recovery";
 import type { AgentOptions } from "../ports.ts";
-import { isSameCluster } from "../record.ts";
-import { type HostReport, leaderAmong, type StoredMember } from "../report.ts";
+import type { HostReport } from "../report.ts";
 import { type CopyEvent, type CopyState, heldBy, nextCopyState, proofOf } from "./copy-state.ts";
 import type { Neighbors } from "./neighbors.ts";
 import type { HostState, HostStorage } from "./storage.ts";
 import {
-  hasAddress,
   mayBeCopy,
   type Original,
   originalAmong,

@@ -1,7 +1,8 @@
 /** Decides which host restores a lost cluster. Each may see other backups than the rest. Pure. */
 import { compareKeys } from "#base";
 import { coverageOfBackup, knowsPartOf } from "#lineage";
-import { type HostBackups, type HostReport, namesOf } from "../report.ts";
+import { namesOf } from "#recovery";
+import type { HostBackups, HostReport } from "../report.ts";
 
 export type RestoreChoice = { readonly host: HostReport } | { readonly objection: string };
 

@@ -9,8 +9,7 @@ import {
 } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { chosenOver, lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import type { HostReport } from "../report.ts";
-import { decideHost } from "./decide.ts";
-import { nextStep } from "./next-step.ts";
+import { decideHost, nextStep } from "./decide.ts";
 
 const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
 const OMITTED = { lineage: undefined, omitsLineage: true };
@@ -54,7 +53,7 @@ test("nextStep: a removal → counts only from a side that has the member's writ
 test("nextStep: a quarantined member is removed → its own repair stops it", () => {
   const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
   const kindIf = (isQuarantined: boolean): string =>
-    nextStep(voter("c", LATE), [leader], () => ({ kind: "retire" }), isQuarantined).kind;
+    nextStep(voter("c", LATE), [leader], () => ({ kind: "none" }), isQuarantined).kind;
   assert.deepEqual([kindIf(false), kindIf(true)], ["stop-removed", "none"]);
 });
 

@@ -18,15 +18,15 @@ import {
   moveMemberAside,
   pathsOf,
   readPeers,
+  readWalWrites,
   readWhole,
   setLogAside,
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
-import { type Lineage, type Permit, permitWithoutData } from "#lineage";
+import type { Lineage, Permit } from "#lineage";
+import { CLUSTER_REF, isSameCluster, type StoredMember } from "#recovery";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
-import { CLUSTER_REF, isSameCluster } from "../record.ts";
-import type { StoredMember } from "../report.ts";
 import { PLEDGE } from "./bootstrap.ts";
 
 export type HostState = Infer<typeof HOST_STATE>;
@@ -132,20 +132,26 @@ export class HostStorage {
     return names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment") ? wal : undefined;
   }
 
-  /**
-   * Moves aside the WAL that a lost data directory has left, which a new member would resume.
-   * Returns its directory, if there was one. Throws DataDirectoryError.
-   */
-  async setOrphanedWalAside(): Promise<string | undefined> {
+  /** Undefined if the WAL is corrupt. */
+  readWalWrites(): Promise<Lineage | undefined> {
+    return readWalWrites(this.#disk, this.#place.paths.wal);
+  }
+
+  /** Moves aside the WAL that a lost data directory has left. Throws DataDirectoryError. */
+  async setWalAside(wallMs: number, permit: Permit): Promise<void> {
+    await this.refuseLateMount();
+    const data = await this.readWalWrites();
+    if (permit.losesWrites) await this.setAside("wal", undefined, wallMs, permit, data);
+    else await setLogAside(this.#disk, this.#place.paths, permit, data);
+  }
+
+  /** For a host that was found empty. Throws DataDirectoryError. */
+  async refuseLateMount(): Promise<void> {
     if (await this.hasData()) {
       throw new DataDirectoryError(
         `data has appeared in ${this.#root}, as after a late mount; start the agent again to use it`,
       );
     }
-    const directory = await this.findWal();
-    if (directory !== undefined)
-      await setLogAside(this.#disk, this.#place.paths, permitWithoutData(), undefined);
-    return directory;
   }
 
   /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */

@@ -6,14 +6,9 @@
  * nor its member uses one until --join leads to it, directly or through hosts that respond. A moved
  * host finds its cluster in that way, and a copy finds only the other copies.
  */
-import { peerAddressOf } from "#base";
-import { isSameCluster } from "../record.ts";
-import { type HostReport, leaderAmong, type StoredMember } from "../report.ts";
+import { hasAddress, isSameCluster, leaderAmong, type StoredMember } from "#recovery";
+import type { HostReport } from "../report.ts";
 import type { HostState } from "./storage.ts";
-
-export function hasAddress(urls: readonly string[], url: string): boolean {
-  return urls.some((other) => peerAddressOf(other) === peerAddressOf(url));
-}
 
 /** The URLs that a host with this state may use at its start, and those that it may not. */
 export function splitRemembered(
@@ -55,16 +50,6 @@ export function mayBeCopy(self: HostReport, others: readonly HostReport[]): bool
   return (self.unconfirmed ?? []).length > 0 && ![self, ...others].some(isRunning);
 }
 
-/**
- * Whether a recovery on this host must leave its cluster's hosts alone. At another address than
- * its member's, it may be a copy behind a firewall, whose original runs.
- */
-export function isTakenForCopy({ originalAt, member, stored, peerUrls }: HostReport): boolean {
-  const listed =
-    (member?.members.find(({ id }) => id === member.id) ?? stored)?.peerUrls ?? peerUrls;
-  return originalAt !== undefined || !listed.every((url) => hasAddress(peerUrls, url));
-}
-
 export interface Original {
   readonly url: string;
   /** The host there has this host's member, so this host is a copy even if that one stops. */
@@ -87,13 +72,4 @@ export function originalAmong(
   const starting = [...found].find(([, host]) => host.hasData && !host.member && !host.stored);
   const [url] = twin ?? own.find(([, host]) => isRunning(host)) ?? starting ?? [];
   return url === undefined ? undefined : { url, isProof: twin !== undefined };
-}
-
-export function copyText({ cluster, hasData }: HostReport, url: string): string {
-  return (
-    `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, and ` +
-    "--join does not lead there, so the host stays out of service. If it is a copy that is to " +
-    `become a separate cluster, run "holdfast disaster DATA-DIR" on one copy${hasData ? "" : " that has data"}. ` +
-    `If the host has moved and belongs to that cluster, add ${url} to --join`
-  );
 }

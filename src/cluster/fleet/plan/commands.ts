@@ -1,9 +1,9 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
 import { quorumSize } from "#quorum";
+import { namesOf } from "#recovery";
 import { array, boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
-import { namesOf } from "../report.ts";
 import { missingLinks } from "./links.ts";
 import { releaseObjection, zonesText } from "./replicas.ts";
 import { missingStandbys } from "./standbys.ts";

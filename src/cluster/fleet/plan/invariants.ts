@@ -4,7 +4,7 @@
  */
 import { assert } from "#base";
 import { quorumSize } from "#quorum";
-import { sharesUrl } from "../report.ts";
+import { sharesUrl } from "#recovery";
 import type { Action, Step } from "./step.ts";
 import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";
 

@@ -2,7 +2,8 @@
  * Which hosts cannot reach each other. The leader sees only its own links, and voters that reach
  * nobody else have no quorum once it stops. Pure.
  */
-import { type HostReport, namesOf, sharesUrl } from "../report.ts";
+import { namesOf, sharesUrl } from "#recovery";
+import type { HostReport } from "../report.ts";
 
 interface Linked {
   readonly name: string;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { checkDisaster } from "#recovery";
 import {
   CLUSTER,
   host,
@@ -8,8 +9,7 @@ import {
   urlsOf,
 } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
-import { checkDisaster } from "../disaster-check.ts";
-import { decideHost } from "../host/decide.ts";
+import { decideHost, nextStep } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";
 import {
   type FleetRecord,
@@ -251,7 +251,7 @@ test("clones: of two hosts with one member's data, the one at the listed address
     [stopped("x"), [host("a", { hasData: true })], "wait"],
     [stopped("a"), [stopped("x")], "resume"],
     [stopped("x"), [running("a")], "wait"],
-    [stopped("x"), [running("a", "b")], "give-up-copy"],
+    [stopped("x"), [running("a", "b")], "leave"],
     [stopped("a"), [running("x")], "wait"],
     [running("x"), [stopped("a")], "suspend"],
     [running("x"), [running("a", "b")], "suspend"],
@@ -261,7 +261,9 @@ test("clones: of two hosts with one member's data, the one at the listed address
     [stopped("x", "x"), [running("a", "a", "a")], "wait"],
   ];
   assert.deepEqual(
-    cases.map(([self, others]) => decideHost(self, others, undefined).kind),
+    cases.map(
+      ([self, others]) => nextStep(self, others, (side) => decideHost(self, side, undefined)).kind,
+    ),
     cases.map(([, , expected]) => expected),
   );
 });

@@ -4,10 +4,10 @@
  */
 import { ctlLine, plural } from "#base";
 import { othersNeeded, quorumSize } from "#quorum";
+import { isTakenForCopy, namesOf, sharesUrl } from "#recovery";
 import { duplicateText } from "../duplicate-ids.ts";
-import { isTakenForCopy } from "../host/unconfirmed.ts";
 import { type Placement, settled } from "../record.ts";
-import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
+import { hasSameUrls, type HostReport } from "../report.ts";
 import { drainBadDisk } from "./bad-disks.ts";
 import { linkedTo, missingLinks } from "./links.ts";
 import {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { checkDisaster } from "#recovery";
 import { CLUSTER, host, member, rows } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
-import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { type FleetRecord, mayGetLeadership, readRecord, recordAfterDisaster } from "../record.ts";
 import { planCommand } from "./commands.ts";

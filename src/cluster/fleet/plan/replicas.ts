@@ -1,8 +1,8 @@
 /** Voter zones, and the replicas on the hosts outside them. Pure. */
 import { ctlLine } from "#base";
 import { REPLICAS_MAX } from "#quorum";
+import { namesOf, sharesUrl } from "#recovery";
 import { hasVoterZones, mayVoteIn } from "../record.ts";
-import { namesOf, sharesUrl } from "../report.ts";
 import { blocked, invite, type Plan, step } from "./step.ts";
 import {
   type FleetView,

@@ -1,7 +1,8 @@
 /** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
 import { quorumSize, restartRank } from "#quorum";
+import { namesOf } from "#recovery";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
-import { type HostReport, namesOf } from "../report.ts";
+import type { HostReport } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import {

@@ -1,7 +1,8 @@
 /** Records the hosts without a member, so that it is noticed when one vanishes. Pure. */
 import { compareKeys } from "#base";
+import { sharesUrl } from "#recovery";
 import type { RecordedStandby } from "../record.ts";
-import { type HostReport, sharesUrl } from "../report.ts";
+import type { HostReport } from "../report.ts";
 import { type Plan, type Step, step } from "./step.ts";
 import { type FleetView, type MemberView, votersOf } from "./view.ts";
 

@@ -1,14 +1,9 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
 import { compareKeys } from "#base";
 import { chooseSuccessor } from "#quorum";
-import {
-  type ClusterRef,
-  type FleetRecord,
-  hasVoterZones,
-  isSameCluster,
-  mayVoteIn,
-} from "../record.ts";
-import { type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
+import { type ClusterRef, isSameCluster, type MemberRow, sharesUrl } from "#recovery";
+import { type FleetRecord, hasVoterZones, mayVoteIn } from "../record.ts";
+import { type HostReport, hostRunning } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
 export interface Progress {

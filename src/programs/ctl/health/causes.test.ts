@@ -205,7 +205,8 @@ test("health: a voter's disk hangs → no other may fail, and no recovery is adv
   const one = await check(members(3, "", { c: hung("c") }));
   assert.deepEqual([one.failureTolerance, one.causes.length], [0, 1]);
   const two = await check(members(3, "", { b: hung("b"), c: hung("c") }));
-  assert.deepEqual([two.failureTolerance, two.causes.length], [0, 2]);
+  assert.deepEqual([two.failureTolerance, two.causes.length], [0, 1]);
+  assert.match(two.causes[0], /^b, c: /, "the same finding is shown once");
 });
 
 test("health: every picture is late beside a silent host → the survivors are not blamed", async () => {

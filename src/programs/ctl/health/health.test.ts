@@ -648,7 +648,7 @@ test("health: a leaderless member of another cluster at a member's address → r
   assert.equal(listedProblems(await withDetails({ clusterId: "9" }))[1], "b: it has no leader");
   const finding = diagnose("stranded", { name: "b", incarnation: "1" });
   const explained = await withDetails({ clusterId: "bad", findings: [finding] });
-  assert.match(explained.problems[1] ?? "", /--join-incarnation=1/);
+  assert.match(explained.problems[1] ?? "", /holdfast disaster/);
 });
 
 test("health: endpoints of different clusters → not healthy, and each cluster is named", async () => {

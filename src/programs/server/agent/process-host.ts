@@ -2,11 +2,10 @@
 import { openStoreReadOnly } from "#backend";
 import { Relay, reportRoutes } from "#exchange";
 import {
-  type FoundBackups,
   type Agent,
-  type BackupSide,
   clientRoutes,
   fleetMetrics,
+  type FoundBackups,
   type HostedMember,
   type MemberHost,
   NothingToResume,
@@ -15,7 +14,7 @@ import {
   standbyRoutes,
   type Start,
 } from "#fleet";
-import { readBackupHistories, withLocation } from "#backup";
+import { withLocation } from "#backup";
 import { inspectHoldings, isRestoreUnfinished, pathsOf } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { hostDisk, keptChainOf, systemClock, systemEntropy } from "#host";
@@ -238,14 +237,6 @@ export class ProcessHost implements MemberHost {
       { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) },
       (directory) => openStoreReadOnly(directory, "structure"),
     );
-  }
-
-  async readBackups(): Promise<readonly BackupSide[]> {
-    const { config, logger } = this.#options;
-    const location = config.flags["backup-location"];
-    return location === ""
-      ? []
-      : withLocation(location, backupAccess(config, logger), readBackupHistories);
   }
 
   findBackups(): FoundBackups {

@@ -1,6 +1,6 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import { Agent, httpTransport, usedMachineId } from "#fleet";
+import { Agent, httpTransport, survivorZones, usedMachineId, voterZonesNotes } from "#fleet";
 import { errorText } from "#base";
 import { pathsOf, finishInterrupted } from "#datadir";
 import {
@@ -24,7 +24,7 @@ import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
 import { nextAddress, SYSTEM_NETWORK } from "./own-address.ts";
 import { ProcessHost } from "./process-host.ts";
-import { serveDisaster } from "./serve-disaster.ts";
+import { serveDisaster } from "../recovery/serve-disaster.ts";
 
 const DNS_PERIOD_MS = 5_000;
 
@@ -59,7 +59,8 @@ export async function startAgent(
   const lock = await lockMemberDirectories(config);
   // Fail now, and not only when this host is needed as a member.
   await (await prepareAudit({ config, logger }))?.abandon?.();
-  // By then an upgrade may also have replaced the file with this code.
+  // By then an upgrade may also have replaced the files with this code.
+  await import("../recovery/disaster-work.ts");
   await prepareV2({ config, logger });
   // Finish interrupted renames first, or the directory could look empty.
   await finishInterrupted({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
@@ -91,9 +92,9 @@ export async function startAgent(
   const timers = [systemTimers.every(DNS_PERIOD_MS, () => void join.refresh())];
   if (isAddressDerived) timers.push(watchAddress(config, logger, () => ended.resolve("restart")));
   const socket = await serveDisaster({
-    agent,
-    place: { directory, walDirectory },
-    readBackups: () => host.readBackups(),
+    host: agent,
+    config,
+    zones: () => ({ names: survivorZones(agent.hosts()), notes: voterZonesNotes(agent.hosts()) }),
     serving: () => host.serving,
     logger,
   });

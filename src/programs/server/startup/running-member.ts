@@ -1,12 +1,19 @@
 /**
- * Keeps a member without an agent running. After a disk rollback it starts again in the same
- * process, under the new ID that the cluster has added for it (docs/design/integrity.md).
+ * Keeps a member without an agent running. It starts again in the same process when it gets a new
+ * ID: after a disk rollback, a recovery, or the choice of another side (docs/design/integrity.md).
  */
-import { assert, toError } from "#base";
+import { assert, errorText, toError } from "#base";
+import { openOnRequest } from "#disaster/request";
+import { lockMemberDirectories } from "#host";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { withDiscoveredCluster } from "../config/srv-discovery.ts";
-import { type RunningMember, startMember } from "./start-member.ts";
+import { memberHost } from "../recovery/member-host.ts";
+import type { RecoveryMonitor } from "../recovery/monitor.ts";
+import { serveDisaster } from "../recovery/serve-disaster.ts";
+import { type RunningMember, type StartedMember, startMember } from "./start-member.ts";
+
+const STOPPING = "the member is stopping or restarting, and nothing was changed; try again";
 
 /** The cluster has removed this member. This is an orderly end, not a fault. */
 export class MemberRemoved extends Error {
@@ -19,54 +26,138 @@ export class MemberRemoved extends Error {
 /** Resolves once the member has started, whether or not its cluster has a quorum. */
 export async function runMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
   const config = await withDiscoveredCluster(given, logger);
-  const serving = Promise.withResolvers<void>();
-  let current = await startMember(config, logger);
-  // A restart reuses the bound client ports, even those that the OS chose for port 0.
-  const same = { ...config, listenClientUrls: current.clientUrls };
-  let restarting: Promise<void> = Promise.resolve();
-  let isClosing = false;
-  let isClosed = false;
-
-  const restart = async (): Promise<void> => {
-    assert(!isClosed, "only a running member may restart");
-    isClosed = true;
-    await current.close();
-    if (isClosing) return;
-    current = await startMember(same, logger);
-    isClosed = false;
-  };
-  const follow = async (): Promise<Error> => {
-    while (!isClosed) {
-      void current.serving.then(serving.resolve);
-      const ending = await current.ended;
-      if (ending !== "replaced") return ending === "removed" ? new MemberRemoved() : ending;
-      if (isClosing) break;
-      await (restarting = restart());
-    }
-    // A member that was closed has not failed.
-    return new Promise(() => undefined);
-  };
-
+  const member = new RestartingMember(config, logger, await startMember(config, logger));
+  member.serveDisaster();
   return {
     get clientUrls() {
-      return current.clientUrls;
+      return member.current.clientUrls;
     },
     get metricsUrls() {
-      return current.metricsUrls;
+      return member.current.metricsUrls;
     },
     get memberId() {
-      return current.memberId;
+      return member.current.memberId;
     },
     get clusterId() {
-      return current.clusterId;
+      return member.current.clusterId;
     },
-    serving: serving.promise,
-    failed: follow().catch(toError),
-    close: async () => {
-      isClosing = true;
-      // `failed` reports the error of a restart.
-      await Promise.allSettled([restarting]);
-      if (!isClosed) await current.close();
-    },
+    serving: member.serving,
+    failed: member.failed,
+    close: () => member.close(),
   };
+}
+
+class RestartingMember {
+  readonly #config: ServerConfig;
+  readonly #logger: Logger;
+  readonly #serving = Promise.withResolvers<void>();
+  readonly #failed = Promise.withResolvers<Error>();
+  readonly serving = this.#serving.promise;
+  readonly failed = this.#failed.promise;
+  current: StartedMember;
+  #socket: { close(): void } | undefined;
+  #restarting: Promise<unknown> = Promise.resolve();
+  #isClosing = false;
+  #isStopped = false;
+
+  constructor(config: ServerConfig, logger: Logger, first: StartedMember) {
+    const flags = { ...config.flags, "force-new-cluster": false };
+    // A restart reuses the bound client ports, even those that the OS chose for port 0.
+    this.#config = { ...config, flags, listenClientUrls: first.clientUrls };
+    this.#logger = logger;
+    this.current = first;
+    void this.#follow(first);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    // `failed` reports the error of a restart.
+    await Promise.allSettled([this.#restarting]);
+    if (!this.#isStopped) await this.current.close();
+    // Last, because this blocks the process if the disk hangs.
+    this.#socket?.close();
+    this.#socket = undefined;
+  }
+
+  /** Some file systems have no sockets or cannot be watched. The member serves anyway. */
+  serveDisaster(): void {
+    const [config, logger] = [this.#config, this.#logger];
+    const host = memberHost(
+      () => this.#monitor,
+      (work) => this.#withMemberStopped(work),
+      config.flags["election-timeout"],
+    );
+    const serving = (): Promise<void> => this.current.serving;
+    const warn = (error: unknown): void =>
+      logger.warn("holdfast disaster cannot reach this member; stop the member to use it", {
+        error: errorText(error),
+      });
+    const open = () => serveDisaster({ host, config, serving, logger });
+    try {
+      this.#socket = openOnRequest(config.dataDirectory, open, warn);
+    } catch (error) {
+      warn(error);
+    }
+  }
+
+  get #monitor(): RecoveryMonitor {
+    const { recovery } = this.current;
+    assert(recovery !== undefined, "a member without an agent has a recovery monitor");
+    return recovery;
+  }
+
+  async #follow(started: StartedMember): Promise<void> {
+    void started.serving.then(this.#serving.resolve);
+    const next = await endOf(started, this.#monitor);
+    if (started !== this.current || this.#isStopped) return;
+    if (next instanceof Error) return this.#failed.resolve(next);
+    if (this.#isClosing) return;
+    await this.#withMemberStopped(next).catch((error: unknown) =>
+      this.#failed.resolve(toError(error)),
+    );
+  }
+
+  #withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isStopped || this.#isClosing) return Promise.reject(new Error(STOPPING));
+    const result = this.#restart(work);
+    this.#restarting = result;
+    return result;
+  }
+
+  async #restart<T>(work: () => Promise<T>): Promise<T> {
+    const [, ...others] = this.#monitor.hosts();
+    this.#isStopped = true;
+    let result: Promise<T>;
+    try {
+      await this.current.close();
+      const lock = await lockMemberDirectories(this.#config);
+      result = work();
+      await Promise.allSettled([result]);
+      await lock.release();
+      if (!this.#isClosing) {
+        this.current = await startMember(this.#config, this.#logger);
+        this.#isStopped = false;
+        this.#monitor.watch(others);
+        void this.#follow(this.current);
+      }
+    } catch (error) {
+      this.#failed.resolve(toError(error));
+      throw error;
+    }
+    // A failure of `work` is the caller's, and does not end the member.
+    return result;
+  }
+}
+
+/** Resolves with an error, or with what to do between stopping the member and starting it again. */
+async function endOf(
+  { ended }: StartedMember,
+  monitor: RecoveryMonitor,
+): Promise<Error | (() => Promise<void>)> {
+  const ending = await Promise.race([ended, monitor.leaving]);
+  if (ending === "replaced") return () => Promise.resolve();
+  if (ending !== "removed") return ending;
+  // The side that an operator chose removes a member before it adds its host again.
+  await monitor.refresh();
+  return monitor.isReplaced ? monitor.leaving : new MemberRemoved();
 }

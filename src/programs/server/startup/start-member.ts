@@ -41,6 +41,9 @@ import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
+import { RecoveryMonitor } from "../recovery/monitor.ts";
+import { PeerFacts } from "../recovery/peer-facts.ts";
+import { readReplacedBy } from "../recovery/replaced-file.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
@@ -85,6 +88,8 @@ type Ending = "removed" | "replaced" | Error;
 
 export interface StartedMember extends Omit<RunningMember, "failed"> {
   readonly member: RaftMember;
+  /** Undefined under an agent, which does that work itself. */
+  readonly recovery: RecoveryMonitor | undefined;
   readonly clientTls: ClientPorts["tls"];
   readonly ended: Promise<Ending>;
 }
@@ -120,7 +125,7 @@ async function attempt(
     await prepareDirectories(starting, parts);
     prepared = await restoreIfDue(starting);
   });
-  const peerPorts = supervisor?.sharePeerPorts() ?? (await bindPeerPorts(given, logger));
+  const { peerPorts, peerFacts } = await openPeerPorts(starting, supervisor);
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(prepared, peerPorts, logger);
@@ -147,6 +152,7 @@ async function attempt(
     onReplaced: () => end("replaced"),
     onRemoved: () => end("removed"),
   });
+  const replacedBy = peerFacts && (await readReplacedBy(config));
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 
@@ -154,8 +160,11 @@ async function attempt(
   const { member } = outcome;
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers };
+  const recovery =
+    peerFacts && new RecoveryMonitor({ config, member, peers: peerFacts, replacedBy, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
+  if (recovery !== undefined) await startRecovery(recovery, parts);
   const extension = supervisor && parts.add(supervisor.feature);
   const serveGrpc = serveClientApi(running, services, parts, extension, leftMs);
   parts.atClose("serving", () => stopServing(member, ports, leftMs()));
@@ -164,21 +173,46 @@ async function attempt(
     parts.atClose("serving", followPeerScheme(running));
   const started: StartedMember = {
     member,
+    recovery,
     clientTls: ports.tls,
     clientUrls: ports.clientUrls,
     metricsUrls: ports.metricsUrls,
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
-    serving: Promise.race([member.published, member.replica.leaderless]).then((isPublished) => {
-      // The member stopped before it could serve, which `ended` or `close` reports.
-      if (isPublished === false) return new Promise<never>(() => undefined);
-      serveGrpc();
-      return announce(ports.clientUrls, logger);
-    }),
+    serving: untilServing(member, serveGrpc).then(() => announce(ports.clientUrls, logger)),
     ended: isAgent ? ended : unlessAddedAgain(ended, member, options, parts),
     close: () => parts.close(),
   };
   return { kind: "started", member: started };
+}
+
+async function untilServing(member: RaftMember, serve: () => void): Promise<void> {
+  const isPublished = await Promise.race([member.published, member.replica.leaderless]);
+  // The member stopped before it could serve, which `ended` or `close` reports.
+  return isPublished === false ? new Promise<never>(() => undefined) : serve();
+}
+
+async function openPeerPorts(
+  { config, logger }: Starting,
+  supervisor: SupervisingAgent | undefined,
+): Promise<{ peerPorts: PeerPorts; peerFacts?: PeerFacts }> {
+  if (supervisor !== undefined) return { peerPorts: supervisor.sharePeerPorts() };
+  const ports = await bindPeerPorts(config, logger);
+  const peerFacts = new PeerFacts(ports.http, config.flags["election-timeout"], logger);
+  return {
+    peerPorts: { ...ports, open: (handle) => ports.open(peerFacts.routes(handle)) },
+    peerFacts,
+  };
+}
+
+function startRecovery(recovery: RecoveryMonitor, parts: Parts): Promise<void> {
+  parts.add({
+    service: undefined,
+    close: { stage: "serving", run: () => recovery.close() },
+    findings: () => recovery.findings(),
+    metrics: undefined,
+  });
+  return recovery.start();
 }
 
 /** Returns a function that says how long a stop may still wait. Its first call starts that time. */

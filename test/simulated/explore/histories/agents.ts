@@ -1,12 +1,12 @@
 /** Carries out what the shipped `nextStep` tells an agent, as src/cluster/fleet/agent.ts does. */
 import { permitWithoutData } from "#lineage";
-import { decideHost } from "../../../../src/cluster/fleet/host/decide.ts";
-import { type HostStep, nextStep } from "../../../../src/cluster/fleet/host/next-step.ts";
+import { isLeader, isUnlisted, nextSeatStep, succeeds, verdictOn } from "#recovery";
+import { decideHost, type HostStep, nextStep } from "../../../../src/cluster/fleet/host/decide.ts";
 import type { HostReport } from "../../../../src/cluster/fleet/report.ts";
 import { isOneCluster, newCluster } from "./log.ts";
 import { checkLeaving, checkStop, removedBy } from "./promises.ts";
 import { isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
-import { hostReport, hostReports, otherAgents } from "./reports.ts";
+import { hostReport, hostReports, otherHosts, responds } from "./reports.ts";
 import {
   changed,
   emptied,
@@ -23,11 +23,13 @@ type Reports = readonly [HostReport, ...HostReport[]];
 function stepOf({ release, pledge }: Host, [self, ...others]: Reports): HostStep {
   if (release === "current")
     return nextStep(self, others, (side) => decideHost(self, side, pledge));
-  const decision = decideHost(self, others, pledge);
-  const leave = { kind: "leave", permit: permitWithoutData() } as const;
-  if (decision.kind === "retire" || self.isRemoved) return { ...leave, reason: "removed" };
-  if (decision.kind === "give-up-copy") return { ...leave, reason: "copy" };
-  return decision.kind === "enter" && self.hasData ? { ...leave, reason: "disaster" } : decision;
+  // 0.5.0 knew no successor without a leader and no fence, and moved data aside at once.
+  const known = others.filter((other) => isLeader(other) || !succeeds(other, self.cluster));
+  const step = nextStep(self, known, (side) => decideHost(self, side, pledge));
+  const leave = { kind: "leave", permit: permitWithoutData(), heir: undefined } as const;
+  if (step.kind === "stop-removed" || self.isRemoved) return { ...leave, reason: "removed" };
+  if (step.kind === "fence") return { kind: "none" };
+  return step.kind === "set-replaced" ? { ...leave, reason: "disaster" } : step;
 }
 
 function withoutLineage(report: HostReport): HostReport {
@@ -40,8 +42,21 @@ export function agentMoves(sight: Sight, host: Host, reports = hostReports(sight
   return hasData(host) ? withData(sight, host, step) : whileEmpty(sight, host, step);
 }
 
+/** The same verdicts, as src/programs/server/recovery/monitor.ts carries them out. */
+export function monitorMoves(sight: Sight, host: Holder): Move[] {
+  if (host.release !== "current" || !responds(host)) return [];
+  const reports = hostReports(sight, host);
+  const verdict = verdictOn(reports);
+  if (verdict.kind === "run" && !isRunning(host)) return withData(sight, host, { kind: "resume" });
+  if (verdict.kind === "stop-removed" && isUnlisted(reports)) return withData(sight, host, verdict);
+  const getsSeat =
+    verdict.kind === "leave" && verdict.heir && nextSeatStep([verdict.heir, reports[0]]);
+  return verdict.kind === "set-replaced" || getsSeat ? withData(sight, host, verdict) : [];
+}
+
 /** The agent's first step after a crash, when it has not read its lineage yet. */
 export function restartMoves({ hosts }: Sight, host: Holder): Move[] {
+  if (host.data.state === "wal-only") return [];
   const stopped = changed(host, { state: "stopped" });
   const sight = sightOf(replaced(hosts, [stopped]));
   const [self, ...others] = hostReports(sight, stopped);
@@ -71,7 +86,7 @@ export function staleMoves(sight: Sight, host: Holder): Move[] {
     ([what, report]) =>
       agentMoves(sight, host, [
         hostReport(sight, host),
-        ...otherAgents(sight, host).map(report),
+        ...otherHosts(sight, host).map(report),
       ]).map((move) => ({ ...move, text: `on ${what}, ${move.text}` })),
   );
 }
@@ -97,6 +112,7 @@ function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
       return move(`moves its data aside (${step.reason})`, emptied(host), loss);
     }
     case "none":
+    case "fence":
     case "wait":
       return [];
     default:
@@ -113,6 +129,7 @@ function heirsOf(sight: Sight, host: Holder, reason: string): Holder[] {
     if (reason === "removed")
       return isOneCluster(log, theirs) && theirs.seats.every((seat) => seat.id !== id);
     if (quorumOf(sight, other) === undefined) return false;
+    if (reason === "wal") return true;
     if (reason === "copy") return isOneCluster(log, theirs);
     return replacedBy === undefined
       ? !isOneCluster(log, theirs)

@@ -1,9 +1,8 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
+import { checkDisaster, choiceOf } from "#recovery";
 import { permitToRestore } from "../../../../src/cluster/backup/restore-permit.ts";
 import { chooseHistory } from "../../../../src/cluster/backup/succession.ts";
-import { choiceOf } from "../../../../src/cluster/fleet/choice.ts";
-import { checkDisaster } from "../../../../src/cluster/fleet/disaster-check.ts";
 import {
   readRecord,
   recordAfterDisaster,
@@ -14,7 +13,7 @@ import { append, covers, isOneCluster, lineageOf, type Log, REVISION_BUMP } from
 import { peersOf, replacement } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { commit, isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
-import { backupOf, hostReports, lineageOn, otherAgents, peerReport } from "./reports.ts";
+import { backupOf, hostReports, lineageOn, otherHosts, peerReport, responds } from "./reports.ts";
 import { startOf } from "./start.ts";
 import {
   CLIENT_WRITES,
@@ -47,9 +46,10 @@ function aloneIn(id: string, { name }: Host): Partial<Log> {
   };
 }
 
-/** `holdfast disaster` through the agent. The operator was shown whatever its text names. */
+/** `holdfast disaster` on a running host. The operator was shown whatever its text names. */
 export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   const { log, upgradedAt } = host.data;
+  if (!responds(host)) return [];
   const quorum = quorumOf(sight, host);
   const isGated = host.release === "current";
   // The command waits until a follower has caught up.
@@ -58,7 +58,7 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   const backups = isGated ? world.backups.map(backupOf) : [];
   const { plan, text } = checkDisaster(reports, 0, backups);
   if (plan === undefined) return [];
-  const others = otherAgents(sight, host).filter(hasData);
+  const others = otherHosts(sight, host).filter(hasData);
   const shown = [
     ...others
       .filter(({ name }) => new RegExp(`^  ${name}\\b`, "m").test(text))
@@ -88,7 +88,9 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   if (world.backups.some(isMissed)) breach = "disaster is silent about newer backups";
   const unnamed = sight.hosts
     .filter(isRunning)
-    .filter(({ name, hasAgent }) => !hasAgent && !text.includes(urlsOf(name).join()));
+    .filter(
+      ({ name, hasAgent }) => hasAgent !== host.hasAgent && !text.includes(urlsOf(name).join()),
+    );
   if (
     [...others, ...unnamed].some(
       (one) => isMissed(one.data.log) && !areSeparate(host, one) && !isBeyondComparison(host, one),

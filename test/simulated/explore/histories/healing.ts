@@ -1,12 +1,12 @@
-/** Lets checks where they come to rest and that an operator can go on from there. */
-import { forkFindings } from "../../../../src/cluster/fleet/findings.ts";
-import { agentMoves } from "./agents.ts";
+/** Checks where the hosts come to rest, and that an operator can go on from there. */
+import { forkFindings } from "#recovery";
+import { agentMoves, monitorMoves } from "./agents.ts";
 import { disaster } from "./commands.ts";
 import { covers, holds, isPrefix } from "./log.ts";
 import { memberMoves, peersOf, reportsFork } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { addressUpdate, catchUp, isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
-import { hostReports } from "./reports.ts";
+import { hostReports, responds } from "./reports.ts";
 import { after, hasData, type Holder, type Move, names, type World } from "./world.ts";
 
 export interface Breach {
@@ -21,6 +21,7 @@ export function* automaticMoves(sight: Sight): Generator<Move, undefined> {
   for (const quorum of sight.quorums) yield* catchUp(quorum);
   for (const host of sight.hosts) {
     if (host.hasAgent) yield* agentMoves(sight, host);
+    else if (hasData(host)) yield* monitorMoves(sight, host);
     if (isRunning(host)) yield* memberMoves(sight, host);
   }
 }
@@ -32,9 +33,10 @@ export function checkRest(world: World): Breach | undefined {
 
 function checkSettled(world: World): Breach | undefined {
   const sight = sightOf(world.hosts);
-  const holders = world.hosts.filter(hasData);
+  const holders = world.hosts.filter(hasData).filter(responds);
   if (holders.some((a) => holders.some((b) => isBeyondComparison(a, b)))) return undefined;
-  if (holders.some(({ hasAgent }) => !hasAgent)) return checkWithoutAgents(sight);
+  const hidden = holders.some(({ hasAgent }) => !hasAgent) ? checkWithoutAgents(sight) : undefined;
+  if (hidden || new Set(world.hosts.map(({ hasAgent }) => hasAgent)).size > 1) return hidden;
   for (const kin of Map.groupBy(holders, ({ data }) => data.log.family).values()) {
     if (kin.some((a) => kin.some((b) => areSeparate(a, b)))) continue;
     const breach = checkReports(sight, kin) ?? checkRemedy(world, sight, kin);
@@ -89,6 +91,8 @@ function checkRemedy(world: World, sight: Sight, kin: readonly Holder[]): Breach
   for (const side of Map.groupBy(kin, ({ data }) => data.log.writes).values()) {
     const { log } = side[0]!.data;
     const moves = side.flatMap((host) => disaster(world, sight, host));
+    // Its advice is to mount the volume, or to run the command on the other side.
+    if (side.every(({ data }) => data.state === "wal-only")) continue;
     const isBehind = kin.some((host) => !side.includes(host) && covers(host.data.log, log));
     // While all have the same writes and some serve them, there is nothing to choose.
     const isServed = side.length === kin.length && side.some((host) => quorumOf(sight, host));
@@ -105,7 +109,10 @@ function checkRemedy(world: World, sight: Sight, kin: readonly Holder[]): Breach
 function checkOutcome(before: World, command: Move): Breach | undefined {
   const kept = command.hosts[0]!.data!.log;
   return settle(before, { ...command, uses: "mishaps" }, ({ hosts }) => {
-    const kin = hosts.filter(hasData).filter(({ data }) => data.log.family === kept.family);
+    const kin = hosts
+      .filter(hasData)
+      .filter(responds)
+      .filter(({ data }) => data.log.family === kept.family);
     const isKept = kin.every(({ data }) => holds(data.log, kept));
     return isKept && isWhole(sightOf(hosts), kin)
       ? undefined

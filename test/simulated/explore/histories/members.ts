@@ -4,7 +4,9 @@ import { type Lineage, permitToGiveUp } from "#lineage";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { ForkMonitor } from "../../../../src/cluster/member/core/repair/fork-monitor.ts";
 import { clusterToRejoin } from "../../../../src/cluster/member/core/repair/rejoin-choice.ts";
+import { planNewRegistration } from "../../../../src/cluster/member/startup/new-registration.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
+import { monitorMoves } from "./agents.ts";
 import { holds, isOneCluster, isPrefix } from "./log.ts";
 import { isBeyondComparison, checkLeaving, checkStop, removedBy } from "./promises.ts";
 import { isRunning, lists, quorumOf, type Sight } from "./raft.ts";
@@ -92,6 +94,9 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
   if (theirs.removed.includes(data.id) && lists(host, peer)) {
     const lineage = lineageOn(peer);
     if (lineage !== undefined && !admits(monitorOn(sight, peer, lineage), host)) return [];
+    if (!host.hasAgent && monitorMoves(sight, host).length > 0) return [];
+    if (!host.hasAgent && theirs.seats.some((seat) => seat.host === name))
+      return [register(sight, host, peer)];
     const next = removedBy(host, [peer]);
     const text = `${peer.name} tells ${name} that it was removed`;
     // Without the gate, the agent moves the data aside at once.
@@ -117,6 +122,18 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
       hosts: [changed(host, { isQuarantined: true })],
     },
   ];
+}
+
+/** A removed member finds another one listed at its address. */
+function register(sight: Sight, host: Holder, peer: Holder): Move {
+  const self = {
+    ...peerReport(sight, host),
+    peerUrls: urlsOf(host.name),
+    lineage: lineageOn(host),
+  };
+  const plan = planNewRegistration(self, [peerReport(sight, peer)], 0);
+  const breach = plan ? checkLeaving(host, [peer], "added again") : "a host that is listed exits";
+  return { text: `${host.name} finds itself added again`, hosts: [emptied(host)], breach };
 }
 
 /** A quarantined member asks to be replaced. `isAccepted`: it was given --accept-rollback. */

@@ -7,10 +7,10 @@ import {
   joinIncarnation,
   restores,
 } from "./commands.ts";
-import { append, newCluster, writeTo } from "./log.ts";
-import { isRunning, lists, type Sight, sightOf } from "./raft.ts";
+import { append, covers, newCluster, writeTo } from "./log.ts";
+import { commit, isRunning, lists, type Sight, sightOf } from "./raft.ts";
 import { idOf, peerReport, TOKEN } from "./reports.ts";
-import { startOf } from "./start.ts";
+import { startBesideWal, startOf } from "./start.ts";
 import {
   changed,
   emptied,
@@ -57,8 +57,8 @@ function emptyHosts({ hosts }: World): Host[] {
 /** A majority without agents loses its disks, and starts with the flags of its first start. */
 function emptyStarts({ first, world }: Situation): Move[] {
   const members = first.hosts.filter(hasData);
-  const { cluster, seats } = members[0]!.data.log;
-  const log = newCluster(cluster.id, `b${world.used.mishaps}`, seats);
+  const { cluster, seats, family } = members[0]!.data.log;
+  const log = append(newCluster(cluster.id, `b${world.used.mishaps}`, seats), { family });
   return subsetsOf(members)
     .filter(({ length }) => length === quorumSize(seats.length))
     .flatMap((wiped) => {
@@ -81,6 +81,46 @@ function emptyStarts({ first, world }: Situation): Move[] {
         };
       });
     });
+}
+
+/** A host boots without its data volume and gets a new member ID. Then that volume is back. */
+function returningVolumes({ world, sights }: Situation): Move[] {
+  const id = `2${world.used.mishaps}`;
+  return sights
+    .flatMap(({ quorums }) => quorums)
+    .flatMap((quorum) =>
+      world.hosts
+        .filter(isRunning)
+        .filter((host) => !quorum.some(({ name }) => name === host.name) && lists(quorum[0], host))
+        .flatMap((host): Move[] => {
+          const { log } = quorum[0].data;
+          const seats = log.seats.map((seat) => (seat.host === host.name ? { ...seat, id } : seat));
+          const hosts = commit(quorum, { seats, removed: [...log.removed, host.data.id] });
+          const leader = hosts[0]!;
+          const text = `${host.name} runs once without its volume`;
+          const start = startBesideWal(
+            host,
+            id,
+            leader.data.log,
+            peerReport(sightOf(hosts), leader),
+          );
+          const isSafe = covers(log, host.data.log);
+          const breach =
+            (start.kind === "replace-both") === isSafe
+              ? undefined
+              : isSafe
+                ? "a host that is listed exits"
+                : "a write is lost (foreign WAL)";
+          return [
+            { text, hosts },
+            {
+              text: `${text}, and keeps the new WAL`,
+              hosts: isSafe ? [...hosts, emptied(host)] : hosts,
+              breach,
+            },
+          ];
+        }),
+    );
 }
 
 export type Mishap = keyof typeof MISHAPS;
@@ -126,7 +166,17 @@ export const MISHAPS = {
       ),
     })),
   restore: ({ world }) => world.hosts.flatMap((host) => restores(world, host)),
-  disaster: (now) => onAnyHost(now, true, (sight, host) => disaster(now.world, sight, host)),
+  disaster: (now) =>
+    [true, false].flatMap((hasAgent) =>
+      onAnyHost(now, hasAgent, (sight, host) => disaster(now.world, sight, host)),
+    ),
+  "missing-data-volume": ({ world }) =>
+    world.hosts.filter(isRunning).map((host) => ({
+      text: `${host.name} boots with only its WAL`,
+      // Without an agent, the member starts from that WAL, and finds its boot epoch lost.
+      hosts: [changed(host, host.hasAgent ? { state: "wal-only" } : { isQuarantined: true })],
+    })),
+  "returning-volume": returningVolumes,
   "empty-start": emptyStarts,
   "force-new-cluster": (now) => onAnyHost(now, false, forceNewCluster),
   "accept-rollback": (now) => onAnyHost(now, false, acceptRollback),

@@ -1,8 +1,9 @@
 /** What the shipped decisions get to see of hosts and backups. */
 import type { Lineage } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
+import type { MemberRow } from "#recovery";
 import type { BackupHistory } from "../../../../src/cluster/backup/succession.ts";
-import type { HostReport, MemberReport, MemberRow } from "../../../../src/cluster/fleet/report.ts";
+import type { HostReport, MemberReport } from "../../../../src/cluster/fleet/report.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { lineageOf, type Log } from "./log.ts";
 import { isRunning, quorumOf, type Sight } from "./raft.ts";
@@ -25,6 +26,12 @@ function rowsOf({ seats }: Log): MemberRow[] {
   });
 }
 
+function isJustRestored(log: Log): boolean {
+  if (log.entry.kind === "housekeeping")
+    return log.parent !== undefined && isJustRestored(log.parent);
+  return log.entry.kind === "new-history" && log.restoredAs === log.cluster.id;
+}
+
 function memberReport(sight: Sight, host: Holder): MemberReport {
   const { id, log, isQuarantined } = host.data;
   const leader = quorumOf(sight, host)?.[0].data;
@@ -37,6 +44,7 @@ function memberReport(sight: Sight, host: Holder): MemberReport {
     lastIndex: log.index,
     revision: log.revision,
     isServing: !isQuarantined,
+    isJustRestored: isJustRestored(log),
     hasLostData: isQuarantined,
     members: rowsOf(log),
     removed: log.removed,
@@ -48,7 +56,8 @@ export function hostReport(sight: Sight, host: Host): HostReport {
   const { name, data } = host;
   const listedAt = data?.log.seats.find(({ id }) => id === data.id)?.host ?? name;
   const member = isRunning(host) ? memberReport(sight, host) : undefined;
-  const servers = sight.hosts.filter((one) => !one.hasAgent && isRunning(one));
+  const isWalOnly = data?.state === "wal-only";
+  const servers = sight.hosts.filter((one) => one.hasAgent !== host.hasAgent && isRunning(one));
   return {
     id: name,
     name,
@@ -59,10 +68,13 @@ export function hostReport(sight: Sight, host: Host): HostReport {
     ticket: name + host.ticket,
     pledge: host.pledge?.ticket,
     bootstrapExpect: host.bootstrapExpect,
-    cluster: data?.log.cluster,
-    hasData: data !== undefined,
+    // A host without data enters the cluster that has a leader.
+    cluster: ((isWalOnly && sight.quorums[0]?.[0].data) || data)?.log.cluster,
+    hasData: data !== undefined && !isWalOnly,
+    orphanedWal: isWalOnly ? "/wal" : undefined,
     member,
-    stored: data && !member ? { memberId: data.id, peerUrls: urlsOf(listedAt) } : undefined,
+    stored:
+      data && !member && !isWalOnly ? { memberId: data.id, peerUrls: urlsOf(listedAt) } : undefined,
     lineage: lineageOn(host),
     replacedBy: data?.replacedBy,
     isRemoved: data?.state === "removed",
@@ -73,15 +85,20 @@ export function hostReport(sight: Sight, host: Host): HostReport {
   };
 }
 
-export function otherAgents({ hosts }: Sight, self: Host): Host[] {
-  return hosts.filter(({ name, hasAgent }) => hasAgent && name !== self.name);
+/** Without an agent, no process runs on a host that is empty or whose member was removed. */
+export function responds({ hasAgent, data }: Host): boolean {
+  return hasAgent || (data !== undefined && data.state !== "removed");
+}
+
+/** Agents exchange reports with each other, and so do members without agents. */
+export function otherHosts({ hosts }: Sight, self: Host): Host[] {
+  return hosts.filter(
+    (one) => one.hasAgent === self.hasAgent && one.name !== self.name && responds(one),
+  );
 }
 
 export function hostReports(sight: Sight, self: Host): [HostReport, ...HostReport[]] {
-  return [
-    hostReport(sight, self),
-    ...otherAgents(sight, self).map((one) => hostReport(sight, one)),
-  ];
+  return [hostReport(sight, self), ...otherHosts(sight, self).map((one) => hostReport(sight, one))];
 }
 
 export function peerMembers(log: Log): PeerMember[] {

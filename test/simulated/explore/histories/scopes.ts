@@ -31,7 +31,21 @@ function upTo(mishaps: number, writes: number, changes: number, uploads = 0): Bo
 const FLEET: readonly Mishap[] = ["wipe", "rollback", "wrong-join", "disaster"];
 const FLAGS: readonly Mishap[] = ["force-new-cluster", "accept-rollback", "join-incarnation"];
 
-export const HISTORY_SCOPES: readonly Scope[] = [
+const SCOPES: readonly Scope[] = [
+  {
+    name: "volumes",
+    voters: "abc",
+    mishaps: ["rollback", "missing-data-volume", "returning-volume"],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
+    name: "restores",
+    voters: "abc",
+    mishaps: ["restore"],
+    small: upTo(1, 2, 0, 1),
+    large: upTo(2, 2, 0, 1),
+  },
   {
     name: "fleet",
     voters: "abc",
@@ -147,6 +161,17 @@ export const HISTORY_SCOPES: readonly Scope[] = [
     small: upTo(1, 2, 0),
     large: upTo(1, 2, 1),
   },
+];
+
+const IN_BOTH_MODES = ["volumes", "restores", "fleet", "choices", "replicas", "backups"];
+
+export const HISTORY_SCOPES: readonly Scope[] = [
+  ...SCOPES,
+  ...SCOPES.filter(({ name }) => IN_BOTH_MODES.includes(name)).map((scope) => ({
+    ...scope,
+    name: `${scope.name}-no-agents`,
+    withoutAgent: "abcdef",
+  })),
 ];
 
 export function firstWorld(scope: Scope, hasGate: boolean): World {

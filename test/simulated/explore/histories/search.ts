@@ -20,6 +20,7 @@ import {
   subsetsOf,
   type World,
 } from "./world.ts";
+import { checkWriters } from "./writers.ts";
 
 export interface Result {
   readonly states: number;
@@ -51,7 +52,7 @@ function meetingOf(hosts: readonly Host[], { hasStaleReports }: Scope): Meeting 
     ...agents.flatMap((host) => restartMoves(sight, host)),
     ...(hasStaleReports ? agents.flatMap((host) => staleMoves(sight, host)) : []),
   ].filter((move) => move.breach !== undefined || keyOfHosts(replaced(hosts, move.hosts)) !== key);
-  const breach = automatic.length === 0 ? checkReplaced(sight) : undefined;
+  const breach = automatic.length === 0 ? (checkReplaced(sight) ?? checkWriters(sight)) : undefined;
   if (breach !== undefined) moves.push({ text: "nobody stops", hosts: [], breach });
   return {
     sight,

@@ -1,14 +1,15 @@
 /** Runs the shipped decision of a start for a host of the model. */
 import { EMPTY_LINEAGE } from "#lineage";
+import type { PeerReport } from "#peer-api";
 import {
   decideStart,
   type ReadableFacts,
   type StartDecision,
 } from "../../../../src/cluster/member/startup/start-decision.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
-import { lineageOf } from "./log.ts";
+import { lineageOf, type Log } from "./log.ts";
 import { idOf, peerMembers } from "./reports.ts";
-import type { Host } from "./world.ts";
+import type { Holder, Host } from "./world.ts";
 
 /** `given` has the flags and the peers' reports. */
 export function startOf({ name, data }: Host, given: Partial<ReadableFacts>): StartDecision {
@@ -27,5 +28,26 @@ export function startOf({ name, data }: Host, given: Partial<ReadableFacts>): St
     ...{ rejoin: undefined, wanted: undefined, isForced: false, reports: [], bootstrap: undefined },
     related: [],
     ...given,
+  });
+}
+
+/** The host's WAL directory has `wal`, which the member `owner` wrote. */
+export function startBesideWal(
+  { name, data }: Holder,
+  owner: string,
+  wal: Log,
+  peer: PeerReport,
+): StartDecision {
+  const clusterId = idOf(data.log.cluster.id);
+  return decideStart({
+    kind: "wal-foreign",
+    cause: new Error("the WAL belongs to another member"),
+    known: { clusterId, id: idOf(data.id), members: peerMembers(data.log) },
+    owner: { clusterId, nodeId: idOf(owner) },
+    lineage: lineageOf(data.log),
+    walWrites: lineageOf(wal),
+    peerUrls: urlsOf(name),
+    wallMs: 0,
+    reports: [peer],
   });
 }

@@ -1,12 +1,13 @@
 /** One state of the search: the hosts, their backups, and how much of each bound is used. */
+import type { ClusterRef } from "#recovery";
 import type { Pledge } from "../../../../src/cluster/fleet/host/bootstrap.ts";
-import type { ClusterRef } from "../../../../src/cluster/fleet/record.ts";
 import { cached, type Log } from "./log.ts";
 
 export interface Data {
   readonly log: Log;
   readonly id: string;
-  readonly state: "running" | "stopped" | "removed";
+  /** "wal-only": the data volume is missing, and the WAL is on another. */
+  readonly state: "running" | "stopped" | "removed" | "wal-only";
   /** It wrote the last entry as the leader, and has not stopped since, so its term goes on. */
   readonly isInOffice?: boolean;
   /** The side that told it of its removal had its writes. That side may be out of reach since. */

@@ -28,7 +28,7 @@ export type RepairOptions = FileMonitorOptions &
   ForkMonitorOptions &
   Omit<RollbackRecoveryOptions, "filter"> &
   Omit<IncarnationMonitorOptions, "filter" | "isBeingReplaced"> &
-  Omit<SelfDiagnosisOptions, "filter" | "forks" | "incarnations" | "rollback"> & {
+  Omit<SelfDiagnosisOptions, "fenceReason" | "filter" | "forks" | "incarnations" | "rollback"> & {
     readonly stateRepair: StateRepair;
     readonly writes: Pick<OwnWrites, "recent">;
     /** The entries of the log that were not applied at startup. */
@@ -42,6 +42,8 @@ export class Repair {
   readonly forks: ForkFilter;
   readonly files: FileMonitor;
   readonly witness: Pick<WitnessFile, "problem"> | undefined;
+  /** Set while another side of the cluster serves in the place of this member's (#recovery). */
+  fenceReason: string | undefined;
   readonly #options: RepairOptions;
   readonly #rollback: RollbackRecovery;
   readonly #incarnations: IncarnationMonitor;
@@ -79,14 +81,22 @@ export class Repair {
     this.witness = rollback.witness;
     this.#rollback = rollback;
     this.#incarnations = incarnations;
-    this.#diagnosis = new SelfDiagnosis({ ...options, filter, forks, rollback, incarnations });
+    this.#diagnosis = new SelfDiagnosis({
+      ...options,
+      filter,
+      forks,
+      rollback,
+      incarnations,
+      fenceReason: () => this.fenceReason,
+    });
   }
 
-  /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
+  /** The member serves no client: it is corrupt, diverged, rolled back or fenced. */
   get isQuarantined(): boolean {
     return (
       this.#options.stateRepair.isQuarantined ||
       this.rollbackEvidence !== undefined ||
+      this.fenceReason !== undefined ||
       this.#incarnations.isLeaving
     );
   }

@@ -24,6 +24,7 @@ export interface SelfDiagnosisOptions {
     "awaited" | "awaitsPromotion" | "blockage" | "refusals" | "state"
   >;
   readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
+  readonly fenceReason: () => string | undefined;
   readonly logger: Logger;
 }
 
@@ -47,7 +48,7 @@ export class SelfDiagnosis {
         clientUrls: row.clientUrls,
       })),
     }));
-    const blocking = [this.#lostData(), this.#badStore()].flatMap((finding) =>
+    const blocking = [this.#lostData() ?? this.#fenced(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
     // A member that has left Raft says in its own finding what each side holds.
@@ -56,6 +57,13 @@ export class SelfDiagnosis {
       finding === undefined ? [] : [{ ...finding, isBlocking: false }],
     );
     return [...conflicts, ...blocking, ...others];
+  }
+
+  #fenced(): Finding | undefined {
+    const reason = this.#options.fenceReason();
+    return reason === undefined
+      ? undefined
+      : diagnose("fenced", { name: this.#options.name, reason });
   }
 
   #waiting(): Finding | undefined {

@@ -27,6 +27,10 @@ export interface FleetAccess {
   fitness(): FitnessReport;
   /** The member knows that its disk lacks what it once promised, and takes no part in Raft. */
   hasLostData(): boolean;
+  beganWithRestore(): boolean;
+  /** With a reason, the member refuses clients, but stays in Raft. */
+  fence(reason: string | undefined): void;
+  isFenced(): boolean;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
@@ -76,16 +80,25 @@ export function openFleet(
     storeBytes,
     fitness: () => fitness.report(),
     hasLostData: () => core.repair.rollbackEvidence !== undefined,
+    beganWithRestore: () => core.origin() === "restored",
+    fence: (reason) => void (core.repair.fenceReason = reason),
+    isFenced: () => core.repair.fenceReason !== undefined,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
     limitPriorityTransfers: (allows) => void (transfers.allows = allows),
     silentMs: (id) => (id === self ? 0 : core.repair.detector.silentMs(id)),
     matchIndex: (id) => raft.progressOf(id)?.match ?? 0,
-    commitRecord: (content, attributes, waiter) =>
-      proposer.proposeAsLeader(
-        { kind: "memberAttributesSet", memberId: self, attributes, ...content },
-        waiter,
-      ),
+    commitRecord: (content, attributes, waiter) => {
+      const entry = {
+        kind: "memberAttributesSet",
+        memberId: self,
+        attributes,
+        ...content,
+      } as const;
+      // Without agents, an operator's choice may be made on a follower.
+      if (core.owner.place?.isFleet === false) proposer.propose(entry, waiter);
+      else proposer.proposeAsLeader(entry, waiter);
+    },
     clearRollbackAlarm: (memberId, waiter) => {
       const alarm = { action: AlarmAction.DEACTIVATE, memberId, alarm: AlarmType.TIME_TRAVEL };
       proposer.proposeAsLeader({ kind: "alarm", alarm }, waiter);

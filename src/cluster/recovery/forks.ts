@@ -1,17 +1,18 @@
-/** Compares the data of a fleet's hosts by their reports. Pure. */
+/** Compares the data of hosts by their reports. Pure. */
 import { areForked, coverage, type Holdings, knowsPartOf, type Lineage } from "#lineage";
-import { type ClusterRef, isSameCluster } from "../record.ts";
-import { type HostReport, isLeader, sharesUrl } from "../report.ts";
-import { hasAddress } from "./unconfirmed.ts";
+import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
+import { isAt, isLeader, isSameCluster, lists, sharesUrl, voterRows } from "./hosts.ts";
 
 /** The fields of a report that `holdingsIn` reads. */
-export function lineageFields(holdings: Holdings | undefined): Partial<HostReport> {
+export function lineageFields(
+  holdings: Holdings | undefined,
+): Pick<HostFacts, "lineage" | "logged" | "omitsLineage"> {
   if (holdings === undefined) return { omitsLineage: true };
   const { committed, logged } = holdings;
   return { lineage: committed, logged: logged === committed ? undefined : logged };
 }
 
-export function holdingsIn({ lineage, logged }: HostReport): Holdings {
+export function holdingsIn({ lineage, logged }: HostFacts): Holdings {
   return { committed: lineage, logged: logged ?? lineage };
 }
 
@@ -19,12 +20,12 @@ export function holdingsIn({ lineage, logged }: HostReport): Holdings {
  * The writes that a host must not give up unasked. In a cluster that was replaced, no leader will
  * ever say which of the last entries were acknowledged, so they all count.
  */
-export function stakeOf(host: HostReport): Lineage | undefined {
+export function stakeOf(host: HostFacts): Lineage | undefined {
   return host.replacedBy === undefined ? host.lineage : holdingsIn(host).logged;
 }
 
 /** Whether both follow one leader. Raft then keeps their data alike, and nothing is compared. */
-export function areInStep({ cluster, member: own }: HostReport, other: HostReport): boolean {
+export function areInStep({ cluster, member: own }: HostFacts, other: HostFacts): boolean {
   const theirs = other.member;
   if (own?.leader === undefined || own.leader !== theirs?.leader) return false;
   const listed = own.members.find(({ id }) => id === theirs.id)?.peerUrls ?? [];
@@ -38,7 +39,10 @@ export function areInStep({ cluster, member: own }: HostReport, other: HostRepor
 }
 
 /** `others` without the forks of this host's cluster, whose addresses and removals do not count. */
-export function withoutForks(self: HostReport, others: readonly HostReport[]): HostReport[] {
+export function withoutForks<Host extends HostFacts>(
+  self: HostFacts,
+  others: readonly Host[],
+): Host[] {
   return others.filter(
     (other) =>
       !isSameCluster(other.cluster, self.cluster) || !areForked(self.lineage, other.lineage),
@@ -46,7 +50,7 @@ export function withoutForks(self: HostReport, others: readonly HostReport[]): H
 }
 
 /** The host's cluster, those that it replaced, and the one that has replaced it. */
-function clustersOf({ cluster, member, replacedBy }: HostReport): (ClusterRef | undefined)[] {
+function clustersOf({ cluster, member, replacedBy }: HostFacts): (ClusterRef | undefined)[] {
   return [cluster, replacedBy, ...(member?.record?.predecessors ?? [])];
 }
 
@@ -54,22 +58,43 @@ function clustersOf({ cluster, member, replacedBy }: HostReport): (ClusterRef | 
  * Whether two hosts have data of what an operator takes for one cluster, across its recoveries and
  * restores. A cluster that a wrong --join leads to is not, and nor is a declared copy.
  */
-export function areRelated(a: HostReport, b: HostReport): boolean {
-  if (!a.hasData || !b.hasData) return false;
+export function areRelated(a: HostFacts, b: HostFacts): boolean {
+  if ([a, b].some((host) => stateOf(host).name === "empty")) return false;
   if (clustersOf(a).some((one) => clustersOf(b).some((other) => isSameCluster(one, other))))
     return true;
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
-  if (first?.id !== second?.id || !knowsPartOf(a.lineage, b.lineage)) return false;
-  // A replaced host reports no member list, and its successor may have been restored since.
-  if (a.replacedBy !== undefined || b.replacedBy !== undefined) return true;
+  if (first?.id !== second?.id) return false;
   // A cluster that was restored on other hosts is a copy too.
-  const lists = ({ member }: HostReport, { peerUrls }: HostReport): boolean =>
-    (member?.members ?? []).some((row) => peerUrls.some((url) => hasAddress(row.peerUrls, url)));
-  return lists(a, b) || lists(b, a);
+  const isInPlace = lists(a, b) || lists(b, a);
+  // A restore of etcd's snapshot has no write in common, nor has a second bootstrap.
+  if ((a.member?.isJustRestored && lists(b, a)) || (b.member?.isJustRestored && lists(a, b)))
+    return true;
+  if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
+  // A replaced host reports no member list, and its successor may have been restored since.
+  return isInPlace || a.replacedBy !== undefined || b.replacedBy !== undefined;
+}
+
+/**
+ * Whether `holdfast disaster` offers a choice between the two. That includes a cluster which was
+ * created again, with other IDs, on nothing but hosts of the other.
+ */
+export function areRivals(a: HostFacts, b: HostFacts): boolean {
+  const isWithin = ({ member: inner }: HostFacts, { member: outer }: HostFacts): boolean => {
+    const rows = [...(outer?.members ?? []), ...(outer?.record?.standbys ?? [])];
+    const voters = voterRows(inner).filter(({ name }) => name !== "");
+    return (
+      voters.length > 0 &&
+      inner?.record?.copiedFrom === undefined &&
+      voters.every(({ name, peerUrls }) =>
+        rows.some((row) => row.name === name && isAt(row, peerUrls)),
+      )
+    );
+  };
+  return areRelated(a, b) || isWithin(a, b) || isWithin(b, a);
 }
 
 /** Whether `other` has writes that `host`, which has a leader, lacks and will never get by Raft. */
-export function hasOwnWrites(other: HostReport, host: HostReport): boolean {
+export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
   if (coverage(host.lineage, stakeOf(other)) !== "lacks" || !areRelated(host, other)) return false;
   const { cluster, member, lineage } = other;
   if (member === undefined || member.hasLostData === true) return true;

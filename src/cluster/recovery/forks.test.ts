@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stopped, successor, voter } from "../../../../test/support/fixtures/fleet-reports.ts";
-import { chosenOver, lineageOf } from "../../../../test/support/fixtures/lineage.ts";
+import { stopped, successor, voter } from "../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { areInStep, areRelated, hasOwnWrites, withoutForks } from "./forks.ts";
 
 const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];

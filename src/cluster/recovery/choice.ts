@@ -3,33 +3,36 @@ import { isWithout, permitByConsent, SPANS } from "#lineage";
 import { array, type Infer, object } from "#schema";
 import type { DisasterPlan } from "./disaster-check.ts";
 import { isUnreplaced } from "./disaster-sides.ts";
-import { areRelated, withoutForks } from "./host/forks.ts";
-import { CLUSTER_REF, isSameCluster } from "./record.ts";
-import type { HostReport } from "./report.ts";
+import { CLUSTER_REF, type HostFacts, type Hosts } from "./facts.ts";
+import { areRelated, withoutForks } from "./forks.ts";
+import { isSameCluster } from "./hosts.ts";
+
+/** After a choice, the other side gets this many election timeouts to stop. */
+export const STOP_TIMEOUTS = 10;
 
 export type Choice = Infer<typeof CHOICE>;
 export const CHOICE = object({ waived: SPANS, replaces: array(CLUSTER_REF) });
 
 /** What the leader commits. Writes since the operator was asked are not part of it. */
-export function choiceOf({ lineage }: HostReport, { shown, replaces }: DisasterPlan): Choice {
+export function choiceOf({ lineage }: HostFacts, { shown, replaces }: DisasterPlan): Choice {
   return { waived: permitByConsent(lineage, shown).waived, replaces };
 }
 
 /** Whether a member of a history that this host's has replaced may still take writes. */
-export function isOtherSideRunning([self, ...others]: readonly [
-  HostReport,
-  ...HostReport[],
-]): boolean {
+export function isOtherSideRunning([self, ...others]: Hosts): boolean {
   const side = withoutForks(self, others);
   return others.some((other) => {
     const isOwn = side.includes(other) && isSameCluster(other.cluster, self.cluster);
     // While its member stops, a host reports no lineage, so its side is unknown.
-    const mayWrite = other.member === undefined ? other.omitsLineage === true : !isOwn;
+    const mayWrite =
+      other.member === undefined
+        ? other.omitsLineage === true
+        : !isOwn && other.member.isFenced !== true;
     return mayWrite && areRelated(self, other) && !isUnreplaced(other, self);
   });
 }
 
 /** Whether a host that was chosen `before` has given way, as the other side was chosen too. */
-export function hasGivenWay(before: HostReport, now: HostReport): boolean {
+export function hasGivenWay(before: HostFacts, now: HostFacts): boolean {
   return now.replacedBy !== undefined || !now.hasData || isWithout(now.lineage, before.lineage);
 }

@@ -1,9 +1,9 @@
 /** What `holdfast disaster` gives up on other hosts and in backups, and how it says so. Pure. */
 import { countLacking, coverage, isMissingWrites, knowsPartOf, type Lineage } from "#lineage";
 import { writesText } from "#runbook";
-import { holdingsIn } from "./host/forks.ts";
-import { type ClusterRef, isSameCluster } from "./record.ts";
-import { type HostReport, isLeader } from "./report.ts";
+import type { ClusterRef, HostFacts } from "./facts.ts";
+import { holdingsIn } from "./forks.ts";
+import { isLeader, isSameCluster } from "./hosts.ts";
 
 /** The newest state of one history in the host's backup location. */
 export interface BackupSide {
@@ -24,14 +24,14 @@ export interface OtherSides {
   readonly replaces: readonly ClusterRef[];
 }
 
-export function revisionOf(host: HostReport): number {
+export function revisionOf(host: HostFacts): number {
   return host.member?.revision ?? holdingsIn(host).logged?.revision ?? 0;
 }
 
 /**
  * The backups of this host's cluster, from before or after a recovery, with writes that it lacks.
  */
-export function newerBackups(self: HostReport, backups: readonly BackupSide[]): BackupSide[] {
+export function newerBackups(self: HostFacts, backups: readonly BackupSide[]): BackupSide[] {
   const own = { lineage: holdingsIn(self).logged, revision: revisionOf(self) };
   return backups.filter((backup) =>
     backup.incarnation === self.cluster?.incarnation
@@ -42,8 +42,8 @@ export function newerBackups(self: HostReport, backups: readonly BackupSide[]): 
 }
 
 export function otherSides(
-  self: HostReport,
-  hosts: readonly HostReport[],
+  self: HostFacts,
+  hosts: readonly HostFacts[],
   backups: readonly BackupSide[],
 ): OtherSides {
   const own = holdingsIn(self).logged;
@@ -57,7 +57,7 @@ export function otherSides(
   const losers = hosts.filter(
     (host) => foreign.includes(host) || coverage(own, holdingsIn(host).logged) === "lacks",
   );
-  const hostLine = (host: HostReport): string =>
+  const hostLine = (host: HostFacts): string =>
     `  ${host.name}${isLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
     `${revisionOf(host)}, with ${lacked(holdingsIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
@@ -77,7 +77,7 @@ export function otherSides(
 }
 
 /** Whether `host` is of another cluster, and would not join that of `self` by itself. */
-export function isUnreplaced({ cluster }: HostReport, self: HostReport): boolean {
+export function isUnreplaced({ cluster }: HostFacts, self: HostFacts): boolean {
   const { predecessors = [], copiedFrom } = self.member?.record ?? {};
   return ![self.cluster, copiedFrom, ...predecessors].some((one) => isSameCluster(one, cluster));
 }

@@ -1,4 +1,4 @@
-/** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
+/** What `holdfast disaster` shows on a host whose agent or member is running, before any change. */
 import { timeText } from "#base";
 import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
 import { quorumSize } from "#quorum";
@@ -10,12 +10,17 @@ import {
   otherSides,
   revisionOf,
 } from "./disaster-sides.ts";
-import { succeeds } from "./host/decide.ts";
-import { areRelated, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./host/forks.ts";
-import { isTakenForCopy } from "./host/unconfirmed.ts";
-import { votersOf } from "./plan/view.ts";
-import { type ClusterRef, isSameCluster, voterZonesAfter } from "./record.ts";
-import { type HostReport, isLeader, type MemberReport, namesOf } from "./report.ts";
+import type { ClusterRef, HostFacts, Hosts, MemberFacts } from "./facts.ts";
+import { areRivals, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./forks.ts";
+import {
+  isLeader,
+  isSameCluster,
+  isTakenForCopy,
+  namesOf,
+  succeeds,
+  voterRows,
+  withReplacedStopped,
+} from "./hosts.ts";
 
 export const CUT_LINK_WARNING =
   "Stop the lost voters and their clients first: a cut link looks the same from here, and they would\n" +
@@ -60,8 +65,6 @@ export interface DisasterCheck {
   readonly plan?: DisasterPlan;
 }
 
-type Hosts = readonly [HostReport, ...HostReport[]];
-
 const HAS_LEADER = "the cluster has a leader, so nothing has to be recovered";
 
 /**
@@ -69,12 +72,13 @@ const HAS_LEADER = "the cluster has a leader, so nothing has to be recovered";
  * backup location holds, or why that cannot be read.
  */
 export function checkDisaster(
-  hosts: Hosts,
+  seen: Hosts,
   wallMs: number,
   backups: readonly BackupSide[] | string = [],
 ): DisasterCheck {
+  const hosts = withReplacedStopped(seen);
   const [self, ...others] = hosts;
-  const related = others.filter((other) => areRelated(self, other));
+  const related = others.filter((other) => areRivals(self, other));
   const hasLeader = self.member?.leader !== undefined;
   const isCopy = !hasLeader && isTakenForCopy(self);
   const saved = typeof backups === "string" ? [] : backups;
@@ -102,7 +106,7 @@ export function checkDisaster(
     ...situationText(hosts, wallMs, plan, sides),
     ...(newer.length > 0 && self.originalAt === undefined ? [NEWER_BACKUPS_NOTE] : []),
     ...(hasLeader ? [] : self.servers).map(
-      (url) => `WARNING: a member without an agent runs at ${url}, and may hold newer data.`,
+      (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
     ),
     ...(typeof backups === "string"
       ? [`WARNING: the backup location cannot be read (${backups}), and may hold newer data.`]
@@ -112,7 +116,7 @@ export function checkDisaster(
 }
 
 /** Such a side has no write to waive, and gives way only to a new incarnation. */
-function leadsIdleSide(other: HostReport, self: HostReport): boolean {
+function leadsIdleSide(other: HostFacts, self: HostFacts): boolean {
   return (
     isLeader(other) &&
     isSameCluster(other.cluster, self.cluster) &&
@@ -121,7 +125,7 @@ function leadsIdleSide(other: HostReport, self: HostReport): boolean {
   );
 }
 
-function isOtherCopy({ unconfirmed = [], member }: HostReport, self: HostReport): boolean {
+function isOtherCopy({ unconfirmed = [], member }: HostFacts, self: HostFacts): boolean {
   return (
     isSameCluster(member?.record?.copiedFrom, self.cluster) ||
     (unconfirmed.length > 0 && member?.leader === undefined)
@@ -129,8 +133,8 @@ function isOtherCopy({ unconfirmed = [], member }: HostReport, self: HostReport)
 }
 
 /** The hosts of this host's cluster that Raft could bring together with it, this one first. */
-function peersOf([self, ...others]: Hosts): HostReport[] {
-  const isApart = (other: HostReport): boolean =>
+function peersOf([self, ...others]: Hosts): HostFacts[] {
+  const isApart = (other: HostFacts): boolean =>
     other.member?.leader !== undefined && hasOwnWrites(self, other);
   const own = withoutForks(self, others).filter(({ cluster }) =>
     isSameCluster(cluster, self.cluster),
@@ -139,15 +143,15 @@ function peersOf([self, ...others]: Hosts): HostReport[] {
   return [self, ...own.filter((other) => !(isLeaderApart && isApart(other)))];
 }
 
-function lostVoters(own: MemberReport, peers: readonly HostReport[]): MemberReport["members"] {
+function lostVoters(own: MemberFacts, peers: readonly HostFacts[]): MemberFacts["members"] {
   const isThere = (id: string): boolean =>
     peers.some(({ member }) => member?.id === id && member.hasLostData !== true);
-  return votersOf(own).filter(({ id }) => !isThere(id));
+  return voterRows(own).filter(({ id }) => !isThere(id));
 }
 
 /** The host keeps its member stopped until an operator chooses. */
-function isHeld({ member, lineage, isOpening }: HostReport): boolean {
-  return member === undefined && lineage !== undefined && isOpening !== true;
+function isHeld({ hasData, member, lineage, isOpening }: HostFacts): boolean {
+  return hasData && member === undefined && lineage !== undefined && isOpening !== true;
 }
 
 /** For a host whose member has no leader. */
@@ -171,9 +175,11 @@ function refusalOf(hosts: Hosts): string | undefined {
   if (self.originalAt !== undefined)
     return self.hasData ? undefined : `${self.name} has no data; run this on a copy that has`;
   const able = peers.filter((host) =>
-    isHeld(host) ? host === self || !isTakenForCopy(host) : !isIncomplete(host.member),
+    isHeld(host)
+      ? host === self || !isTakenForCopy(host)
+      : !isIncomplete(host.member) && host.member?.applied !== 0,
   );
-  if (!able.includes(self) || own?.applied === 0) {
+  if (!able.includes(self)) {
     // A host that has lost its disk has also forgotten which cluster its peers are in.
     const holders = self.cluster === undefined ? hosts.filter(({ hasData }) => hasData) : able;
     const others = holders.filter((host) => host !== self);
@@ -185,7 +191,7 @@ function refusalOf(hosts: Hosts): string | undefined {
       (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
     return `${self.name} ${lack}; ${advice}`;
   }
-  const voters = own === undefined ? 0 : votersOf(own).length;
+  const voters = own === undefined ? 0 : voterRows(own).length;
   if (own !== undefined && voters - lostVoters(own, peers).length >= quorumSize(voters))
     return "a majority of the voters is running; wait for the election, and check their logs";
   const ahead = able.filter((host) => isAhead(host, self));
@@ -203,7 +209,7 @@ function situationText(
   const own = self.member;
   const loss =
     lines.length === 0 ? [] : [`Keeping the data of ${self.name} gives up these writes:`, ...lines];
-  if (self.originalAt !== undefined) return [copyText(self), ...loss];
+  if (self.originalAt !== undefined) return [separationText(self), ...loss];
   if (own !== undefined && own.leader === undefined && !plan.isContested)
     return quorumLossText(hosts, own, wallMs, loss);
   return [
@@ -216,13 +222,13 @@ function situationText(
 /** `loss` describes the writes that are known to be given up. */
 function quorumLossText(
   hosts: Hosts,
-  own: MemberReport,
+  own: MemberFacts,
   wallMs: number,
   loss: readonly string[],
 ): string[] {
   const [self] = hosts;
   const peers = peersOf(hosts);
-  const [voters, lost] = [votersOf(own), lostVoters(own, peers)];
+  const [voters, lost] = [voterRows(own), lostVoters(own, peers)];
   const isMajorityLost = lost.length >= quorumSize(voters.length);
   const isNewest = loss.length === 0;
   const unknownLoss =
@@ -244,7 +250,6 @@ function quorumLossText(
     ...(own.unfit === undefined
       ? []
       : [`WARNING: ${self.name} will refuse writes, because ${own.unfit}.`]),
-    ...voterZonesText(own, survivorZones(hosts)),
     "If the lost hosts can be started with their disks, do that instead.",
     ...(isMajorityLost ? [CUT_LINK_WARNING] : []),
     ...(isTakenForCopy(self) ? [APART_NOTE] : isMajorityLost ? [TAKEOVER_WARNING] : []),
@@ -252,7 +257,7 @@ function quorumLossText(
   ];
 }
 
-function copyText({ name, cluster, originalAt }: HostReport): string {
+function separationText({ name, cluster, originalAt }: HostFacts): string {
   return (
     `${name} has a copy of the data of cluster ${cluster?.id}, which was found at ${originalAt}.\n` +
     "The copy becomes a separate cluster, which the other copies join. The original is not changed.\n" +
@@ -260,26 +265,13 @@ function copyText({ name, cluster, originalAt }: HostReport): string {
   );
 }
 
-/** The zones of this host and of the other survivors. */
-export function survivorZones(hosts: readonly [HostReport, ...HostReport[]]): string[] {
-  const [self] = hosts;
-  return hosts
-    .filter(({ cluster }) => isSameCluster(cluster, self.cluster))
-    .map(({ zone }) => zone);
-}
-
 /** A member gives its name to the cluster once it has caught up. */
-function isIncomplete(member: MemberReport | undefined): boolean {
+function isIncomplete(member: MemberFacts | undefined): boolean {
   const row = member?.members.find(({ id }) => id === member.id);
   return row === undefined || (row.isLearner && row.name === "");
 }
 
-function voterZonesText({ id, record }: MemberReport, zones: readonly string[]): string[] {
-  const after = (record && voterZonesAfter(record, { memberId: id, zones })) ?? [];
-  return after.length === 0 ? [] : [`The voter zones will be: ${after.join(", ")}.`];
-}
-
-function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
+function lastHeardText({ name, member }: HostFacts, wallMs: number): string[] {
   if (member?.lagMs === undefined) return [];
   const time = timeText(wallMs - member.lagMs);
   const ago = Math.ceil(member.lagMs / 1_000);
@@ -288,7 +280,7 @@ function lastHeardText({ name, member }: HostReport, wallMs: number): string[] {
   ];
 }
 
-function isAhead(host: HostReport, than: HostReport): boolean {
+function isAhead(host: HostFacts, than: HostFacts): boolean {
   const [theirs, ours] = [holdingsIn(host), holdingsIn(than)];
   // A rolled-back member may have acknowledged the entries that it lacks.
   if (host.member?.hasLostData === true && coverage(theirs.logged, ours.logged) === "lacks")
@@ -299,7 +291,7 @@ function isAhead(host: HostReport, than: HostReport): boolean {
   // Raft's order says which entries may have been acknowledged, unless a disk was rolled back.
   if (a !== undefined && b !== undefined && a.hasLostData !== true && b.hasLostData !== true)
     return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
-  const logOf = (one: HostReport) => ({
+  const logOf = (one: HostFacts) => ({
     lineage: holdingsIn(one).logged,
     revision: revisionOf(one),
   });

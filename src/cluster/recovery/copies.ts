@@ -3,16 +3,9 @@
  * which of them runs it: the one at the address in the member list. Pure.
  */
 import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
-import { isSameCluster } from "../record.ts";
-import {
-  type HostReport,
-  isLeader,
-  type MemberReport,
-  preferredHost,
-  sharesUrl,
-} from "../report.ts";
+import type { HostFacts, MemberFacts } from "./facts.ts";
 import { holdingsIn } from "./forks.ts";
-import { isTakenForCopy } from "./unconfirmed.ts";
+import { isLeader, isSameCluster, isTakenForCopy, preferredHost, sharesUrl } from "./hosts.ts";
 
 export type CopyDecision =
   /** Stops the member and keeps its data. */
@@ -21,14 +14,14 @@ export type CopyDecision =
   | { readonly kind: "give-up-copy" }
   | { readonly kind: "wait"; readonly reason: string };
 
-function memberIdOf({ member, stored }: HostReport): string | undefined {
+function memberIdOf({ member, stored }: HostFacts): string | undefined {
   return member?.id ?? stored?.memberId;
 }
 
 /** Decides what a host with copied member data does. Undefined if it may run the member. */
 export function decideCopy(
-  self: HostReport,
-  others: readonly HostReport[],
+  self: HostFacts,
+  others: readonly HostFacts[],
 ): CopyDecision | undefined {
   const id = memberIdOf(self);
   if (id === undefined) return undefined;
@@ -49,7 +42,7 @@ export function decideCopy(
   const newest = newestMember([self, ...own]);
   const listedUrls = newest?.members.find((row) => row.id === id)?.peerUrls ?? storedUrls;
   const preferred = preferredHost([self, ...rivals], listedUrls) ?? self;
-  const reasonFor = ({ name, peerUrls }: HostReport): string =>
+  const reasonFor = ({ name, peerUrls }: HostFacts): string =>
     `${name} at ${peerUrls.join(",")} also has the data of member ${id}, which can run on one ` +
     "host only; on the clone, stop the agent, empty the data directory and set --host-id";
   if (preferred === self) {
@@ -69,7 +62,7 @@ export function decideCopy(
 }
 
 /** A cluster that works does not stop for a copy that cannot take its place. */
-function keepsServing(self: HostReport, preferred: HostReport): boolean {
+function keepsServing(self: HostFacts, preferred: HostFacts): boolean {
   if (self.member?.leader === undefined) return false;
   // Two copies of a single voter may both be accepting writes. Only an operator can choose.
   if (isLeader(self) && isLeader(preferred)) return true;
@@ -78,7 +71,7 @@ function keepsServing(self: HostReport, preferred: HostReport): boolean {
 }
 
 /** Copies that ran apart have counted different entries, so their writes come before the index. */
-function newestMember(hosts: readonly HostReport[]): MemberReport | undefined {
+function newestMember(hosts: readonly HostFacts[]): MemberFacts | undefined {
   const running = hosts.filter(({ member }) => member !== undefined);
   return running
     .filter((host) =>
@@ -86,4 +79,13 @@ function newestMember(hosts: readonly HostReport[]): MemberReport | undefined {
     )
     .flatMap(({ member }) => member ?? [])
     .sort((a, b) => b.applied - a.applied)[0];
+}
+
+export function copyText({ cluster, hasData }: HostFacts, url: string): string {
+  return (
+    `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, and ` +
+    "--join does not lead there, so the host stays out of service. If it is a copy that is to " +
+    `become a separate cluster, run "holdfast disaster DATA-DIR" on one copy${hasData ? "" : " that has data"}. ` +
+    `If the host has moved and belongs to that cluster, add ${url} to --join`
+  );
 }

@@ -45,7 +45,7 @@ test("checkDisaster: newer backups, or a member without an agent → names them"
   const { text, plan } = checkDisaster([{ ...voter("c", EARLY), servers: urlsOf("b") }], 0, [
     backup,
   ]);
-  assert.match(text, /backups in 1-a reach revision 10[^]*without an agent runs at http:\/\/b:/);
+  assert.match(text, /backups in 1-a reach revision 10[^]*the member at http:\/\/b:/);
   assert.doesNotMatch(text, /newest data/);
   assert.deepEqual([plan?.shown, plan?.revisionSeen], [[LATE], 10]);
 });

@@ -1,0 +1,130 @@
+/** What a host says about its data, with or without an agent, and the state that follows. */
+import { LINEAGE } from "#lineage";
+import { array, boolean, count, hexId, type Infer, object, string } from "#schema";
+
+export type ClusterRef = Infer<typeof CLUSTER_REF>;
+export const CLUSTER_REF = object({
+  id: hexId,
+  incarnation: string.optional(),
+});
+
+/** The part of the fleet record that `holdfast disaster` writes, even without agents. */
+export const SUCCESSION_FIELDS = {
+  /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
+  predecessors: array(CLUSTER_REF),
+  /** The predecessors after a recovery without an agent, until the agent shows where it runs. */
+  unsettled: array(CLUSTER_REF).optional(),
+  /** The cluster from a copy of which this one was made. Only the other copies join it. */
+  copiedFrom: CLUSTER_REF.optional(),
+};
+
+export type MemberRow = Infer<typeof MEMBER_ROW>;
+const MEMBER_ROW = object({
+  id: hexId,
+  /** Empty until the member has started. */
+  name: string,
+  peerUrls: array(string),
+  clientUrls: array(string),
+  isLearner: boolean,
+});
+
+export const MEMBER_FIELDS = {
+  id: hexId,
+  /** The leader's id, or undefined if the member knows no leader. */
+  leader: hexId.optional(),
+  term: count,
+  applied: count,
+  lastTerm: count,
+  lastIndex: count,
+  revision: count,
+  /** The member serves clients, and is not quarantined. */
+  isServing: boolean,
+  /** Its disk was rolled back, so it does not vote. Absent up to 0.4.0. */
+  hasLostData: boolean.optional(),
+  /** Of a replica that has caught up once: the time since it last had every committed write. */
+  lagMs: count.optional(),
+  /** Why this replica would stop all writes if it had a vote. */
+  unfit: string.optional(),
+  members: array(MEMBER_ROW),
+  /** The member ids that other hosts still report, but that the cluster has removed. */
+  removed: array(hexId),
+  /** It refuses clients, because another side of its cluster serves them. Since 0.7.0. */
+  isFenced: boolean.optional(),
+  /** Its cluster began with a restore, and has taken no write since. Since 0.7.0. */
+  isJustRestored: boolean.optional(),
+};
+
+export type MemberFacts = Infer<typeof MEMBER_FACTS>;
+const MEMBER_FACTS = object({
+  ...MEMBER_FIELDS,
+  record: object({
+    ...SUCCESSION_FIELDS,
+    standbys: array(object({ name: string, peerUrls: array(string) })).optional(),
+  }).optional(),
+});
+
+/** The member whose data a host has. */
+export type StoredMember = Infer<typeof STORED_MEMBER>;
+const STORED_MEMBER = object({
+  memberId: hexId,
+  /** The member's peer URLs according to the member list in its own data. */
+  peerUrls: array(string),
+});
+
+export const HOST_FIELDS = {
+  name: string,
+  peerUrls: array(string).assert((urls) => urls.length > 0),
+  /** Peer URLs that the host recorded at another address, and does not use. Absent up to 0.4.0. */
+  unconfirmed: array(string).optional(),
+  /** The unconfirmed URL at which the host's cluster runs. The host then stays out of service. */
+  originalAt: string.optional(),
+  /** The cluster that the host belongs to, as a member or as a standby. */
+  cluster: CLUSTER_REF.optional(),
+  hasData: boolean,
+  /** The member whose data is on the host's disk. Set only while that member is not running. */
+  stored: STORED_MEMBER.optional(),
+  /** The member in `stored` is being started. Absent up to 0.3.0. */
+  isOpening: boolean.optional(),
+  /** The directory of a WAL whose data directory is empty. Since 0.6.0. */
+  orphanedWal: string.optional(),
+  /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */
+  lineage: LINEAGE.optional(),
+  /** Without a leader: the writes of its whole log, if those are more. */
+  logged: LINEAGE.optional(),
+  /** The host has a lineage, but the caller did not ask for it, or it has not been read yet. */
+  omitsLineage: boolean.optional(),
+  /** The member serves no client, because an operator has chosen the data of that cluster. */
+  replacedBy: CLUSTER_REF.optional(),
+  /** The member is stopped, because its cluster has removed it. */
+  isRemoved: boolean.optional(),
+  /** Peer URLs at which this host found a member that sends it no report. */
+  servers: array(string),
+};
+
+export type HostFacts = Infer<typeof HOST_FACTS>;
+export const HOST_FACTS = object({ ...HOST_FIELDS, member: MEMBER_FACTS.optional() });
+
+/** All hosts that respond, the deciding one first. */
+export type Hosts = readonly [HostFacts, ...HostFacts[]];
+
+export type DataState =
+  | { readonly name: "empty" }
+  /** Its data directory is empty, but its WAL directory is not. */
+  | { readonly name: "wal-only"; readonly directory: string }
+  /** An operator has chosen the data of another cluster, or of another side of its own. */
+  | { readonly name: "replaced"; readonly by: ClusterRef }
+  | { readonly name: "removed" }
+  /** Its cluster runs at a URL that --join does not lead to. */
+  | { readonly name: "copy"; readonly originalAt: string }
+  | { readonly name: "stopped" }
+  | { readonly name: "running"; readonly member: MemberFacts };
+
+export function stateOf(host: HostFacts): DataState {
+  const { orphanedWal: directory, replacedBy: by, originalAt, member } = host;
+  if (!host.hasData)
+    return directory === undefined ? { name: "empty" } : { name: "wal-only", directory };
+  if (by !== undefined) return { name: "replaced", by };
+  if (host.isRemoved === true) return { name: "removed" };
+  if (originalAt !== undefined) return { name: "copy", originalAt };
+  return member === undefined ? { name: "stopped" } : { name: "running", member };
+}

@@ -1,0 +1,36 @@
+/** Keeps a member fenced while the side that serves elects a leader, or misses a few polls. */
+import type { Hosts } from "./facts.ts";
+import { areInStep } from "./forks.ts";
+import { isAt } from "./hosts.ts";
+import type { Fenced } from "./split.ts";
+import type { Verdict } from "./verdict.ts";
+
+const HOLD_TIMEOUTS = 5;
+
+export class Fence {
+  readonly #holdMs: number;
+  #last: (Fenced & { readonly atMs: number; readonly decision: string | undefined }) | undefined;
+
+  constructor(electionTimeoutMs: number) {
+    this.#holdMs = HOLD_TIMEOUTS * electionTimeoutMs;
+  }
+
+  /** Why the member must refuse clients after this verdict; undefined if it may serve. */
+  update(verdict: Verdict, [self, ...others]: Hosts, nowMs: number): string | undefined {
+    const decision = self.lineage?.spans.findLast(({ writes }) => writes === 0)?.name;
+    if (verdict.kind === "fence") {
+      this.#last = { ...verdict, atMs: nowMs, decision };
+      return verdict.reason;
+    }
+    const last = this.#last;
+    if (last === undefined) return undefined;
+    const writer = others.find((host) => isAt(host, last.writer?.peerUrls ?? []));
+    const isOver =
+      decision !== last.decision ||
+      (last.writer === undefined && self.member?.leader !== undefined) ||
+      (writer !== undefined && (writer.member?.isFenced === true || areInStep(self, writer))) ||
+      nowMs - last.atMs >= this.#holdMs;
+    if (isOver) this.#last = undefined;
+    return this.#last?.reason;
+  }
+}

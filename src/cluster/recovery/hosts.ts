@@ -1,0 +1,93 @@
+/** Questions about hosts, their clusters and their addresses. Pure. */
+import { compareKeys, peerAddressOf } from "#base";
+import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
+
+/** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
+export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {
+  if (a === undefined || a.id !== b?.id) return false;
+  const isKnown = a.incarnation !== undefined && b.incarnation !== undefined;
+  return !isKnown || a.incarnation === b.incarnation;
+}
+
+export function isLeader({ member }: HostFacts): boolean {
+  return member !== undefined && member.leader === member.id;
+}
+
+/** The leader's host. If several claim to lead, the one with the highest term. */
+export function leaderAmong<Host extends HostFacts>(hosts: readonly Host[]): Host | undefined {
+  const term = ({ member }: HostFacts): number => member?.term ?? 0;
+  return hosts.filter(isLeader).sort((a, b) => term(b) - term(a))[0];
+}
+
+/**
+ * Of hosts that have the same member's data, the one that is to run it: the one at the listed
+ * address, else one that runs it. Every host makes the same choice.
+ */
+export function preferredHost<Host extends HostFacts>(
+  hosts: readonly Host[],
+  listedUrls: readonly string[],
+): Host | undefined {
+  const rank = ({ peerUrls, member }: HostFacts): number =>
+    sharesUrl(peerUrls, listedUrls) ? 0 : 1 + Number(member === undefined);
+  return hosts.toSorted(
+    (a, b) => rank(a) - rank(b) || compareKeys(a.peerUrls.join(), b.peerUrls.join()),
+  )[0];
+}
+
+export function sharesUrl(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((url) => b.includes(url));
+}
+
+export function namesOf(things: readonly { readonly name: string }[]): string {
+  return things
+    .map(({ name }) => name)
+    .sort()
+    .join(", ");
+}
+
+export function hasAddress(urls: readonly string[], url: string): boolean {
+  return urls.some((other) => peerAddressOf(other) === peerAddressOf(url));
+}
+
+/**
+ * Whether a recovery on this host must leave its cluster's hosts alone. At another address than
+ * its member's, it may be a copy behind a firewall, whose original runs.
+ */
+export function isTakenForCopy({ originalAt, member, stored, peerUrls }: HostFacts): boolean {
+  const listed =
+    (member?.members.find(({ id }) => id === member.id) ?? stored)?.peerUrls ?? peerUrls;
+  return originalAt !== undefined || !listed.every((url) => hasAddress(peerUrls, url));
+}
+
+/** Whether the host's cluster replaced `cluster` through `holdfast disaster`. */
+export function succeeds({ member }: HostFacts, cluster: ClusterRef | undefined): boolean {
+  return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
+}
+
+/** Whether the cluster of `host` has a member or a standby at the address of `other`. */
+export function lists({ member }: HostFacts, { peerUrls }: HostFacts): boolean {
+  return [...(member?.members ?? []), ...(member?.record?.standbys ?? [])].some((row) =>
+    isAt(row, peerUrls),
+  );
+}
+
+export function isAt(row: Pick<MemberRow, "peerUrls">, urls: readonly string[]): boolean {
+  return urls.some((url) => hasAddress(row.peerUrls, url));
+}
+
+export function voterRows(member: MemberFacts | undefined): MemberRow[] {
+  return member?.members.filter(({ isLearner }) => !isLearner) ?? [];
+}
+
+/** Without an agent, a replaced member only refuses clients. It counts as stopped all the same. */
+export function withReplacedStopped([self, ...others]: Hosts): Hosts {
+  const counted = (host: HostFacts): HostFacts =>
+    host.replacedBy === undefined || host.member === undefined
+      ? host
+      : {
+          ...host,
+          member: undefined,
+          stored: { memberId: host.member.id, peerUrls: host.peerUrls },
+        };
+  return [counted(self), ...others.map(counted)];
+}

@@ -1,0 +1,73 @@
+/** Reads the facts of a running member. IDs are in hex on this side. */
+import { formatId } from "#datadir";
+import type { Holdings } from "#lineage";
+import type { RaftMember } from "#member";
+import { NONE } from "#raft";
+import type { HostFacts, MemberFacts } from "./facts.ts";
+
+type Running = Pick<
+  RaftMember,
+  | "currentRevision"
+  | "fleet"
+  | "id"
+  | "isQuarantined"
+  | "isRemovedMember"
+  | "leader"
+  | "members"
+  | "raftTerm"
+  | "replica"
+>;
+
+interface Known {
+  readonly isPublished: boolean;
+  readonly record: MemberFacts["record"];
+  readonly others: readonly HostFacts[];
+}
+
+export function parseId(hex: string): bigint {
+  return BigInt(`0x${hex}`);
+}
+
+/** With a leader, the rest of the log is about to be applied, and is not read. */
+export function holdingsOf({ leader, fleet }: Running): Holdings {
+  if (leader === NONE || fleet.hasLostData()) return fleet.writes.recent();
+  const { applied } = fleet.writes;
+  return { committed: applied, logged: applied };
+}
+
+export function memberFacts(running: Running, { isPublished, record, others }: Known): MemberFacts {
+  const { leader, fleet } = running;
+  const { applied, lastTerm, lastIndex } = fleet.logPosition();
+  const { lagMs, unfitness } = running.replica;
+  const ids = others.flatMap(({ member, stored }) => member?.id ?? stored?.memberId ?? []);
+  return {
+    id: formatId(running.id),
+    // A member that lost data has left Raft, and only remembers who led then.
+    leader: leader === NONE || fleet.hasLostData() ? undefined : formatId(leader),
+    term: running.raftTerm,
+    applied,
+    lastTerm,
+    lastIndex,
+    revision: running.currentRevision,
+    isServing: isPublished && !running.isQuarantined,
+    isFenced: fleet.isFenced() || undefined,
+    isJustRestored: isJustRestored(running, record) || undefined,
+    hasLostData: fleet.hasLostData() || undefined,
+    lagMs: lagMs && Math.floor(lagMs),
+    unfit: unfitness,
+    members: running.members().map((row) => ({ ...row, id: formatId(row.id) })),
+    removed: ids.filter((id) => running.isRemovedMember(parseId(id))),
+    record,
+  };
+}
+
+/** A restore is at the start of its log, which tells it from a later choice. */
+function isJustRestored(running: Running, record: Known["record"]): boolean {
+  const { fleet } = running;
+  if (!fleet.beganWithRestore() || record?.copiedFrom !== undefined) return false;
+  if ((record?.unsettled ?? record?.predecessors ?? []).length > 0) return false;
+  // etcdutl records no lineage.
+  const { spans, unnamedUpTo } = fleet.writes.applied;
+  const { writes, index } = spans.at(-1) ?? { writes: 0, index: unnamedUpTo };
+  return writes === 0 && index <= running.members().length;
+}

@@ -1,0 +1,36 @@
+/**
+ * How a host without an agent joins the side that an operator chose. The leader reaches the host's
+ * verdict from the same facts, and adds a learner at its address, which the host then takes. Pure.
+ */
+import type { HostFacts, Hosts, MemberRow } from "./facts.ts";
+import { isAt } from "./hosts.ts";
+import { verdictOn } from "./verdict.ts";
+
+export type SeatStep =
+  | { readonly kind: "add"; readonly peerUrls: readonly string[] }
+  | { readonly kind: "remove"; readonly id: string };
+
+/** The member that `leader` has added for `host`, and that has not started yet. */
+export function seatOf(host: HostFacts, leader: HostFacts): MemberRow | undefined {
+  return leader.member?.members.find(
+    (row) => isAt(row, host.peerUrls) && row.clientUrls.length === 0 && row.id !== host.member?.id,
+  );
+}
+
+/** The next membership change of `self`, if it leads. */
+export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
+  const host = others.find((other) => {
+    const verdict = verdictOn([other, self]);
+    return verdict.kind === "leave" && verdict.reason === "disaster" && !seatOf(other, self);
+  });
+  if (host === undefined) return undefined;
+  const old = self.member?.members.find((row) => isAt(row, host.peerUrls));
+  return old ? { kind: "remove", id: old.id } : { kind: "add", peerUrls: host.peerUrls };
+}
+
+/** For "stop-removed": the member's addition was rolled back, so no peer will tell it to stop. */
+export function isUnlisted([self, ...others]: Hosts): boolean {
+  const { id = "", leader, hasLostData } = self.member ?? {};
+  const isTold = others.some(({ member }) => member?.removed.includes(id));
+  return leader === undefined && hasLostData !== true && !isTold;
+}

@@ -1,0 +1,155 @@
+/**
+ * Leaves one writer when two sides of a cluster each have a leader, and reach each other. Pure.
+ *
+ * The other side is fenced: its members refuse clients, but keep their data and their leader. So
+ * both sides go on seeing the same facts, and the fenced one can take over if the other stops.
+ *
+ * Invariant: of two sides with the same facts, at most one is fenced.
+ */
+import { assert, compareKeys } from "#base";
+import { areForked, coverage, overrules } from "#lineage";
+import type { HostFacts, MemberRow } from "./facts.ts";
+import { areInStep, areRelated } from "./forks.ts";
+import {
+  isAt,
+  isLeader,
+  isSameCluster,
+  isTakenForCopy,
+  lists,
+  namesOf,
+  succeeds,
+  voterRows,
+} from "./hosts.ts";
+
+export interface Fenced {
+  readonly kind: "fence";
+  readonly reason: string;
+  /** The leader of the side that serves. Undefined if this member only follows its own leader. */
+  readonly writer: HostFacts | undefined;
+}
+
+/** A leader, and all hosts that follow it. */
+interface Side {
+  readonly leader: HostFacts;
+  readonly hosts: readonly HostFacts[];
+}
+
+/** Undefined if the running member of `self` may serve. */
+export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced | undefined {
+  const all = [self, ...others];
+  // A single voter leads a moment after its start.
+  const voters = voterRows(self.member);
+  const leads = isLeader(self) || (voters.length === 1 && voters[0]?.id === self.member?.id);
+  const found = leads ? self : others.find((host) => isLeader(host) && areInStep(self, host));
+  if (found === undefined || self.member?.hasLostData === true) return undefined;
+  const ours = sideOf(found, all);
+  // A leader sends its followers no lineage, unless it is asked. They then follow its verdict.
+  const rivals = found.omitsLineage === true ? [] : others.filter((host) => host !== found);
+  for (const writer of rivals.filter((host) => isLeader(host) && areSplit(found, host))) {
+    const theirs = sideOf(writer, all);
+    const order = compareSides(ours, theirs);
+    assert(order + compareSides(theirs, ours) === 0, "both sides of a split choose the same one");
+    if (order < 0) return { kind: "fence", reason: reasonOf(self, theirs), writer };
+  }
+  if (found === self || found.member?.isFenced !== true) return undefined;
+  return { kind: "fence", reason: "another side of the cluster serves", writer: undefined };
+}
+
+function sideOf(leader: HostFacts, all: readonly HostFacts[]): Side {
+  return { leader, hosts: all.filter((host) => host === leader || areInStep(leader, host)) };
+}
+
+/** Whether the two lead different histories for the same clients. */
+function areSplit(a: HostFacts, b: HostFacts): boolean {
+  if (b.omitsLineage === true || !areRelated(a, b) || isCopyOf(a, b)) return false;
+  if (!isSameCluster(a.cluster, b.cluster)) return true;
+  return (
+    areForked(a.lineage, b.lineage) ||
+    hasRemoved(a, b) ||
+    hasRemoved(b, a) ||
+    hasSkipped(a, b) ||
+    hasSkipped(b, a)
+  );
+}
+
+/** Whether `a` has applied other entries in the place of a write or a removal of `b`. */
+function hasSkipped(a: HostFacts, b: HostFacts): boolean {
+  const { applied = 0, members = [] } = a.member ?? {};
+  if (coverage(a.lineage, b.lineage) === "lacks")
+    return applied >= (b.lineage?.spans.at(-1)?.index ?? 0);
+  return (
+    applied >= (b.member?.applied ?? 0) && members.some(({ id }) => b.member?.removed.includes(id))
+  );
+}
+
+/** A copy at other addresses has clients of its own. */
+function isCopyOf(a: HostFacts, b: HostFacts): boolean {
+  const isElsewhere = ({ id, peerUrls }: MemberRow): boolean =>
+    b.member?.members.some((row) => row.id === id && !isAt(row, peerUrls)) === true;
+  return (
+    [a, b].some(isTakenForCopy) ||
+    a.member?.members.some(isElsewhere) === true ||
+    !(lists(a, b) || lists(b, a) || succeedOneCluster(a, b))
+  );
+}
+
+/** As when `holdfast disaster` ran on two survivors that were cut off from each other. */
+function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
+  const { predecessors = [] } = a.member?.record ?? {};
+  return !isSameCluster(a.cluster, b.cluster) && predecessors.some((lost) => succeeds(b, lost));
+}
+
+/** Whether `a` has removed the leader `b` and most of its voters, as --force-new-cluster does. */
+function hasRemoved(a: HostFacts, b: HostFacts): boolean {
+  const { removed = [], members = [] } = a.member ?? {};
+  const voters = voterRows(b.member);
+  const gone = voters.filter(({ id }) => members.every((row) => row.id !== id));
+  return (
+    isSameCluster(a.cluster, b.cluster) &&
+    removed.includes(b.member?.id ?? "") &&
+    2 * gone.length > voters.length
+  );
+}
+
+/** Positive if `a` serves. */
+function compareSides(a: Side, b: Side): number {
+  const [first, second] = [rankOf(a, b), rankOf(b, a)];
+  const order = first.map((one, at) => one - (second[at] ?? 0)).find((one) => one !== 0);
+  const keyOf = ({ leader: { cluster, member } }: Side): string =>
+    JSON.stringify([cluster?.id, cluster?.incarnation, member?.members.map(({ id }) => id).sort()]);
+  return order ?? compareKeys(keyOf(a), keyOf(b));
+}
+
+/** What speaks for a side, the weightiest first. */
+function rankOf(side: Side, other: Side): number[] {
+  const [own, theirs] = [side.leader, other.leader];
+  const { member, lineage } = own;
+  const isChosen =
+    succeeds(own, theirs.cluster) ||
+    member?.record?.unsettled?.some((lost) => isSameCluster(lost, theirs.cluster)) === true ||
+    overrules(lineage, theirs.lineage) ||
+    hasRemoved(own, theirs);
+  // A side that still lists a host of the other has the voters from before the split.
+  const isListed = side.hosts.some((host) => lists(theirs, host));
+  const common = [
+    ...(other.hosts.some((host) => lists(own, host)) ? voterRows(member) : []),
+    ...(isListed ? voterRows(theirs.member) : []),
+  ];
+  const hasData = lineage?.spans.length !== 0 || lineage.unnamedUpTo > 0;
+  return [
+    Number(isChosen),
+    Number(hasData),
+    Number(member?.isJustRestored !== true || !isListed),
+    // The clients stay where they are, even if hosts fail later.
+    Number(member?.isFenced !== true),
+    side.hosts.filter(({ peerUrls }) => common.some((row) => isAt(row, peerUrls))).length,
+    Number(coverage(lineage, theirs.lineage) === "holds"),
+    voterRows(member).length,
+  ];
+}
+
+function reasonOf({ member }: HostFacts, { hosts }: Side): string {
+  return member?.isJustRestored === true
+    ? `it was restored while the cluster on ${namesOf(hosts)} has a leader and lists its address`
+    : `the cluster has split, and the side of ${namesOf(hosts)} serves`;
+}

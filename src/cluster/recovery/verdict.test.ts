@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  CLUSTER,
+  host,
+  rows,
+  stopped,
+  successor,
+  urlsOf,
+  voter,
+} from "../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
+import type { HostFacts, Hosts, MemberFacts } from "./facts.ts";
+import { Fence } from "./fence.ts";
+import { forkFindings } from "./findings.ts";
+import { nextSeatStep } from "./seats.ts";
+import { verdictOn } from "./verdict.ts";
+
+const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
+const [A, B] = ["a", "b"].map((name) => voter(name, LATE, { leader: "a" }));
+
+function alone(name: string, more: Partial<MemberFacts> = {}): HostFacts {
+  const own = voter(name, FORKED, { leader: name, members: rows(name), ...more });
+  return { ...own, cluster: { id: "e", incarnation: "3" } };
+}
+
+function fenced(...hosts: HostFacts[]): string {
+  return hosts
+    .filter((self) => verdictOn([self, ...hosts.filter((one) => one !== self)]).kind === "fence")
+    .map(({ name }) => name)
+    .join("");
+}
+
+const asFenced = (one: HostFacts): HostFacts => ({
+  ...one,
+  member: { ...one.member!, isFenced: true },
+});
+
+test("verdictOn: two sides have a leader → the one with fewer of the common voters is fenced", () => {
+  assert.equal(fenced(A, B, alone("c")), "c");
+});
+
+test("verdictOn: a restored host → is fenced before it leads, unless the others have no leader", () => {
+  const restored = alone("c", { isJustRestored: true, leader: undefined });
+  assert.equal(fenced(A, restored), "c");
+  assert.equal(fenced(voter("a", LATE), restored), "");
+});
+
+test("verdictOn: a member was forced to run alone → the majority that it removed is fenced", () => {
+  assert.equal(fenced(A, B, { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER }), "ab");
+});
+
+test("verdictOn: a fenced side → fences nobody, and of two such sides one is released", () => {
+  assert.equal(fenced(asFenced(A), B, alone("c")), "ab");
+  assert.equal(fenced(asFenced(A), asFenced(B), asFenced(alone("c"))), "bc");
+  assert.equal(fenced(A, asFenced(B), asFenced(alone("c"))), "c", "then its follower");
+});
+
+test("verdictOn: a copy at other addresses, or an old report of a leader → nobody is fenced", () => {
+  assert.equal(fenced(A, B, alone("x", { isJustRestored: true })), "");
+  const members = rows("abc").map((row) =>
+    row.id === "c" ? { ...row, peerUrls: urlsOf("x") } : row,
+  );
+  assert.equal(fenced(A, B, voter("x", FORKED, { id: "c", leader: "c", members })), "");
+  assert.equal(fenced(A, B, voter("c", EARLY, { leader: "c" })), "");
+});
+
+test("verdictOn: a WAL without its data → goes only if the leader is known to have its writes", () => {
+  const kinds = [EARLY, FORKED, undefined].map(
+    (lineage) => verdictOn([host("c", { cluster: CLUSTER, orphanedWal: "/w", lineage }), A]).kind,
+  );
+  assert.deepEqual(kinds, ["leave", "wait", "wait"]);
+});
+
+test("verdictOn: a replaced member → the same whether an agent has stopped it or not", () => {
+  for (const [lineage, kind] of [
+    [chosenOver(EARLY), "wait"],
+    [chosenOver(EARLY, LATE), "leave"],
+  ] as const) {
+    const heir = successor("c", lineage);
+    const running = { ...A, replacedBy: heir.cluster };
+    assert.deepEqual(
+      [running, stopped(running)].map((one) => verdictOn([one, heir]).kind),
+      [kind, kind],
+    );
+  }
+});
+
+test("Fence: the other side falls silent → holds for five election timeouts, or until a choice", () => {
+  const fence = new Fence(100);
+  const holds = (nowMs: number, ...hosts: Hosts) =>
+    fence.update(verdictOn(hosts), hosts, nowMs) !== undefined;
+  const c = alone("c");
+  assert.deepEqual([holds(0, c, A, B), holds(499, c), holds(500, c)], [true, true, false]);
+  const chosen = { ...c, lineage: chosenOver(FORKED, LATE) };
+  assert.deepEqual([holds(600, c, A, B), holds(601, chosen, A, B)], [true, false]);
+});
+
+test("nextSeatStep: a replaced host → gets a learner only once its writes are covered", () => {
+  const waiting = { ...A, replacedBy: successor("c", EARLY).cluster };
+  assert.equal(nextSeatStep([successor("c", chosenOver(EARLY)), waiting]), undefined);
+  const step = nextSeatStep([successor("c", chosenOver(EARLY, LATE)), waiting]);
+  assert.deepEqual(step, { kind: "add", peerUrls: urlsOf("a") });
+});
+
+test("forkFindings: nobody leads → reports a fork, but no host that is only ahead", () => {
+  const counts = [FORKED, EARLY].map(
+    (own) => forkFindings([voter("a", own), voter("b", LATE)]).length,
+  );
+  assert.deepEqual(counts, [1, 0]);
+});

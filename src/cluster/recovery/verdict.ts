@@ -1,0 +1,201 @@
+/**
+ * The one decision about a host's data, with or without an agent. Pure.
+ *
+ * Invariants:
+ * - Data is given up only with a permit of #lineage, and only after the member has stopped serving.
+ * - A host whose cluster an operator has replaced serves no client until it has joined the new one.
+ */
+import {
+  countLacking,
+  coverage,
+  EMPTY_LINEAGE,
+  overrules,
+  type Permit,
+  permitToGiveUp,
+} from "#lineage";
+import { writesText } from "#runbook";
+import { type CopyDecision, copyText, decideCopy } from "./copies.ts";
+import { type ClusterRef, type HostFacts, type Hosts, stateOf } from "./facts.ts";
+import { stakeOf, withoutForks } from "./forks.ts";
+import { isLeader, isSameCluster, leaderAmong, succeeds, withReplacedStopped } from "./hosts.ts";
+import { type Fenced, fenceOf } from "./split.ts";
+
+type LeaveReason = "copy" | "disaster" | "removed" | "wal";
+
+export type Verdict =
+  /** Nothing speaks against this host's data. */
+  | { readonly kind: "run" }
+  | Fenced
+  | Exclude<CopyDecision, { kind: "give-up-copy" }>
+  /** Stops the member, and sets `isRemoved` in the host's facts. */
+  | { readonly kind: "stop-removed" }
+  /** Stops serving, and stores `replacedBy`. Undefined lets the member serve again. */
+  | { readonly kind: "set-replaced"; readonly by: ClusterRef | undefined }
+  /** Reads the lineage of the stopped member from its disk. */
+  | { readonly kind: "inspect" }
+  /** Moves the data aside, since `heir` has its writes or an operator has given them up. */
+  | {
+      readonly kind: "leave";
+      readonly reason: LeaveReason;
+      readonly permit: Permit;
+      readonly heir: HostFacts | undefined;
+    };
+
+const RUN: Verdict = { kind: "run" };
+
+export function verdictOn(hosts: Hosts): Verdict {
+  const [self, ...others] = withReplacedStopped(hosts);
+  const verdict = succession(self, others) ?? byState(self, others);
+  // Other hosts and `holdfast disaster` must see what a host holds while it waits.
+  const isUnread = self.omitsLineage === true && ["wait", "leave"].includes(verdict.kind);
+  return isUnread ? { kind: "inspect" } : verdict;
+}
+
+/** What follows from an operator's choice of another history, in whatever state the host is. */
+function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | undefined {
+  if (!self.hasData) return undefined;
+  const leadersOf = (cluster: ClusterRef | undefined): HostFacts[] =>
+    others.filter((host) => isLeader(host) && isSameCluster(host.cluster, cluster));
+  const chosen = [
+    ...leadersOf(successorOf(self, others)),
+    ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
+  ];
+  const heir =
+    chosen.find(({ lineage }) => coverage(lineage, stakeOf(self)) !== "lacks") ?? chosen[0];
+  if (heir !== undefined && isSameCluster(self.replacedBy, heir.cluster))
+    return leaveFor(heir, self, "disaster");
+  const by = heir?.cluster ?? (self.replacedBy ? undefined : leaderlessSuccessor(self, others));
+  return by && { kind: "set-replaced", by };
+}
+
+function byState(self: HostFacts, others: readonly HostFacts[]): Verdict {
+  const state = stateOf(self);
+  const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+  const side = withoutForks(self, own);
+  const leader = leaderAmong(side);
+  switch (state.name) {
+    case "empty":
+      return RUN;
+    case "wal-only":
+      return withWalOnly(self, state.directory, leaderAmong(own));
+    case "replaced": {
+      const isBack =
+        leaderlessSuccessor(self, others) === undefined &&
+        leader !== undefined &&
+        coverage(leader.lineage, self.lineage) === "holds";
+      return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(state.by));
+    }
+    case "removed":
+      // If the removal was rolled back, no host reports it, and the leader takes its place.
+      return leaveFor(removerOf(self, own) ?? leader, self, "removed");
+    case "copy":
+      return wait(copyText(self, state.originalAt));
+    case "stopped": {
+      // A copy that is alone with its writes does not start beside its original.
+      const copy = decideCopy(self, leader === undefined ? others : withoutForks(self, others));
+      if (copy?.kind !== "give-up-copy") return copy ?? RUN;
+      const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
+      return leaveFor(leader ?? twin, self, "copy");
+    }
+    case "running": {
+      const copy = decideCopy(self, side);
+      if (copy?.kind === "suspend") return copy;
+      const isOut =
+        side.some(({ member }) => member?.removed.includes(state.member.id)) ||
+        isLeftOver(self, leader);
+      if (isOut && leaveFor(removerOf(self, own), self, "removed").kind === "leave")
+        return { kind: "stop-removed" };
+      return fenceOf(self, others) ?? RUN;
+    }
+  }
+}
+
+/** The cluster with a leader that `holdfast disaster` has put in the place of this host's. */
+export function successorOf(self: HostFacts, others: readonly HostFacts[]): ClusterRef | undefined {
+  const own = withoutForks(self, others).filter(({ cluster }) =>
+    isSameCluster(cluster, self.cluster),
+  );
+  const isStranded = ![self, ...own].some(isLeader) && (self.unconfirmed ?? []).length > 0;
+  const isSuccessor = (other: HostFacts): boolean =>
+    succeeds(other, self.cluster) ||
+    (isStranded && isSameCluster(other.member?.record?.copiedFrom, self.cluster));
+  return others.find((other) => isLeader(other) && isSuccessor(other))?.cluster;
+}
+
+/** Nothing but the comparison says that the cluster has the writes of such a WAL. */
+function withWalOnly(self: HostFacts, directory: string, heir: HostFacts | undefined): Verdict {
+  if (heir === undefined) return RUN;
+  const permit = permitToGiveUp(self.lineage, heir.lineage, "refuse");
+  if (permit !== undefined) return { kind: "leave", reason: "wal", permit, heir };
+  const [found, otherwise] =
+    coverage(heir.lineage, self.lineage) === "lacks"
+      ? [`has writes that ${heir.name} lacks`, `run "holdfast disaster" on ${heir.name}`]
+      : [`cannot be compared with the data of ${heir.name}`, "move that WAL aside"];
+  return wait(
+    `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or its ` +
+      `mount and restart this host, or, to give up those writes, ${otherwise}`,
+  );
+}
+
+/** A successor lacks a leader if, for example, its other voters are back on their old disks. */
+function leaderlessSuccessor(
+  self: HostFacts,
+  others: readonly HostFacts[],
+): ClusterRef | undefined {
+  const isLast = ({ cluster }: HostFacts): boolean =>
+    ![self, ...others].some((host) => succeeds(host, cluster));
+  return others.find((other) => succeeds(other, self.cluster) && isLast(other))?.cluster;
+}
+
+/**
+ * Whether the member was added in a history that has ended, as after a rollback of the others. No
+ * leader will remove it. One with a write that the member lacks is not merely unaware of it yet.
+ */
+function isLeftOver({ member, lineage }: HostFacts, leader: HostFacts | undefined): boolean {
+  if (member === undefined || member.leader !== undefined) return false;
+  // A member gives its name to the cluster once it has applied its own addition.
+  return (
+    member.members.some(({ id, name }) => id === member.id && name !== "") &&
+    leader?.member?.members.every(({ id }) => id !== member.id) === true &&
+    coverage(lineage, leader.lineage) === "lacks"
+  );
+}
+
+/** Of the hosts whose member list lacks this host's member: the leader, or the furthest. */
+function removerOf(self: HostFacts, own: readonly HostFacts[]): HostFacts | undefined {
+  const id = self.member?.id ?? self.stored?.memberId;
+  const removers = own.filter(({ member }) => member?.members.every((row) => row.id !== id));
+  const applied = ({ member }: HostFacts): number => member?.applied ?? 0;
+  return leaderAmong(removers) ?? removers.sort((a, b) => applied(b) - applied(a))[0];
+}
+
+function leaveFor(heir: HostFacts | undefined, self: HostFacts, reason: LeaveReason): Verdict {
+  const own = stakeOf(self);
+  // Members without an agent send no report, and tell of a removal only if they have the writes.
+  const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
+  // Without lineages, the removal or the operator's choice is the evidence, as it was up to 0.5.0.
+  const permit = permitToGiveUp(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage, "allow");
+  if (permit !== undefined) return { kind: "leave", reason, permit, heir };
+  // The report of a cluster that has only just removed this member may be older than its last
+  // write. So may a follower's, since a leader commits writes beyond its own removal.
+  const isOutdated =
+    reason === "removed" &&
+    !(heir?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(heir));
+  if (own === undefined || heir?.lineage === undefined || isOutdated)
+    return wait("keeping this host's data until another host shows that it has the same writes");
+  return wait(
+    `this host holds ${writesText(countLacking(heir.lineage, own))} that ${heir.name} lacks, so it ` +
+      'keeps its data and serves no clients; run "holdfast disaster" on the host whose data is to be kept',
+  );
+}
+
+function replacedText({ id }: ClusterRef): string {
+  return (
+    `an operator has replaced this host's data with that of cluster ${id}, whose leader does not ` +
+    'respond; start its hosts, or run "holdfast disaster" on the host whose data is to be kept'
+  );
+}
+
+function wait(reason: string): Verdict {
+  return { kind: "wait", reason };
+}

@@ -1,0 +1,18 @@
+/** The large parts of `holdfast disaster`, which a member loads only when that command runs. */
+import { readBackupHistories, withLocation } from "#backup";
+import type { Logger } from "#io";
+import type { BackupSide } from "#recovery";
+import { backupAccess } from "../config/backup-access.ts";
+import type { ServerConfig } from "../config/config.ts";
+
+export { recoverStopped } from "#disaster";
+
+export async function readBackups(
+  config: ServerConfig,
+  logger: Logger,
+): Promise<readonly BackupSide[]> {
+  const location = config.flags["backup-location"];
+  return location === ""
+    ? []
+    : withLocation(location, backupAccess(config, logger), readBackupHistories);
+}

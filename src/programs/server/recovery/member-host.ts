@@ -1,0 +1,43 @@
+/** What `holdfast disaster` needs of a member without an agent, across its restarts. */
+import { systemClock, systemTimers } from "#host";
+import { sleep, waitAtMost } from "#io";
+import { promised } from "#member";
+import { choiceOf, isOtherSideRunning, STOP_TIMEOUTS } from "#recovery";
+import type { RecoveryMonitor } from "./monitor.ts";
+import type { DisasterHost } from "./serve-disaster.ts";
+
+export function memberHost(
+  monitor: () => RecoveryMonitor,
+  withMemberStopped: DisasterHost["withMemberStopped"],
+  electionTimeoutMs: number,
+): DisasterHost {
+  return {
+    withMemberStopped,
+    report: () => monitor().report(),
+    freshHosts: async () => {
+      await monitor().refresh();
+      // A follower would otherwise take its own cluster's last writes for another history's.
+      const caughtUp =
+        monitor().report().member?.leader &&
+        promised<void>((waiter) => monitor().member.readIndex(waiter));
+      await waitAtMost(systemTimers, electionTimeoutMs, Promise.allSettled([caughtUp]));
+      return monitor().hosts();
+    },
+    keep: async (plan) => {
+      // The choice is stored in the fleet record, even without agents.
+      const { LocalMember } = await import("#fleet");
+      await new LocalMember(monitor().member).choose(
+        choiceOf(monitor().report(), plan),
+        systemClock.wallMs(),
+      );
+      await monitor().refresh();
+    },
+    untilOthersStop: async () => {
+      for (let waited = 0; waited < STOP_TIMEOUTS; waited += 1) {
+        await monitor().refresh();
+        if (!isOtherSideRunning(monitor().hosts())) return;
+        await sleep(systemTimers, electionTimeoutMs);
+      }
+    },
+  };
+}

@@ -1,0 +1,265 @@
+/**
+ * Carries out the verdicts of #recovery for a member without an agent. Where an agent would stop
+ * its member, this fences it, so that it still reports its health. The member itself finds out
+ * that it was removed, or that it is a clone.
+ */
+import { AssertionError, errorText, scaledTimeoutMs } from "#base";
+import { asideLabel, formatId, writeRejoin } from "#datadir";
+import { holdingTimers, hostDisk, systemClock, systemTimers } from "#host";
+import { type Logger, sleep, type Timer } from "#io";
+import { permitToGiveUp } from "#lineage";
+import { promised, type RaftMember } from "#member";
+import type { PeerCaller } from "#peer-api";
+import {
+  areInStep,
+  areRivals,
+  type ClusterRef,
+  Fence,
+  forkFindings,
+  holdingsOf,
+  type HostFacts,
+  type Hosts,
+  isUnlisted,
+  lineageFields,
+  memberFacts,
+  nextSeatStep,
+  parseId,
+  seatOf,
+  SUCCESSION_FIELDS,
+  type Verdict,
+  verdictOn,
+} from "#recovery";
+import { type Finding, relationsOf } from "#runbook";
+import { object, parseAs, string } from "#schema";
+import type { ServerConfig } from "../config/config.ts";
+import type { PeerFacts } from "./peer-facts.ts";
+import { writeReplacedBy } from "./replaced-file.ts";
+
+/** While all hosts in sight follow one leader, they are polled every so many election timeouts. */
+const CALM_TIMEOUTS = 10;
+/** A cluster that lists this address dials it every 100 ms. */
+const CALLERS_WAIT_MS = 300;
+const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
+
+export interface MonitorOptions {
+  readonly config: ServerConfig;
+  readonly member: RaftMember;
+  readonly peers: PeerFacts;
+  readonly replacedBy: ClusterRef | undefined;
+  readonly logger: Logger;
+  readonly end: (ending: "removed" | Error) => void;
+}
+
+export class RecoveryMonitor {
+  readonly member: RaftMember;
+  readonly #options: MonitorOptions;
+  readonly #fence: Fence;
+  readonly #leaving = Promise.withResolvers<() => Promise<void>>();
+  #seen: Awaited<ReturnType<PeerFacts["poll"]>> = { others: [], servers: [] };
+  #replacedBy: ClusterRef | undefined;
+  /** Rounds run one at a time. */
+  #round: Promise<void> = Promise.resolve();
+  #saving: Promise<void> = Promise.resolve();
+  #next: { readonly timer: Timer; readonly atMs: number } | undefined;
+  #isChanging = false;
+  #isClosed = false;
+
+  constructor(options: MonitorOptions) {
+    this.#options = options;
+    this.member = options.member;
+    this.#fence = new Fence(options.config.flags["election-timeout"]);
+    this.#replacedBy = options.replacedBy;
+    options.peers.local = this;
+    options.member.onLeaderChange(() => this.wake());
+    this.#decide();
+  }
+
+  /** Resolves with the work to do while the member is stopped, if it is to join another side. */
+  get leaving(): Promise<() => Promise<void>> {
+    return this.#leaving.promise;
+  }
+
+  get isReplaced(): boolean {
+    return this.#replacedBy !== undefined;
+  }
+
+  /** Resolves when clients may be answered. A restored member first looks for its old cluster. */
+  async start(): Promise<void> {
+    if (this.report().member?.isJustRestored !== true) return void this.refresh();
+    const timeoutMs = this.#options.config.flags["election-timeout"];
+    await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, timeoutMs));
+    await this.refresh();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#options.peers.local = undefined;
+    this.#next?.timer.cancel();
+    // Its round reports a failure.
+    await Promise.allSettled([this.#saving]);
+  }
+
+  report(): HostFacts {
+    const { config, member: running } = this.#options;
+    const { incarnation } = running;
+    const json = running.fleet.record();
+    const stored = json === undefined ? undefined : parseAs(RECORD, json);
+    const own = stored?.incarnation === incarnation ? stored : undefined;
+    // No agent will say whether a recovery was that of a copy. But nobody polls a copy.
+    const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
+    const record = { predecessors, copiedFrom: own?.copiedFrom };
+    const { isPublished } = running.core.lifecycle;
+    const member = memberFacts(running, { isPublished, record, others: this.#seen.others });
+    // A member without a store knows its peers only from its start.
+    const known = running.core.recovered.knownPeers.map((row) => ({
+      ...row,
+      id: formatId(row.id),
+    }));
+    const members = member.members.length > 0 ? member.members : known;
+    return {
+      name: config.name,
+      peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? config.advertisePeerUrls,
+      cluster: { id: formatId(running.clusterId), incarnation },
+      hasData: true,
+      member: { ...member, members },
+      ...lineageFields(holdingsOf(running)),
+      replacedBy: this.#replacedBy,
+      servers: this.#seen.servers,
+    };
+  }
+
+  hosts(): Hosts {
+    return [this.report(), ...this.#seen.others];
+  }
+
+  /** Polls the other hosts and acts on the verdict. Never rejects. */
+  async refresh(): Promise<void> {
+    this.#round = this.#round
+      .then(() => this.#poll())
+      .catch((error: unknown) => this.#failed(error));
+    await this.#round;
+  }
+
+  /** A fork that the member does not report itself. */
+  findings(): Finding[] {
+    const isReported = this.#options.member
+      .faults()
+      .some((fault) => fault.state !== "fenced" && relationsOf(fault).isSplit);
+    return isReported ? [] : forkFindings(this.hosts());
+  }
+
+  isStranger({ id, incarnation }: PeerCaller): boolean {
+    const { member } = this.#options;
+    return incarnation !== member.incarnation || member.members().every((row) => row.id !== id);
+  }
+
+  /** Keeps these hosts in sight, although no member list has them. */
+  watch(hosts: readonly HostFacts[]): void {
+    for (const { peerUrls } of hosts) this.#options.peers.learn(peerUrls[0]);
+  }
+
+  wake(timeouts = 0.5): void {
+    const delayMs = timeouts * this.#options.config.flags["election-timeout"];
+    const atMs = systemClock.monotonicMs() + delayMs;
+    if (this.#isClosed || (this.#next !== undefined && this.#next.atMs <= atMs)) return;
+    this.#next?.timer.cancel();
+    this.#next = { atMs, timer: systemTimers.after(delayMs, () => void this.refresh()) };
+  }
+
+  #isUrgent(): boolean {
+    const [self, ...others] = this.hosts();
+    const isApart = (other: HostFacts): boolean =>
+      !areInStep(self, other) && areRivals(self, other);
+    return (
+      self.member?.leader === undefined || self.member.isFenced === true || others.some(isApart)
+    );
+  }
+
+  async #poll(): Promise<void> {
+    const { peers, config } = this.#options;
+    if (this.#isClosed) return;
+    this.#next?.timer.cancel();
+    this.#next = undefined;
+    this.#seen = await peers.poll(this.report(), this.#isUrgent());
+    if (this.#isClosed) return;
+    const verdict = this.#decide();
+    this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
+    if (verdict.kind === "set-replaced") {
+      this.#replacedBy = verdict.by;
+      this.#decide();
+      await (this.#saving = writeReplacedBy(config.dataDirectory, verdict.by));
+    } else if (verdict.kind === "leave" && verdict.heir !== undefined) this.#join(verdict.heir);
+    else if (verdict.kind === "run") this.#makeSeat();
+    else if (verdict.kind === "stop-removed" && isUnlisted(this.hosts()))
+      this.#options.end("removed");
+  }
+
+  #decide(): Verdict {
+    const hosts = this.hosts();
+    const verdict = verdictOn(hosts);
+    const replaced =
+      this.#replacedBy && `an operator has chosen other data, of cluster ${this.#replacedBy.id}`;
+    this.member.fleet.fence(
+      replaced ?? this.#fence.update(verdict, hosts, systemClock.monotonicMs()),
+    );
+    return verdict;
+  }
+
+  #makeSeat(): void {
+    const { config, logger } = this.#options;
+    const { fleet } = this.member;
+    const step = this.#isChanging ? undefined : nextSeatStep(this.hosts());
+    if (step === undefined) return;
+    // The host may have rejoined since its report.
+    if (
+      step.kind === "remove" &&
+      fleet.silentMs(parseId(step.id)) < config.flags["election-timeout"]
+    )
+      return;
+    logger.info("changing the members for a host that joins the chosen side", step);
+    this.#isChanging = true;
+    void promised((waiter) =>
+      step.kind === "add"
+        ? fleet.addLearner(step.peerUrls, waiter)
+        : fleet.remove(parseId(step.id), waiter),
+    )
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => (this.#isChanging = false));
+  }
+
+  #join(heir: HostFacts): void {
+    const { config, member, logger } = this.#options;
+    const seat = seatOf(this.report(), heir);
+    if (seat === undefined || heir.cluster === undefined || heir.member === undefined) return;
+    const note = {
+      stage: "moving",
+      label: asideLabel(
+        systemClock.wallMs(),
+        `incarnation-${member.incarnation ?? "unknown"}-disaster`,
+      ),
+      clusterId: parseId(heir.cluster.id),
+      oldId: member.id,
+      id: parseId(seat.id),
+      members: heir.member.members.map((row) => ({
+        ...row,
+        id: parseId(row.id),
+        ...(row === seat && member.isLearner && { staysLearner: true }),
+      })),
+    } as const;
+    this.#leaving.resolve(async () => {
+      // A write that was in flight when the member was fenced may have arrived since the verdict.
+      const { logged } = member.fleet.writes.all();
+      const permit = permitToGiveUp(logged, heir.lineage, "allow");
+      if (permit === undefined) return;
+      await writeRejoin(hostDisk, config.dataDirectory, note, permit, logged);
+      logger.warn("moving the data aside to join the side that an operator chose", {
+        "member-id": seat.id,
+      });
+    });
+  }
+
+  #failed(error: unknown): void {
+    if (error instanceof AssertionError) return this.#options.end(error);
+    this.#options.logger.warn("a step of the recovery failed", { error: errorText(error) });
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are only ever
+ * fetched, so a host counts only if it is reached at the address that its member list gives it.
+ */
+import { errorText, isTlsUrl } from "#base";
+import { systemClock } from "#host";
+import { type HttpClient, type HttpStreamHandler, type Logger, readAll } from "#io";
+import { callerOf } from "#peer";
+import type { PeerCaller } from "#peer-api";
+import { hasAddress, HOST_FACTS, type HostFacts, isAt } from "#recovery";
+import { parseAs } from "#schema";
+
+const TARGET = "/members/facts";
+/** The caller's peer URL if it wants to be asked in turn, or else "-". No browser can send it. */
+const FROM = "x-holdfast-facts-from";
+const BODY_BYTES_MAX = 512 * 1024;
+/** Most URLs that are polled besides the members'. Further ones wait until one is forgotten. */
+const LEARNED_MAX = 32;
+const FORGET_MS = 600_000;
+
+interface Local {
+  report(): HostFacts;
+  isStranger(caller: PeerCaller): boolean;
+  /** Another host should be asked soon. */
+  wake(): void;
+}
+
+export class PeerFacts {
+  /** Set once the member runs. */
+  local: Local | undefined;
+  readonly #http: HttpClient;
+  readonly #timeoutMs: number;
+  readonly #logger: Logger;
+  readonly #learnedAtMs = new Map<string, number>();
+
+  constructor(http: HttpClient, timeoutMs: number, logger: Logger) {
+    this.#http = http;
+    this.#timeoutMs = timeoutMs;
+    this.#logger = logger;
+  }
+
+  routes(next: HttpStreamHandler): HttpStreamHandler {
+    return (request, response) => {
+      const { local } = this;
+      const from = request.headers[FROM];
+      if (local !== undefined && request.path === TARGET && from !== undefined) {
+        this.learn(from);
+        const headers = { "content-type": "application/json" };
+        return response.send(200, headers, JSON.stringify(local.report()));
+      }
+      const caller = callerOf(request.headers);
+      if (caller !== undefined && local?.isStranger(caller) !== false)
+        this.learn(caller.peerUrls[0]);
+      return next(request, response);
+    };
+  }
+
+  learn(url = ""): void {
+    if (!url.includes("://")) return;
+    if (this.#learnedAtMs.has(url) || this.#learnedAtMs.size < LEARNED_MAX)
+      this.#learnedAtMs.set(url, systemClock.monotonicMs());
+    this.local?.wake();
+  }
+
+  /** Never rejects. `servers` run etcd, an agent or a release before 0.7.0. */
+  async poll(
+    self: HostFacts,
+    isUrgent: boolean,
+  ): Promise<{ others: HostFacts[]; servers: string[] }> {
+    for (const [url, atMs] of this.#learnedAtMs)
+      if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
+    const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
+    const learned = [...this.#learnedAtMs.keys()].filter(
+      (url) => !hasAddress(listed, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
+    );
+    const others = new Map<string, HostFacts>();
+    const servers: string[] = [];
+    const ask = async (url: string): Promise<void> => {
+      try {
+        const { status, body } = await this.#http.request({
+          method: "GET",
+          url,
+          target: TARGET,
+          headers: { [FROM]: (isUrgent && self.peerUrls[0]) || "-" },
+          connectTimeoutMs: this.#timeoutMs,
+          answerTimeoutMs: this.#timeoutMs,
+        });
+        const json = (await readAll(body, BODY_BYTES_MAX, this.#timeoutMs)).toString();
+        const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
+        if (facts !== undefined && isAt(facts, [url])) others.set(facts.peerUrls.join(), facts);
+        else if (status === 404) servers.push(url);
+      } catch (error) {
+        this.#logger.debug("cannot compare data with a peer", { url, error: errorText(error) });
+      }
+    };
+    await Promise.all([...listed, ...learned].filter((url) => !isAt(self, [url])).map(ask));
+    return { others: [...others.values()], servers };
+  }
+}

@@ -1,0 +1,95 @@
+/** Lets `holdfast disaster` work through the agent or the member that runs on this host. */
+import { resolve } from "node:path";
+import { errorText } from "#base";
+import { serveAgentSocket } from "#disaster/socket";
+import { systemClock, systemTimers } from "#host";
+import { type Logger, waitAtMost } from "#io";
+import {
+  type BackupSide,
+  checkDisaster,
+  type DisasterPlan,
+  hasGivenWay,
+  type HostFacts,
+  type Hosts,
+} from "#recovery";
+import type { ServerConfig } from "../config/config.ts";
+
+/** A recovery waits no longer than this for the backup location, which may be lost too. */
+const BACKUPS_WAIT_MS = 15_000;
+
+const SERVICE_IS_BACK =
+  "The service is back. Hosts that run or return with their data join it and move that data aside,\n" +
+  "unless they have writes that this host lacks, or this host has another address than before.\n" +
+  '"holdfast health" shows them.\n';
+const NEW_AGENTS = "New hosts join by themselves.\n";
+const NEW_MEMBERS = 'Add new hosts with "holdfast ctl member add" (docs/operating/cluster.md).\n';
+
+const CHOSEN_TOO =
+  "the other side was chosen at the same time, so this host's data is out of service, but not deleted; " +
+  'run "holdfast health" to see which side serves, and choose on one side only';
+
+export interface DisasterHost {
+  report(): HostFacts;
+  freshHosts(): Promise<Hosts>;
+  /** Commits the choice of this side, which has a leader. */
+  keep(plan: DisasterPlan): Promise<void>;
+  withMemberStopped<T>(work: () => Promise<T>): Promise<T>;
+  untilOthersStop(): Promise<void>;
+}
+
+export interface DisasterOptions {
+  readonly host: DisasterHost;
+  readonly config: ServerConfig;
+  /** In a fleet: the survivors' zones, and what a recovery does with them. */
+  readonly zones?: () => { readonly names: string[]; readonly notes: string[] };
+  /** Resolves when the member that was started last answers clients. */
+  readonly serving: () => Promise<void>;
+  readonly logger: Logger;
+}
+
+export function serveDisaster(options: DisasterOptions): ReturnType<typeof serveAgentSocket> {
+  const { host, config, logger } = options;
+  const place = {
+    directory: resolve(config.dataDirectory),
+    walDirectory: config.walDirectory && resolve(config.walDirectory),
+  };
+  return serveAgentSocket(place.directory, {
+    check: async () => {
+      const backups = await backupsOrError(options);
+      const check = checkDisaster(await host.freshHosts(), systemClock.wallMs(), backups);
+      const notes = check.plan?.kind === "recover" ? (options.zones?.().notes ?? []) : [];
+      return { ...check, text: check.text + notes.map((note) => `${note}\n`).join("") };
+    },
+    carryOut: async (plan) => {
+      const before = host.report();
+      let text = "This host's data is kept. Any host with other data moves it aside, and joins.\n";
+      if (plan.kind === "keep") {
+        logger.warn("giving up the writes of another history, as the operator asked");
+        await host.keep(plan);
+      } else {
+        logger.warn("recovering the cluster from this host's data, as the operator asked");
+        const zones = options.zones?.().names ?? [];
+        const { recoverStopped } = await import("./disaster-work.ts");
+        text = await host.withMemberStopped(() => recoverStopped(place, plan, zones));
+        text += `\n${SERVICE_IS_BACK}${options.zones ? NEW_AGENTS : NEW_MEMBERS}`;
+        await options.serving();
+      }
+      if (plan.isContested) await host.untilOthersStop();
+      if (hasGivenWay(before, host.report())) throw new Error(CHOSEN_TOO);
+      return text;
+    },
+  });
+}
+
+async function backupsOrError({
+  config,
+  logger,
+}: DisasterOptions): Promise<readonly BackupSide[] | string> {
+  const { readBackups } = await import("./disaster-work.ts");
+  const found = await waitAtMost(
+    systemTimers,
+    BACKUPS_WAIT_MS,
+    readBackups(config, logger).catch(errorText),
+  );
+  return found ?? `no response within ${BACKUPS_WAIT_MS / 1_000} s`;
+}

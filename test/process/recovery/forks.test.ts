@@ -1,0 +1,136 @@
+/** A cluster has lost its quorum or has two histories, and one command on either side ends that. */
+import assert from "node:assert/strict";
+import { prove } from "../../support/fixtures/proof.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
+import { inBothModes } from "./scene.ts";
+
+inBothModes(
+  "lost quorum: one host returns with its disk, and one runs empty → both follow the recovered one",
+  ["no agents"],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await scene.kill(h2, h3);
+    scene.wipe(h3);
+    scene.start(h3);
+    await h3.server.says(/has lost its data and cannot rejoin|to have a leader|has no leader/);
+    assert.match(await keepDataOf(h1.directory), /2 of 3 voters are lost/);
+    scene.start(h2);
+    await scene.whole(["/common"]);
+  },
+);
+
+inBothModes(
+  "fork: the lost hosts return with more writes, and are chosen while the recovered one takes writes → one command",
+  ["agents", "no agents"],
+  async (scene, t) => {
+    const [h1, h2, h3] = scene.hosts;
+    await h1.kill();
+    await scene.put(h2, "/majority");
+    await scene.keysOn(h3);
+    await scene.kill(h2, h3);
+    scene.start(h1);
+    await h1.server.says("recovered");
+    await keepDataOf(h1.directory);
+    await scene.put(h1, "/recovered");
+    using client = scene.client(h1, 1_000);
+    const writer = setInterval(() => void Promise.allSettled([client.kv.put("busy", "v")]), 50);
+    t.after(() => clearInterval(writer));
+
+    scene.start(h2, h3);
+    await prove(
+      scene.operator(h1),
+      scene.mode === "agents" ? "history-fork" : "incarnation-conflict",
+      {
+        says: /h2, h3\b[^)]*revision 3\) with 1 write that the other side lacks.*`holdfast disaster`/,
+        async remedy() {
+          assert.deepEqual(scene.aside(), []);
+          await scene.assertRefuses(h2);
+          const text = await keepDataOf(h2.directory);
+          assert.match(
+            text,
+            /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
+          );
+          assert.match(text, /took more writes before it stopped/);
+          assert.match(text, /revision +2\d{9} /);
+        },
+      },
+    );
+    await scene.whole(["/common", "/majority"]);
+    assert.deepEqual(scene.aside(), ["h1", "h3"]);
+  },
+);
+
+// A voter that is killed has not saved that its last write is committed.
+for (const [kept, end] of [
+  ["intact voter", "kill"],
+  ["majority", "stop"],
+]) {
+  inBothModes(
+    `fork: a rolled-back majority has taken writes → it serves on, and the ${kept} can be chosen`,
+    kept === "majority" ? ["agents", "no agents"] : ["agents"],
+    async (scene) => {
+      const [intact, ...others] = scene.hosts;
+      const rollBack = await scene.image(...others);
+      await scene.put(intact, "/intact voter");
+      if (end === "kill") await intact.kill();
+      await scene.kill(...others);
+      if (end === "stop") await intact.server.stop();
+      rollBack();
+      scene.start(...others);
+      await scene.put(others[0], "/majority");
+      scene.start(intact);
+      await prove(scene.operator(...others), "history-fork", {
+        says: /h1 \(revision 3\) with 1 write that the other side lacks/,
+        async remedy() {
+          await scene.put(others[1], "/majority");
+          assert.deepEqual(scene.aside(), []);
+          const { body } = await others[0].page("/metrics");
+          const follower = others[Number(/^etcd_server_is_leader 1$/m.test(body))];
+          const text = await keepDataOf((kept === "majority" ? follower : intact).directory);
+          assert.doesNotMatch(text, /--since/);
+        },
+      });
+      await scene.whole(["/common", `/${kept}`]);
+      assert.deepEqual(scene.aside(), kept === "majority" ? ["h1"] : ["h2", "h3"]);
+    },
+  );
+}
+
+inBothModes(
+  "rollback: it leaves no quorum → the command names the newest host, and the others follow that",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const rollBack = await scene.image(h2, h3);
+    await scene.put(h1, "/later");
+    await scene.kill(h2, h3);
+    rollBack();
+    for (const host of [h2, h3]) {
+      scene.start(host);
+      await host.server.says(/rolled-back-no-quorum/);
+    }
+    await assert.rejects(keepDataOf(h2.directory), /h1 has newer data/);
+    await keepDataOf(h1.directory);
+    await scene.whole(["/common", "/later"]);
+  },
+);
+
+for (const kept of ["/common", "/new"]) {
+  inBothModes(
+    `two incarnations: a wiped majority has created a cluster → the side with ${kept} can be chosen`,
+    [],
+    async (scene) => {
+      const [h1, h2, h3] = scene.hosts;
+      await scene.kill(h1, h2, h3);
+      scene.wipe(h2, h3);
+      const flags = ["--bootstrap-expect=2", `--join=${h2.peerUrl},${h3.peerUrl}`];
+      for (const host of [h2, h3]) scene.startWith(host, scene.mode === "agents" ? flags : []);
+      await scene.put(h2, "/new");
+      await scene.keysOn(h3);
+      scene.start(h1);
+      await h1.server.says(/(different incarnations|another cluster).*`holdfast disaster`/);
+      await keepDataOf((kept === "/new" ? h2 : h1).directory);
+      await scene.whole([kept]);
+    },
+  );
+}

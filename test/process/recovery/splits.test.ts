@@ -1,0 +1,95 @@
+/** Two sides of a cluster could each serve, and only one does. */
+import assert from "node:assert/strict";
+import { prove } from "../../support/fixtures/proof.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
+import { inBothModes, type Scene } from "./scene.ts";
+
+/** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
+async function restoreOne(scene: Scene): Promise<void> {
+  const [h1, , h3] = scene.hosts;
+  const file = await scene.snapshot(h1);
+  await scene.put(h1, "/later");
+  await h3.kill();
+  scene.wipe(h3);
+  scene.restore(h3, file);
+  await scene.ready(h1);
+}
+
+inBothModes(
+  "restore of one host: its cluster runs → it refuses clients, and joins once that cluster is chosen",
+  ["agents", "no agents"],
+  async (scene) => {
+    const [h1, , h3] = scene.hosts;
+    await restoreOne(scene);
+    scene.start(h3);
+    await prove(scene.operator(h3), "h3 fenced", {
+      says: /restored while the cluster on h1, h2 has a leader.*`holdfast disaster`/,
+      async remedy() {
+        await scene.assertRefuses(h3);
+        await scene.put(h1, "/later");
+        await keepDataOf(h1.directory);
+      },
+    });
+    await scene.whole(["/common", "/later"]);
+  },
+);
+
+inBothModes(
+  "restore of one host: it serves once its cluster stops, and that returns → the majority serves, until the other side is chosen",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await restoreOne(scene);
+    scene.start(h3);
+    await h3.server.says(/it was restored while/);
+    await scene.kill(h1, h2);
+    await scene.put(h3, "/restored");
+    scene.start(h1, h2);
+    await scene
+      .operator(h3)
+      .until("the fence", ({ findings }) =>
+        findings.some(({ problem }) => problem.includes("the side of h1, h2 serves")),
+      );
+    await scene.assertRefuses(h3);
+    await scene.put(h1, "/majority");
+    await keepDataOf(h3.directory);
+    await scene.whole(["/common", "/restored"]);
+  },
+);
+
+inBothModes(
+  "restore of all hosts: one has another file → it is reported, and follows the chosen side",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const early = await scene.snapshot(h1, "early");
+    await scene.put(h1, "/later");
+    const late = await scene.snapshot(h1, "late");
+    await scene.kill(h1, h2, h3);
+    scene.wipe(h1, h2, h3);
+    for (const host of scene.hosts) scene.restore(host, host === h3 ? late : early, [h1, h2, h3]);
+    scene.start(h1, h2, h3);
+    await prove(scene.operator(h1, h2), "history-fork", {
+      remedy: () => scene.ready(h1).then(() => keepDataOf(h1.directory)),
+    });
+    await scene.whole(["/common"]);
+  },
+);
+
+inBothModes(
+  "rollback of a majority: the third voter returns with nothing new → it stops nobody",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const rollBack = await scene.image(h1, h2);
+    await scene.whole(["/common"]);
+    await h3.server.stop();
+    await scene.kill(h1, h2);
+    rollBack();
+    scene.start(h1, h2);
+    await scene.put(h1, "/new");
+    scene.start(h3);
+    await scene.whole(["/common", "/new"]);
+    assert.deepEqual(scene.aside(), ["h3"]);
+  },
+);
