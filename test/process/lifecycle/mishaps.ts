@@ -226,10 +226,16 @@ export const MISHAPS: Steps = {
     applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),
     async take(site, { host }) {
       const [name, data] = [`h${host}`, `h${host}/disk/data`];
-      await site.sh(`host stop ${name}`, `mv ${data} ${data}-hidden`, `host start ${name}`);
-      await site.ready(host);
       await site.sh(
         `host stop ${name}`,
+        `mv ${data} ${data}-hidden`,
+        `host start ${name} may-exit`,
+      );
+      // A WAL that names no other voter is refused without its store, as in etcd.
+      const hasExited = `! test -e ${name}/running`;
+      await site.until(`{ ${hasExited} || curl -fs ${site.address(host)}:2381/readyz; }`);
+      await site.sh(
+        `${hasExited} || host stop ${name}`,
         `rm -rf ${data}`,
         `mv ${data}-hidden ${data}`,
         `host start ${name}`,

@@ -1,9 +1,11 @@
 /** A data directory and its WAL are on two volumes, which go missing and come back. */
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
+import { test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
-import { inBothModes, walOf } from "./scene.ts";
+import { Fleet } from "../fleet/harness.ts";
+import { inBothModes, Scene, walOf } from "./scene.ts";
 
 for (const missing of ["data", "WAL", "data and WAL"]) {
   inBothModes(
@@ -70,3 +72,21 @@ inBothModes(
     assert.deepEqual(scene.aside(), []);
   },
 );
+
+test("volumes: a restored member starts with only its WAL → the error names the mount", async (t) => {
+  const scene = new Scene(await Fleet.create(t, 1, []), "no agents");
+  const [host] = scene.hosts;
+  scene.start(host);
+  await scene.put(host, "/key");
+  const file = await scene.snapshot(host);
+  await host.kill();
+  scene.wipe(host);
+  scene.restore(host, file);
+  rmSync(host.directory, { recursive: true });
+  scene.start(host);
+  assert.equal((await host.server.exited).code, 1);
+  assert.match(
+    host.server.log,
+    /the store is empty, but the WAL .* check --data-dir and its mount/,
+  );
+});

@@ -87,16 +87,22 @@ async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): P
  */
 async function earlierLoss(
   options: OpenStoreOptions,
-  { backend }: LocalStore,
+  local: LocalStore,
 ): Promise<Loss | undefined> {
   const { disk, paths } = options;
-  if (backend.applied.index > 0 || !(await walExists(disk, paths.wal))) return undefined;
+  if (local.backend.applied.index > 0 || !(await walExists(disk, paths.wal))) return undefined;
   try {
     const base = (await readSnapshots(disk, paths.wal)).findLast(({ index }) => index > 0);
-    if (base === undefined || !(await hasOthers(options, base))) return undefined;
-    if (await isWalComplete(disk, paths)) return undefined;
+    if (base === undefined || (await isWalComplete(disk, paths))) return undefined;
     const text = `the store is empty, but the WAL in ${paths.wal} needs one at index`;
-    return { cause: new StoreBehindLog(`${text} ${base.index}`), base };
+    if (await hasOthers(options, base))
+      return { cause: new StoreBehindLog(`${text} ${base.index}`), base };
+    if (await disk.exists(paths.bootEpoch)) return undefined;
+    await local.close(true);
+    throw new DataDirectoryError(
+      `${text} ${base.index}; check --data-dir and its mount, or, if that data is lost for good ` +
+        "and other members have its writes, move that WAL aside",
+    );
   } catch (error) {
     if (error instanceof WalCorrupt) return undefined;
     throw error;
