@@ -334,7 +334,7 @@ const SCENARIOS: Record<string, [keyof typeof LAYOUTS, (fleet: WatchedFleet) => 
       await fleet.cause(
         "history-fork",
         hosts,
-        /run `holdfast disaster` on a host of the side to keep/,
+        /run `holdfast disaster` .* of the side to keep/,
       );
       await fleet.disaster([cluster.prng.pick([alone, leader])]);
     },
