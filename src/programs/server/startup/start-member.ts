@@ -180,7 +180,7 @@ async function attempt(
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
     serving: untilServing(member, serveGrpc).then(() => announce(ports.clientUrls, logger)),
-    ended: isAgent ? ended : unlessAddedAgain(ended, member, options, parts),
+    ended: recovery === undefined ? ended : unlessAddedAgain(ended, recovery, options, parts),
     close: () => parts.close(),
   };
   return { kind: "started", member: started };
@@ -232,15 +232,17 @@ async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: numbe
 /** Turns a removal that the member learns of at its start into a replacement, if it has one. */
 async function unlessAddedAgain(
   ended: Promise<Ending>,
-  member: RaftMember,
+  recovery: RecoveryMonitor,
   options: Parameters<typeof takeNewRegistration>[1],
   parts: Parts,
 ): Promise<Ending> {
+  const { member } = recovery;
   let isStarting = true;
   void member.published.then((isPublished) => (isStarting &&= !isPublished));
   parts.atClose("serving", () => void (isStarting = false));
   const ending = await ended;
-  if (ending !== "removed" || !isStarting) return ending;
+  // The learner that a chosen side adds is the monitor's to take, which restores its vote.
+  if (ending !== "removed" || !isStarting || recovery.isReplaced) return ending;
   const outcome = takeNewRegistration(member, options).then(
     (isTaken): Ending => (isTaken ? "replaced" : ending),
     (error: Error) => explainFileError(error, options.dataDirectory),
