@@ -331,11 +331,7 @@ const SCENARIOS: Record<string, [keyof typeof LAYOUTS, (fleet: WatchedFleet) => 
       await fleet.disaster([alone]);
       await cluster.settled(cluster.putOn(alone.node, "recovered", "value"));
       fleet.heal();
-      await fleet.cause(
-        "history-fork",
-        hosts,
-        /run `holdfast disaster` .* of the side to keep/,
-      );
+      await fleet.cause("history-fork", hosts, /run `holdfast disaster` .* of the side to keep/);
       await fleet.disaster([cluster.prng.pick([alone, leader])]);
     },
   ],
