@@ -83,11 +83,17 @@ export class RecoveryMonitor {
     return this.#replacedBy !== undefined;
   }
 
-  /** Resolves when clients may be answered. A restored member first looks for its old cluster. */
+  /**
+   * Resolves when clients may be answered. A restored member first looks for its old cluster, and
+   * one that serves without an election among its peers for a cluster that has replaced its own.
+   */
   async start(): Promise<void> {
-    if (this.report().member?.isJustRestored !== true) return void this.refresh();
-    const timeoutMs = this.#options.config.flags["election-timeout"];
-    await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, timeoutMs));
+    const { id, members = [], isJustRestored } = this.report().member ?? {};
+    const { flags } = this.#options.config;
+    const isOnlyVoter = members.every((row) => row.isLearner || row.id === id);
+    if (isJustRestored)
+      await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, flags["election-timeout"]));
+    else if (!isOnlyVoter && !flags.replica) return void this.refresh();
     await this.refresh();
   }
 
