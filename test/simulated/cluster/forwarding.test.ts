@@ -234,6 +234,30 @@ test("forwarding: the peers lack this member's writes → nothing is forwarded",
   );
 });
 
+for (const direction of ["requests", "responses"]) {
+  test(`forwarding: the links drop large ${direction} → clients are redirected instead`, async (t) => {
+    const world = await setUp(t);
+    const { cluster, follower } = world;
+    // As in TCP, nothing passes a segment that is lost.
+    const untilLarge = (pass: (bytes: Buffer) => unknown) => {
+      let isBlocked = false;
+      return (bytes: Buffer) => (isBlocked ||= bytes.length > 9_000) || pass(bytes);
+    };
+    const { peerCalls } = follower.running;
+    const connect = peerCalls.connect.bind(peerCalls);
+    peerCalls.connect = (id, accept) =>
+      connect(id, (link) => {
+        accept(link);
+        if (direction === "requests") link.write = untilLarge(link.write.bind(link));
+        else link.events.onData = untilLarge(link.events.onData.bind(link.events));
+      });
+    hangDisk(follower);
+    const client = world.clientOf(...cluster.nodes);
+    assert.deepEqual(await world.failuresOf((await world.load(client, 3_000)).slice(24)), []);
+    assert.deepEqual([peerCalls.forwardsTo, client.redirected > 0], [undefined, true]);
+  });
+}
+
 test("forwarding: Status and the read of `endpoint health` → they describe the member that was dialed", async (t) => {
   const world = await setUp(t);
   const { cluster, leader, follower } = world;

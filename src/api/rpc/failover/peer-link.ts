@@ -8,6 +8,8 @@ import { PEER_STATUS, type PeerStatus, STATUS_PATH } from "./protocol.ts";
 
 /** How much of a response can arrive after its client has stopped reading. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
+/** More than a jumbo frame, so that a link that drops large packets never yields a status. */
+const FIRST_PROBE_BYTES = 10_000;
 const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREAM_WINDOW_BYTES } };
 
 export class PeerLink {
@@ -53,7 +55,14 @@ export class PeerLink {
     this.#statusCall = call;
     call.onMessage = (message) => this.#enter("open", parseAs(PEER_STATUS, message.toString()));
     call.onEnd = () => this.#enter("ended");
+    call.send(Buffer.alloc(FIRST_PROBE_BYTES));
     this.#enter("open");
+  }
+
+  /** Asks for a status, so that silence shows a fault in either direction. */
+  heartbeat(): void {
+    this.silentTicks += 1;
+    this.#statusCall?.send(Buffer.alloc(0));
   }
 
   #enter(phase: PeerLink["phase"], status?: PeerStatus): void {

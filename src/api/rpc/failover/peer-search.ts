@@ -57,7 +57,7 @@ export class PeerSearch {
     this.#ticks = this.link === undefined ? this.#ticks + 1 : 0;
     const isUnneeded = !this.#isWanted && this.#isPast(this.#ticks, TIMES.linger);
     for (const link of [...this.#links.values()]) {
-      link.silentTicks += 1;
+      link.heartbeat();
       const hasEnded = link.phase === "ended" && this.#isPast(link.silentTicks, TIMES.redial);
       const isDone = (hasEnded || isUnneeded) && !link.hasCalls;
       if (!isDone && !this.#isPast(link.silentTicks, TIMES.dead)) continue;

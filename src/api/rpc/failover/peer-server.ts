@@ -58,10 +58,6 @@ export class PeerServer {
     if (this.#server === undefined) return;
     this.#checks += 1;
     if (this.#checks % UNREAD_CHECKS === 0) this.#server.resetUnread();
-    for (const call of this.#statusCalls) {
-      this.#prove(call);
-      this.#sendStatus(call);
-    }
   }
 
   /** Accepts no more calls, and calls `onIdle` when the open ones have ended. */
@@ -106,8 +102,10 @@ export class PeerServer {
   #openStatus(call: ServerStream): void {
     this.#statusCalls.add(call);
     call.atEnd(() => this.#statusCalls.delete(call));
-    this.#prove(call);
-    this.#sendStatus(call);
+    call.onMessage = ({ length }) => {
+      this.#sendStatus(call, length);
+      this.#prove(call);
+    };
   }
 
   /** This member may have lost the leader at the same moment as its peer, and not know it yet. */
@@ -133,7 +131,7 @@ export class PeerServer {
     return peer?.proof === "given" && !this.#options.member.isRemovedMember(peer.id);
   }
 
-  #sendStatus(call: ServerStream): void {
+  #sendStatus(call: ServerStream, length = 0): void {
     const { member, clock } = this.#options;
     if (call.queuedBytes > 0) return;
     const status: PeerStatus = {
@@ -141,7 +139,7 @@ export class PeerServer {
       compactRevision: member.compactRevision,
       sentMs: Math.floor(clock.monotonicMs()),
     };
-    call.send(Buffer.from(JSON.stringify(status)));
+    call.send(Buffer.from(JSON.stringify(status).padEnd(length)));
   }
 
   #serve(method: Method, outer: ServerStream, request: Buffer | undefined): void {

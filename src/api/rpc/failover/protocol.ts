@@ -6,7 +6,7 @@ import { LocalCall } from "#grpc";
 import type { PeerInfo } from "#io";
 import { boolean, count, type Infer, number, object, parseAs, type Schema, string } from "#schema";
 
-/** A stream on which the serving member sends a `PeerStatus` at each heartbeat. */
+/** A stream on which each message is answered with a `PeerStatus`, padded to the same length. */
 export const STATUS_PATH = "/holdfastpb.Forwarding/Status";
 /** The request metadata that holds an `Origin`. */
 export const ORIGIN_FIELD = "holdfast-origin";
