@@ -1,6 +1,6 @@
 /** etcdserverpb.Maintenance: alarms, status, hashes, snapshots and other member operations. */
 import { alarmFields, always, denials, targetField } from "#audit/call-fields";
-import { errors } from "#errors";
+import { Code, EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import type { SnapshotStream } from "#member";
 import {
@@ -41,6 +41,13 @@ import { checkAlarm } from "./validate.ts";
 const SNAPSHOTS_MAX = 16;
 /** Limit on concurrent hashes: each holds a read transaction, even after its client gives up. */
 const HASHES_MAX = 16;
+
+const SNAPSHOT_BEHIND = new EtcdError(
+  "SnapshotBehind",
+  Code.FAILED_PRECONDITION,
+  "holdfast: this member forwards its clients' calls, and its own store lacks recent writes; " +
+    "take the snapshot from another member",
+);
 
 /** Alarms, status and hashes are how an operator examines a quarantined member. */
 const POLICY = { ...ROOT_ONLY, inQuarantine: "served", audit: denials() } as const;
@@ -215,6 +222,13 @@ function defragment(context: RpcContext, call: ServerStream): void {
 
 /** Streams the snapshot file in chunks, then its SHA-256 in a message of its own (MA-07). */
 async function snapshot(context: RpcContext, call: ServerStream): Promise<void> {
+  const { member, failover } = context;
+  if (member.currentRevision < failover.forwarder.revisionSeenBy(call)) {
+    const refusal = await new Promise((resolve) =>
+      member.readIndex({ done: resolve, refused: resolve }),
+    );
+    if (refusal !== undefined) throw SNAPSHOT_BEHIND;
+  }
   let resume = () => {};
   call.onDrain = () => resume();
   call.atEnd(() => resume());

@@ -270,6 +270,17 @@ test("forwarding: Status and the read of `endpoint health` → they describe the
   assert.notEqual(await cluster.settled(client.call(RANGE, probe)), "ok");
 });
 
+test("forwarding: a snapshot would lack a write that its client has seen → it is refused", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower } = world;
+  cluster.network.cut(leader.host, follower.host);
+  await cluster.run(1_000);
+  const client = world.clientWith({ isBare: true }, follower);
+  assert.equal(await cluster.settled(client.call(PUT, putOf("k"))), "ok");
+  const snapshot = client.call("/etcdserverpb.Maintenance/Snapshot", Buffer.alloc(0), 20_000);
+  assert.match(await cluster.settled(snapshot), /take the snapshot from another member/);
+});
+
 /** Turns authentication on, with a user ann who may use the key "k". */
 async function withUsers(world: World) {
   const { cluster, leader, follower } = world;
