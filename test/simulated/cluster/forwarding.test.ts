@@ -281,6 +281,15 @@ test("forwarding: a snapshot would lack a write that its client has seen → it 
   assert.match(await cluster.settled(snapshot), /take the snapshot from another member/);
 });
 
+test("forwarding: a member restarts without its link to the leader → it accepts clients", async (t) => {
+  const { cluster, clientWith, leader, follower } = await setUp(t);
+  await cluster.settled(follower.stop());
+  cluster.network.cut(leader.host, follower.host);
+  await cluster.settled(follower.start());
+  await cluster.settled(follower.running.servingReport.forwardsAtStart, 3_000);
+  assert.equal(await cluster.settled(clientWith(BARE, follower).call(PUT, putOf("k"))), "ok");
+});
+
 /** Turns authentication on, with a user ann who may use the key "k". */
 async function withUsers(world: World) {
   const { cluster, leader, follower } = world;

@@ -167,6 +167,7 @@ async function attempt(
   if (recovery !== undefined) await startRecovery(recovery, parts);
   const extension = supervisor && parts.add(supervisor.feature);
   const serveGrpc = serveClientApi(running, services, parts, extension, leftMs);
+  void member.servingReport.forwardsAtStart.then(serveGrpc);
   parts.atClose("serving", () => stopServing(member, ports, leftMs()));
   // In a fleet, the leader's agent updates the peer URLs.
   if (!isAgent && peerSecretUseOf(config) !== undefined)

@@ -9,14 +9,37 @@ import { isStall } from "../../core/replication/stall-checker.ts";
 /** A member is reported as slow after this many election timeouts. */
 const SLOW_AGE_MIN = 5;
 
-export function openServingReport(core: Core): Feature<undefined> {
+export interface ServingReport {
+  /**
+   * Resolves if a restarted member cannot catch up, but can forward, so that it should accept
+   * clients. A new member never does: it does not yet know whether they must authenticate.
+   */
+  readonly forwardsAtStart: Promise<void>;
+}
+
+export function openServingReport(core: Core): Feature<ServingReport> {
+  const { id, lifecycle, peerCalls, raft, serving, state } = core;
+  const { promise: forwardsAtStart, resolve } = Promise.withResolvers<void>();
+  const hasServed = state.current.machine
+    .members()
+    .some((row) => row.id === id && row.clientUrls.length > 0);
+  const committedAtStart = raft.committed;
+  let forwardsEarly = false;
   return {
-    service: undefined,
+    service: { forwardsAtStart },
     stored: undefined,
-    tick: undefined,
+    tick: () => {
+      if (lifecycle.isPublished || !hasServed || peerCalls.forwardsTo === undefined) return;
+      if (raft.applied < committedAtStart || !isStall(serving.state) || isReady(serving)) return;
+      forwardsEarly = true;
+      resolve();
+    },
     storeReplaced: undefined,
     close: undefined,
-    findings: { shownTo: "user", list: () => findingsOf(core) },
+    findings: {
+      shownTo: "user",
+      list: () => (lifecycle.isPublished || forwardsEarly ? findingsOf(core) : []),
+    },
     metrics: undefined,
   };
 }
