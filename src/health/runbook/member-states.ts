@@ -202,7 +202,7 @@ export const MEMBER_STATES = {
   ),
   "store-repair": related({ ...REPAIR, needsLeader: true, fails: "data_corruption" }, (_: Facts) =>
     progress(
-      "its store is corrupt or differs from the majority's; it serves no clients until it has " +
+      "its store is corrupt or differs from the majority's; it forwards calls until it has " +
         "received the leader's",
       "one copy of the data is unusable",
       AUTOMATIC,

@@ -223,7 +223,7 @@ export class StateRepair {
         kind: "quarantined",
         found,
         why,
-        done: "quarantined: serving no clients until a peer's store is installed; still voting",
+        done: "quarantined: forwarding calls until a peer's store is installed; still voting",
       });
       if (this.hasGivenUp) this.#reportFaultyHardware();
       return;
