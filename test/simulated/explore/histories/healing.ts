@@ -63,7 +63,17 @@ function checkReports(sight: Sight, kin: readonly Holder[]): Breach | undefined 
   const leaders = kin.filter((host) => quorumOf(sight, host)?.[0] === host);
   for (const leader of leaders) {
     const { log } = leader.data;
-    const isForked = kin.some(({ data }) => !covers(log, data.log));
+    // An operator can also choose between a cluster and one that was created on its hosts.
+    const rivals = sight.hosts
+      .filter(hasData)
+      .filter(
+        ({ data }) =>
+          log.replaced.includes(data.log.cluster.incarnation) ||
+          data.log.replaced.includes(log.cluster.incarnation),
+      );
+    const isForked = [...kin, ...rivals.filter(({ data }) => data.log.family !== log.family)].some(
+      ({ data }) => !covers(log, data.log),
+    );
     const path = [`${leader.name} leads`];
     if (isForked !== forkFindings(hostReports(sight, leader)).length > 0)
       return {
