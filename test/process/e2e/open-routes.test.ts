@@ -80,6 +80,11 @@ async function checkMethods(host: Host, client: AuthClient, paths: Set<string>):
     // These streams never end; test/simulated/service/non-interference.test.ts reads them.
     if (path.endsWith("/Watch") && rowOf(path) !== undefined) continue;
     const statuses = await Promise.all(MESSAGES.map((bytes) => client.status({ path, bytes })));
+    if (path.startsWith("/holdfastpb.Forwarding/")) {
+      // Only the peer port has this service.
+      for (const status of statuses) assert.match(status, /unknown service/, path);
+      continue;
+    }
     const isOpen = statuses.some(
       (status) => status === "OK" || /authentication failed/.test(status),
     );
