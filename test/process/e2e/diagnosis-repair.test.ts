@@ -69,7 +69,8 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
     flipEach(storeFileOf(m3), key);
     beforeRead?.();
     const read = await m3.client.call(METHODS.range, { key: Buffer.from(key), serializable: true });
-    assert.equal(read.ok, false);
+    // It is forwarded, unless the other members are frozen.
+    assert.equal(read.ok, beforeRead === undefined);
   };
   const repaired = async (count: number): Promise<void> => {
     await m3.server.says("repair complete", { times: count, deadlineMs: 60_000 });
