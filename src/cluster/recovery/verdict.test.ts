@@ -109,3 +109,15 @@ test("forkFindings: nobody leads → reports a fork, but no host that is only ah
   );
   assert.deepEqual(counts, [1, 0]);
 });
+
+test("verdictOn: a new member of the chosen incarnation does not know it yet → is not replaced", () => {
+  const [chosen, added] = [successor("a", LATE), { ...rows("d")[0], name: "" }];
+  const joiner = { ...voter("d", lineageOf("")), cluster: { id: CLUSTER.id } };
+  const kindOf = (self: HostFacts, leader: string | undefined, row = added) => {
+    const member = { ...chosen.member!, leader, members: [...rows("a"), row] };
+    return verdictOn([self, { ...chosen, cluster: { ...CLUSTER, incarnation: "2" }, member }]).kind;
+  };
+  assert.deepEqual([kindOf(joiner, "a"), kindOf(joiner, undefined)], ["run", "run"]);
+  assert.equal(kindOf({ ...joiner, cluster: CLUSTER }, "a"), "set-replaced");
+  assert.equal(kindOf(joiner, "a", { ...added, id: "e" }), "set-replaced");
+});

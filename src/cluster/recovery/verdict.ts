@@ -53,7 +53,7 @@ export function verdictOn(hosts: Hosts): Verdict {
 
 /** What follows from an operator's choice of another history, in whatever state the host is. */
 function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | undefined {
-  if (!self.hasData) return undefined;
+  if (!self.hasData || others.some((other) => isJoining(self, other))) return undefined;
   const leadersOf = (cluster: ClusterRef | undefined): HostFacts[] =>
     others.filter((host) => isLeader(host) && isSameCluster(host.cluster, cluster));
   const chosen = [
@@ -66,6 +66,16 @@ function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | un
     return leaveFor(heir, self, "disaster");
   const by = heir?.cluster ?? (self.replacedBy ? undefined : leaderlessSuccessor(self, others));
   return by && { kind: "set-replaced", by };
+}
+
+/** Until a new member learns its incarnation, it also matches those that its cluster replaced. */
+function isJoining({ cluster, member }: HostFacts, other: HostFacts): boolean {
+  return (
+    cluster?.incarnation === undefined &&
+    succeeds(other, cluster) &&
+    isSameCluster(other.cluster, cluster) &&
+    other.member?.members.some(({ id, name }) => id === member?.id && name === "") === true
+  );
 }
 
 function byState(self: HostFacts, others: readonly HostFacts[]): Verdict {
