@@ -510,3 +510,32 @@ test("forwarding: one client leaves 160 MB of responses unread → another's cal
     [],
   );
 });
+
+test("forwarding: a fenced member → passes on no write, even while its store is repaired", async (t) => {
+  const world = await setUp(t);
+  const { cluster, follower } = world;
+  const client = world.clientWith(BARE, follower);
+  const put = () => cluster.settled(client.call(PUT, putOf("k")));
+  follower.running.fleet.fence("another side serves");
+  assert.notEqual(await put(), "ok");
+  const [, resume] = FAULTS["a follower is being repaired"](world);
+  const outcome = await put();
+  resume();
+  assert.notEqual(outcome, "ok");
+  assert.equal(await cluster.settled(cluster.getOn(world.leader, "k")), undefined);
+});
+
+test("forwarding: the other members are fenced → they propose no forwarded write", async (t) => {
+  const world = await setUp(t);
+  const { cluster, follower, leader, other } = world;
+  const { resume } = await untilForwarding(world);
+  const proposals = [leader, other].map(({ running }) => {
+    running.fleet.fence("another side serves");
+    return t.mock.method(running.core.proposer, "propose").mock;
+  });
+  const outcome = await cluster.settled(world.clientWith(BARE, follower).call(PUT, putOf("k")));
+  resume();
+  assert.notEqual(outcome, "ok");
+  for (const { calls } of proposals)
+    assert.ok(calls.every((call) => call.arguments[0].kind !== "put"));
+});

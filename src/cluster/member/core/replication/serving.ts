@@ -51,6 +51,7 @@ export interface ServingOptions {
   readonly repair: {
     readonly isQuarantined: boolean;
     readonly rollbackEvidence: string | undefined;
+    readonly fenceReason: string | undefined;
   };
   readonly stateRepair: { readonly isQuarantined: boolean; readonly isCorrupt: boolean };
   readonly snapshots: { readonly isArriving: boolean };
@@ -113,6 +114,8 @@ export class Serving implements MemberServing {
   get state(): ServingState {
     const { lifecycle, cluster, repair, stateRepair, isCatchingUp } = this.#options;
     if (repair.isQuarantined) {
+      // The calls of a member under repair are forwarded, but a fenced side must not serve them.
+      if (repair.fenceReason !== undefined) return "quarantined";
       const isRepairable = repair.rollbackEvidence === undefined && !lifecycle.isStopped;
       if (!isRepairable || !stateRepair.isQuarantined) return "quarantined";
       return stateRepair.isCorrupt ? "corrupt" : "inconsistent";
