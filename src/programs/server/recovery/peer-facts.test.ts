@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fakeLogger } from "#fakes";
+import type { HttpBody, HttpClient, HttpHeaders } from "#io";
+import { rows, voter } from "../../../../test/support/fixtures/fleet-reports.ts";
+import { lineageOf } from "../../../../test/support/fixtures/lineage.ts";
+import { PeerFacts } from "./peer-facts.ts";
+
+const SELF = voter("a", lineageOf("a:5"), { members: rows("a") });
+const ignore = (): void => undefined;
+
+function bodyOf(text: string): HttpBody {
+  const start: HttpBody["start"] = (events) => {
+    events.onData(Buffer.from(text));
+    events.onEnd({});
+  };
+  return { start, pause: ignore, resume: ignore, destroy: ignore };
+}
+
+/** Every URL responds with the facts of the host b. */
+function setUp() {
+  const asked: string[] = [];
+  const request: HttpClient["request"] = ({ url }) => {
+    asked.push(url);
+    const body = bodyOf(JSON.stringify(voter("b", lineageOf("a:5"))));
+    return Promise.resolve({ status: 200, headers: {}, body });
+  };
+  const facts = new PeerFacts({ request, close: ignore }, 100, fakeLogger());
+  facts.local = { report: () => SELF, isStranger: () => true, wake: ignore };
+  const handle = facts.routes((_, response) => response.send(404, {}));
+  const get = (headers: HttpHeaders) =>
+    new Promise<number>((send) => {
+      const head = { method: "GET", path: "/members/facts", query: new URLSearchParams(), headers };
+      const unused = { writeHead: ignore, write: () => true, end: ignore, destroy: ignore };
+      void handle(
+        { ...head, body: bodyOf(""), peer: { address: "x", isTls: false } },
+        { ...unused, send, events: undefined, bufferedBytes: 0 },
+      );
+    });
+  return { facts, asked, get, callFrom: (url: string) => get({ "x-holdfast-facts-from": url }) };
+}
+
+test("PeerFacts: a request without the header, as from a browser → gets no facts", async () => {
+  const { get, callFrom } = setUp();
+  assert.deepEqual([await get({}), await callFrom("-")], [404, 200]);
+});
+
+test("PeerFacts: a stranger reports the address of another host → it does not count", async () => {
+  const { facts, callFrom } = setUp();
+  await callFrom("http://x:2380");
+  assert.deepEqual((await facts.poll(SELF, false)).others, []);
+  await callFrom("http://b:2380");
+  assert.equal((await facts.poll(SELF, false)).others.length, 1);
+});
+
+test("PeerFacts: strangers name many URLs → 32 are asked, and none in plain text from a TLS host", async () => {
+  const { facts, asked, callFrom } = setUp();
+  for (let count = 0; count < 40; count += 1) await callFrom(`http://x${count}:2380`);
+  await facts.poll({ ...SELF, peerUrls: ["https://a:2380"] }, false);
+  assert.equal(asked.length, 0);
+  await facts.poll(SELF, false);
+  assert.equal(asked.length, 32);
+});
