@@ -6,15 +6,15 @@ import { EventLog } from "#integrity";
 import { openDataDirectory, writePeers } from "#datadir";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { createWal, type Wal } from "#wal";
-import { emptyConfState, EntryType } from "#wire";
+import { emptyConfState, emptyPutRequest, encodeRaftRequest, EntryType, marshal } from "#wire";
 import { openLocalStore } from "../../../../test/support/fixtures/local-store.ts";
 import { openStore } from "./open-store.ts";
 
 const VOTERS = { ...emptyConfState(), voters: [1n, 2n, 3n] };
 const DAMAGE = new DamagedTable("key", "broken");
 
-/** A member whose store cannot be opened; `write` fills its log. */
-async function setUp(write: (wal: Wal) => Promise<void>) {
+/** A member whose store is missing or cannot be opened; `write` fills its log. */
+async function setUp(write: (wal: Wal) => Promise<void>, isMissing = false) {
   const disk = new SimulatedDisk();
   const clock = new ManualTime();
   const paths = await openDataDirectory(disk, "/data");
@@ -37,7 +37,9 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
       eventLog,
       openBackend: () => {
         opened += 1;
-        return opened === 1 ? Promise.reject(DAMAGE) : Promise.resolve(new MemoryBackend());
+        return opened === 1 && !isMissing
+          ? Promise.reject(DAMAGE)
+          : Promise.resolve(new MemoryBackend());
       },
       openStore: openLocalStore,
     });
@@ -99,4 +101,24 @@ test("openStore: a corrupt store with --force-new-cluster fails and moves nothin
   });
   await assert.rejects(open(true), DAMAGE);
   assert.ok(!(await disk.list("/data/member")).includes("store.damaged-1"));
+});
+
+test("openStore: a WAL without its data directory → refused only if its writes cannot be compared", async () => {
+  const data = marshal(encodeRaftRequest, {
+    header: { memberPrefix: 1, sequence: 1, username: "", authRevision: 0 },
+    operation: { kind: "put", put: { ...emptyPutRequest(), key: "k" } },
+  });
+  const withWriteIn = (term: number) =>
+    setUp(async (wal) => {
+      await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });
+      const entry = { type: EntryType.NORMAL, term, index: 10, data };
+      await wal.append([entry], { term, vote: 1n, commit: 10 });
+    }, true);
+  assert.equal((await (await withWriteIn(2)).open()).loss?.base?.index, 9);
+
+  const { open, disk, paths } = await withWriteIn(1);
+  for (const start of ["first", "second"])
+    await assert.rejects(open(), /the WAL in \S+ cannot be compared.*move that WAL aside/, start);
+  await writePeers(disk, paths, { clusterId: 2n, id: 1n, members: [] });
+  assert.equal((await open()).loss?.base?.index, 9, "the loss of only the store is repaired");
 });

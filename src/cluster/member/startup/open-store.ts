@@ -3,7 +3,13 @@
  * rebuilt, either from a WAL that goes back to the first entry or from a peer.
  */
 import { isDamage } from "#integrity";
-import { type DataDirectory, DataDirectoryError, readPeers, setStoreAside } from "#datadir";
+import {
+  type DataDirectory,
+  DataDirectoryError,
+  readPeers,
+  readWalWrites,
+  setStoreAside,
+} from "#datadir";
 import type { Disk } from "#io";
 import { permitWithoutData } from "#lineage";
 import {
@@ -54,6 +60,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
     const { disk, paths } = options;
     const hasLog = await walExists(disk, paths.wal);
     if (hasLog) await refuseForeignWal(options, backend);
+    if (hasLog && backend.applied.index === 0) await refuseUncomparableWal(options);
     if (hasLog) await checkStoreReachesWal(disk, paths.wal, backend.applied.index);
     const isForced = options.forceNewCluster || options.acceptsRollback;
     if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);
@@ -62,6 +69,22 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
     await backend.close();
     throw error;
   }
+}
+
+/**
+ * A member whose WAL has outlived its data directory is replaced, and that WAL moved aside. If its
+ * writes have no span, nothing shows that the cluster has them.
+ */
+async function refuseUncomparableWal({ disk, paths }: OpenStoreOptions): Promise<void> {
+  if ((await disk.exists(paths.bootEpoch)) || (await disk.exists(paths.peers))) return;
+  const writes = await readWalWrites(disk, paths.wal);
+  // Log recovery reports a corrupt WAL.
+  if (writes === undefined || writes.spans.length > 0 || writes.unnamedUpTo === 0) return;
+  throw new DataDirectoryError(
+    `the store is empty, but the WAL in ${paths.wal} cannot be compared with the data of other ` +
+      "members; check --data-dir and its mount, or, if that data is lost for good and other " +
+      "members have its writes, move that WAL aside",
+  );
 }
 
 /**
