@@ -1,7 +1,11 @@
 /** A cluster has lost its quorum or has two histories, and one command on either side ends that. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { test } from "node:test";
+import { pathsOf } from "#datadir";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
+import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { inBothModes } from "./scene.ts";
 
 inBothModes(
@@ -134,3 +138,14 @@ for (const kept of ["/common", "/new"]) {
     },
   );
 }
+
+test("a leftover --force-new-cluster: the member restarts in its process → the flag stays used", async (t) => {
+  const cluster = await ProcessCluster.start("holdfast", { members: 1 });
+  t.after(() => cluster.dispose());
+  const [first] = cluster.members;
+  await first.restart(["--force-new-cluster"]);
+  await (await cluster.add()).kill();
+  await first.server.says(/this member cannot serve/);
+  await keepDataOf(first.dataDirectory);
+  assert.ok(existsSync(pathsOf(first.dataDirectory).forced));
+});

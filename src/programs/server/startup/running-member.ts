@@ -3,8 +3,9 @@
  * ID: after a disk rollback, a recovery, or the choice of another side (docs/design/integrity.md).
  */
 import { assert, errorText, toError } from "#base";
+import { markForced, pathsOf } from "#datadir";
 import { openOnRequest } from "#disaster/request";
-import { lockMemberDirectories } from "#host";
+import { hostDisk, lockMemberDirectories } from "#host";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { withDiscoveredCluster } from "../config/srv-discovery.ts";
@@ -50,6 +51,8 @@ export async function runMember(given: ServerConfig, logger: Logger): Promise<Ru
 class RestartingMember {
   readonly #config: ServerConfig;
   readonly #logger: Logger;
+  /** The process has --force-new-cluster, which its next start must know to be used up. */
+  readonly #wasForced: boolean;
   readonly #serving = Promise.withResolvers<void>();
   readonly #failed = Promise.withResolvers<Error>();
   readonly serving = this.#serving.promise;
@@ -65,6 +68,7 @@ class RestartingMember {
     // A restart reuses the bound client ports, even those that the OS chose for port 0.
     this.#config = { ...config, flags, listenClientUrls: first.clientUrls };
     this.#logger = logger;
+    this.#wasForced = config.flags["force-new-cluster"];
     this.current = first;
     void this.#follow(first);
   }
@@ -139,6 +143,7 @@ class RestartingMember {
         this.#isStopped = false;
         this.#monitor.watch(others);
         void this.#follow(this.current);
+        if (this.#wasForced) await markForced(hostDisk, pathsOf(this.#config.dataDirectory));
       }
     } catch (error) {
       this.#failed.resolve(toError(error));
