@@ -107,7 +107,8 @@ export class RecoveryMonitor {
 
   report(): HostFacts {
     const { config, member: running } = this.#options;
-    const { incarnation } = running;
+    // The core also knows it while the store is lost.
+    const incarnation = running.core.incarnation();
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;
