@@ -117,8 +117,9 @@ async function repairOnce(t: TestContext): Promise<{ tookMs: number; slowdown: n
     assert.ok(corrupt(storeFileOf(victim)) > 0);
     const meanwhile = writer(leader);
     const sinceMs = performance.now();
-    const refused = await victim.client.call(METHODS.range, { key: Buffer.from("damaged") });
-    assert.ok(!refused.ok, "the damage is met");
+    const forwarded = await victim.client.must(METHODS.range, { key: Buffer.from("damaged") });
+    assert.equal(forwarded.kvs[0]?.value.toString(), MARK.toString());
+    await victim.server.says("repair complete", { deadlineMs: HEALED_MS_MAX });
     await poll("the member to be well", () => isWell(cluster, victim), HEALED_MS_MAX);
     const tookMs = performance.now() - sinceMs;
     await meanwhile.end();

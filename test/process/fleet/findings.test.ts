@@ -94,7 +94,8 @@ test("findings: a voter's store is corrupted four times → faulty-hardware, and
     // The record is then in the file, and not cached in memory.
     await client.must(METHODS.defragment, {});
     flipEach(storeFileOf({ dataDirectory: faulty.directory }), key);
-    assert.equal((await client.call(METHODS.range, { key, serializable: true })).ok, false);
+    // The read meets the corruption, and is forwarded.
+    assert.equal((await client.must(METHODS.range, { key, serializable: true })).kvs.length, 1);
   };
   const others = fleet.hosts.filter((host) => host !== faulty);
   await prove(new Operator(others.map(({ url }) => ({ address: url }))), "faulty-hardware", {
