@@ -77,7 +77,8 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
   for (const round of ["first", "second"]) {
     await fill(client, round);
     const { header } = await client.must(METHODS.deleteRange, junk);
-    await client.must(METHODS.compact, { revision: header.revision, physical: true });
+    const compaction = { revision: header.revision, physical: true };
+    assert.ok((await client.call(METHODS.compact, compaction, { deadlineMs: 60_000 })).ok);
     const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
     await client.must(METHODS.alarm, { action: 2, ...alarm });
     await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
