@@ -5,18 +5,27 @@ import type { RaftMember } from "#member";
 import { NONE } from "#raft";
 import type { HostFacts, MemberFacts } from "./facts.ts";
 
+/** A voter gives up on a silent leader within this many election timeouts. */
+const SILENT_TIMEOUTS = 2;
+
 type Running = Pick<
   RaftMember,
   | "currentRevision"
   | "fleet"
   | "id"
+  | "isLearner"
   | "isQuarantined"
   | "isRemovedMember"
   | "leader"
   | "members"
   | "raftTerm"
   | "replica"
+  | "serving"
 >;
+
+interface Following extends Pick<Running, "isLearner" | "leader"> {
+  readonly serving: Pick<Running["serving"], "age" | "state">;
+}
 
 interface Known {
   readonly isPublished: boolean;
@@ -28,15 +37,22 @@ export function parseId(hex: string): bigint {
   return BigInt(`0x${hex}`);
 }
 
+/** A learner never campaigns, so Raft lets it remember a leader that is long gone. */
+export function liveLeaderOf({ leader, isLearner, serving }: Following): bigint {
+  return isLearner && serving.state === "cut off" && serving.age >= SILENT_TIMEOUTS ? NONE : leader;
+}
+
 /** With a leader, the rest of the log is about to be applied, and is not read. */
-export function holdingsOf({ leader, fleet }: Running): Holdings {
-  if (leader === NONE || fleet.hasLostData()) return fleet.writes.recent();
+export function holdingsOf(running: Running): Holdings {
+  const { fleet } = running;
+  if (liveLeaderOf(running) === NONE || fleet.hasLostData()) return fleet.writes.recent();
   const { applied } = fleet.writes;
   return { committed: applied, logged: applied };
 }
 
 export function memberFacts(running: Running, { isPublished, record, others }: Known): MemberFacts {
-  const { leader, fleet } = running;
+  const { fleet } = running;
+  const leader = liveLeaderOf(running);
   const { applied, lastTerm, lastIndex } = fleet.logPosition();
   const { lagMs, unfitness } = running.replica;
   const ids = others.flatMap(({ member, stored }) => member?.id ?? stored?.memberId ?? []);
