@@ -19,6 +19,7 @@ import {
   holdingsOf,
   type HostFacts,
   type Hosts,
+  isTakenForCopy,
   isUnlisted,
   lineageFields,
   memberFacts,
@@ -163,6 +164,20 @@ export class RecoveryMonitor {
   /** Keeps these hosts in sight, although no member list has them. */
   watch(hosts: readonly HostFacts[]): void {
     for (const { peerUrls } of hosts) this.#options.peers.learn(peerUrls[0]);
+  }
+
+  /** The URLs to poll after a recovery. A copy has none, or its original would give way to it. */
+  formerUrls(): string[] {
+    const { config, peers } = this.#options;
+    const self = { ...this.report(), peerUrls: config.advertisePeerUrls };
+    if (isTakenForCopy(self)) return [];
+    const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
+    return [...peers.formerUrls, ...listed];
+  }
+
+  /** A former member that was recovered too would never call this one. */
+  watchFormer(urls: readonly string[]): void {
+    this.#options.peers.formerUrls = urls;
   }
 
   wake(timeouts = 0.5): void {

@@ -61,3 +61,11 @@ test("PeerFacts: strangers name many URLs → 32 are asked, and none in plain te
   await facts.poll(SELF, false);
   assert.equal(asked.length, 32);
 });
+
+test("PeerFacts: a member from before a recovery never calls → it is asked until it has rejoined", async () => {
+  const { facts } = setUp();
+  facts.formerUrls = ["http://b:2380"];
+  assert.equal((await facts.poll(SELF, false)).others.length, 1);
+  await facts.poll(voter("a", lineageOf("a:5"), { members: rows("ab") }), false);
+  assert.deepEqual((await facts.poll(SELF, false)).others, []);
+});

@@ -28,6 +28,8 @@ interface Local {
 export class PeerFacts {
   /** Set once the member runs. */
   local: Local | undefined;
+  /** The members from before a recovery. Each is polled until the member list has it again. */
+  formerUrls: readonly string[] = [];
   readonly #http: HttpClient;
   readonly #timeoutMs: number;
   readonly #logger: Logger;
@@ -70,7 +72,8 @@ export class PeerFacts {
     for (const [url, atMs] of this.#learnedAtMs)
       if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
     const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
-    const learned = [...this.#learnedAtMs.keys()].filter(
+    this.formerUrls = this.formerUrls.filter((url) => !hasAddress(listed, url));
+    const learned = [...new Set([...this.formerUrls, ...this.#learnedAtMs.keys()])].filter(
       (url) => !hasAddress(listed, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
     );
     const others = new Map<string, HostFacts>();

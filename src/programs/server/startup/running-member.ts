@@ -88,7 +88,7 @@ class RestartingMember {
     const [config, logger] = [this.#config, this.#logger];
     const host = memberHost(
       () => this.#monitor,
-      (work) => this.#withMemberStopped(work),
+      (work) => this.#recover(work),
       config.flags["election-timeout"],
     );
     const serving = (): Promise<void> => this.current.serving;
@@ -119,6 +119,12 @@ class RestartingMember {
     await this.#withMemberStopped(next).catch((error: unknown) =>
       this.#failed.resolve(toError(error)),
     );
+  }
+
+  async #recover<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isStopped || this.#isClosing) throw new Error(STOPPING);
+    const urls = this.#monitor.formerUrls();
+    return this.#withMemberStopped(work).finally(() => this.#monitor.watchFormer(urls));
   }
 
   #withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
