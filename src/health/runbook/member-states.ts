@@ -132,7 +132,8 @@ export const MEMBER_STATES = {
       `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
         "cannot be replaced, because the other members have no leader",
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
-      `start any stopped members; if there are none, ${DISASTER} whose data you want to keep; ` +
+      `start any stopped members; if there are none, ${DISASTER} that has the newest data ` +
+        "(on any other, it names that host); " +
         "it may give up acknowledged writes, and first shows what the other hosts would lose",
     ),
   ),

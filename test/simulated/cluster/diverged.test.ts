@@ -35,6 +35,7 @@ async function diverged() {
   await cluster.run(1_500);
   await restart(intact);
   for (const node of others) await reports(node, "rolled-back-no-quorum");
+  assert.match(JSON.stringify(others[0].running.faults()), /host that has the newest data/);
   await restart(others[0], { acceptsRollback: true });
   await reports(intact, "diverged-no-quorum");
   return { cluster, intact, others, restart };
