@@ -134,6 +134,7 @@ test("--force-new-cluster: refused without changes while the other members have 
   const forced = leader.launch(["--force-new-cluster", "--election-timeout=20000"]);
   assert.equal((await forced.exited).code, 1);
   assert.match(forced.log, /--force-new-cluster is refused: the other members have a leader \(m\d/);
+  assert.match(forced.log, /holdfast disaster recover DIR/);
   await leader.start();
   await untilVoters(three, 3);
 });

@@ -80,6 +80,7 @@ function refusal({ leader, members, data }: PeerReport): DataDirectoryError {
   return new DataDirectoryError(
     `--force-new-cluster is refused: the other members have a leader (${name}${holding}), and ` +
       "their writes would be lost; start this member without the flag, or stop all other members " +
-      "first if its data is to replace theirs",
+      "first if its data is to replace theirs; to make a separate cluster from a copy of the data, " +
+      'run "holdfast disaster recover DIR"',
   );
 }
