@@ -83,3 +83,8 @@ test("checkDisaster: on a host that has lost its disk → names the survivor, no
   assert.equal(checkDisaster([empty, voter("c", LATE)], 0).refusal, "a has no data; run this on c");
   assert.match(checkDisaster([empty], 0).refusal ?? "", /start a host that has the data/);
 });
+
+test("checkDisaster: the other side's leader is fenced → does not say that it serves", () => {
+  const { text } = checkDisaster([LEADER, voter("c", LATE, { leader: "c", isFenced: true })], 0);
+  assert.match(text, /^ {2}c is at revision/m);
+});

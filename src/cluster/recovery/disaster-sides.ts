@@ -58,7 +58,7 @@ export function otherSides(
     (host) => foreign.includes(host) || coverage(own, holdingsIn(host).logged) === "lacks",
   );
   const hostLine = (host: HostFacts): string =>
-    `  ${host.name}${isLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
+    `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
     `${revisionOf(host)}, with ${lacked(holdingsIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
     `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
@@ -74,6 +74,10 @@ export function otherSides(
       (one, at) => clusters.findIndex((other) => isSameCluster(one, other)) === at,
     ),
   };
+}
+
+function isServingLeader(host: HostFacts): boolean {
+  return isLeader(host) && host.member?.isFenced !== true;
 }
 
 /** Whether `host` is of another cluster, and would not join that of `self` by itself. */
