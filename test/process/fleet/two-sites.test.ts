@@ -73,7 +73,7 @@ test("two sites: a switchover, then the loss of the voters' site and its return"
       const shown = await sites.recover(east);
       assert.match(
         shown,
-        /h1 last heard the leader at [^]*voter zones will be: east\.[^]*Stop the lost/,
+        /h1 last heard the leader at [^]*Stop the lost[^]*voter zones will be: east\.[^]*Rebuild/,
       );
       west.forEach(sites.start);
       await sites.settledAt(east);
