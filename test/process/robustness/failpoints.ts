@@ -50,7 +50,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "raftBeforeApplySnap",
     file: SNAPSHOTS,
-    before: "await installStore({ disk, paths }, { ...how, permit });",
+    before: "await installStore(",
     way: "stayAway",
   },
   {
