@@ -120,8 +120,16 @@ test("findings: disks and outputs", { skip: namespacesMissing() }, async (t) => 
   ];
   const { member, operator } = await started(t, { flags, directoryOf: () => data.path });
   const enlarge = () => data.remount("size=20G");
-  const audited = (bytes: number) =>
-    member.client.must(METHODS.deleteRange, { key: Buffer.alloc(bytes, "k") });
+  const audited = async (bytes: number): Promise<void> => {
+    // The deadline must outlast a jump of the member's clock.
+    const options = { deadlineMs: 120_000 };
+    const answer = await member.client.call(
+      METHODS.deleteRange,
+      { key: Buffer.alloc(bytes, "k") },
+      options,
+    );
+    assert.ok(answer.ok, answer.refusal?.message);
+  };
   let snapshot = { path: "", bytes: Buffer.of() };
 
   await proveEach(t, operator, {
