@@ -80,11 +80,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
 
   integrity: { never: ["http2", "grpc"] },
-  member: { uses: ["integrity"], never: ["http2", "grpc"] },
+  member: { uses: ["integrity", "recovery"], never: ["http2", "grpc"] },
   peer: { never: ["backend"] },
   // The backup module compresses, encrypts and verifies backups on threads of its own.
   backup: { uses: ["integrity"], never: STATE_MACHINES, usesNode: true },
-  recovery: { uses: ["member"], never: ["io", "storage"] },
+  recovery: { never: ["io", "storage"] },
   fleet: { uses: ["member", "peer", "recovery"], never: ["storage"] },
 
   audit: { never: API },
@@ -186,7 +186,7 @@ export const LINE_COLUMNS_MAX = 100;
 export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/process/fleet/ start it",
-  "src/cluster/recovery/running-member.ts": "test/process/recovery/ runs it",
+  "src/cluster/recovery/start/rejoin-choice.ts": "test/simulated/explore/histories/ runs it",
   "src/programs/server/recovery/disaster-work.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/member-host.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/monitor.ts": "test/process/recovery/ runs it",

@@ -2,14 +2,12 @@
 import { formatId } from "#datadir";
 import { errors } from "#errors";
 import type { Holdings } from "#lineage";
-import { promised } from "#member";
+import { holdingsOf, memberFacts, promised } from "#member";
 import {
   type Choice,
   type ClusterRef,
-  holdingsOf,
   type HostFacts,
   isSameCluster,
-  memberFacts,
   type MemberRow,
   parseId,
 } from "#recovery";

@@ -1,8 +1,8 @@
 /** What an agent needs from its process. server/agent/ and the simulator implement it. */
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
 import type { Holdings } from "#lineage";
-import type { RaftMember, StartMode } from "#member";
-import type { Choice } from "#recovery";
+import type { RaftMember } from "#member";
+import type { Choice, StartMode } from "#recovery";
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";

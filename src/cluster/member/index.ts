@@ -1,4 +1,3 @@
-export type { StartMode, BootstrapMember, JoinMode } from "./core/cluster/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./core/cluster/cluster-version.ts";
 export { openMember, type Outcome, type Repeat, untilStarted } from "./startup/open-member.ts";
 export type { OpenMemberOptions } from "./startup/options.ts";
@@ -24,8 +23,8 @@ export { systemCaller } from "./features/leases/leader-leases.ts";
 export type { MemberMemory } from "./features/memory/memory-guard.ts";
 export type { MemberPriority } from "./features/priority/priorities.ts";
 export type { QuotaStatus } from "./features/quotas/quota-service.ts";
-export { areQuorum, bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
-export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./startup/empty-start.ts";
+export { discover, type Discovery } from "./core/cluster/discovery.ts";
+export { holdingsOf, memberFacts } from "./facts.ts";
 export { takeNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";
 export type { CallingPeer } from "./core/cluster/peer-calls.ts";

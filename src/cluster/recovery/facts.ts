@@ -128,3 +128,7 @@ export function stateOf(host: HostFacts): DataState {
   if (originalAt !== undefined) return { name: "copy", originalAt };
   return member === undefined ? { name: "stopped" } : { name: "running", member };
 }
+
+export function parseId(hex: string): bigint {
+  return BigInt(`0x${hex}`);
+}

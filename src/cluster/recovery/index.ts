@@ -22,7 +22,9 @@ export {
   type HostFacts,
   type Hosts,
   MEMBER_FIELDS,
+  type MemberFacts,
   type MemberRow,
+  parseId,
   stateOf,
   type StoredMember,
   SUCCESSION_FIELDS,
@@ -42,6 +44,30 @@ export {
   sharesUrl,
   succeeds,
 } from "./hosts.ts";
-export { holdingsOf, memberFacts, parseId } from "./running-member.ts";
 export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
+export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
+export {
+  decideStart,
+  type DiskFacts,
+  haveOthersQuorum,
+  incarnationToJoin,
+  type LostWalFacts,
+  type ReadableFacts,
+  type StartDecision,
+  worksWithout,
+} from "./start/decision.ts";
+export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./start/empty-start.ts";
+export { isElectionSettled } from "./start/force-check.ts";
+export { clusterToRejoin, isOtherOrigin, isRelated } from "./start/rejoin-choice.ts";
+export {
+  areQuorum,
+  bestReport,
+  hasServed,
+  holdsData,
+  isRestoredAndAwaits,
+  joinAs,
+  rejoinNote,
+  rowAt,
+} from "./start/reports.ts";
+export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
 export { successorOf, type Verdict, verdictOn } from "./verdict.ts";

@@ -7,7 +7,6 @@ import type { ServerCall } from "#grpc";
 import { systemDigests } from "#host";
 import {
   type Discovery,
-  type StartMode,
   type MemberSettings,
   openMember,
   type OpenMemberOptions,
@@ -15,6 +14,7 @@ import {
   untilStarted,
 } from "#member";
 import type { Disk, LogFields, Logger } from "#io";
+import type { StartMode } from "#recovery";
 import type { Rpc } from "#rpc";
 import {
   plainHasher,

@@ -1,9 +1,10 @@
 /** How a simulated host with an empty disk starts, as in server/startup/start-mode.ts. */
 import { deriveClusterId, deriveMemberId, deriveTokenId } from "#datadir";
 import { systemDigests } from "#host";
-import { decideEmptyStart, discover, type Discovery, type StartMode } from "#member";
+import { discover, type Discovery } from "#member";
 import type { SimulatedNetwork, SimulatedProcess } from "#fakes";
 import type { PeerReport } from "#peer-api";
+import { decideEmptyStart, type StartMode } from "#recovery";
 
 /** `configured` is how it was first started. Rejects where the server would exit. */
 export async function startAfterWipe(

@@ -123,7 +123,7 @@ export const HISTORIES: readonly Mutant[] = [
     story: "Holdfast 0.6: a member exited for good after one boot without its volume.",
     patches: [
       {
-        file: "src/cluster/member/startup/new-registration.ts",
+        file: "src/cluster/recovery/start/added-again.ts",
         search: "hasServed(row) && !report.isHoldfast",
         replace: "hasServed(row)",
       },

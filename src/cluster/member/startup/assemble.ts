@@ -10,8 +10,8 @@ import {
 } from "#datadir";
 import type { Permit } from "#lineage";
 import type { PeerMember } from "#peer-api";
+import type { StartMode } from "#recovery";
 import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";
-import type { StartMode } from "../core/cluster/start-mode.ts";
 import type { RecoveredMember } from "../core/inputs.ts";
 import type { LocalStore } from "../core/store/local-store.ts";
 import { assembleMember, type RaftMember } from "../raft-member.ts";

@@ -11,9 +11,8 @@ import {
   writeRejoin,
 } from "#datadir";
 import { permitWithoutData } from "#lineage";
+import { type JoinMode, rejoinNote } from "#recovery";
 import { walExists } from "#wal";
-import { rejoinNote } from "../core/cluster/discovery.ts";
-import type { JoinMode } from "../core/cluster/start-mode.ts";
 import type { BootState } from "../core/repair/rollback-recovery.ts";
 import type { Opening, Recovery } from "./options.ts";
 

@@ -1,8 +1,8 @@
 /** Creates a member's first WAL: with the bootstrap entries, or empty if it joins a cluster. */
 import { DataDirectoryError, deriveCluster, formatId, type KnownPeers } from "#datadir";
+import type { BootstrapMember, StartMode } from "#recovery";
 import { type CreateWalOptions, createWal } from "#wal";
 import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
-import type { StartMode, BootstrapMember } from "../core/cluster/start-mode.ts";
 import { planBootstrapMember } from "../core/cluster/membership.ts";
 import type { Opening } from "./options.ts";
 

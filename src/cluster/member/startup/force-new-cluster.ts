@@ -5,8 +5,10 @@
 import { DataDirectoryError, forceSingle, formatId } from "#datadir";
 import type { Logger } from "#io";
 import type { Permit } from "#lineage";
+import type { PeerMember, PeerReport } from "#peer-api";
 import type { Wal } from "#wal";
 import type { ConfState } from "#wire";
+import { peerUrlsOf } from "../core/cluster/discovery.ts";
 import type { LocalStore } from "../core/store/local-store.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 
@@ -55,4 +57,23 @@ export async function forceNewCluster(
   );
   const isReplaced = appended.length > 0;
   return { entries: isReplaced ? [...kept, ...appended] : found.entries, hardState, terms };
+}
+
+/** Peers that do not respond may only be unreachable. */
+export function warnOfSilentPeers(
+  logger: Logger,
+  self: { readonly knownMembers: readonly PeerMember[]; readonly peerUrls: readonly string[] },
+  reports: readonly PeerReport[],
+): void {
+  const silent = self.knownMembers.filter(
+    ({ id, peerUrls }) =>
+      !peerUrls.some((url) => self.peerUrls.includes(url)) &&
+      !reports.some((report) => report.id === id),
+  );
+  if (silent.length === 0) return;
+  logger.warn(
+    "--force-new-cluster: these members cannot be reached; if they are still running, stop them " +
+      "now, or they go on as a second cluster",
+    { "peer-urls": [...new Set(peerUrlsOf(silent))] },
+  );
 }

@@ -1,25 +1,9 @@
 /** Keeps a WAL from being replayed on a store that it does not belong to. */
 import type { Backend } from "#backend";
-import {
-  asideLabel,
-  DataDirectoryError,
-  type DataPlace,
-  formatId,
-  type KnownPeers,
-  readPeers,
-  type Rejoin,
-} from "#datadir";
-import { type Lineage, LineageRecorder, type Permit, permitToGiveUp } from "#lineage";
-import type { PeerReport } from "#peer-api";
-import { readOwner, readWal, WalCorrupt, type WalMetadata } from "#wal";
-import { joinAs, progressOf, rejoinNote, rowAt } from "../core/cluster/discovery.ts";
-
-interface Mismatch {
-  readonly known: KnownPeers;
-  readonly owner: WalMetadata;
-  /** The writes in the store. */
-  readonly lineage: Lineage;
-}
+import { DataDirectoryError, type DataPlace, formatId, readPeers } from "#datadir";
+import { LineageRecorder } from "#lineage";
+import type { Mismatch } from "#recovery";
+import { readOwner, readWal, WalCorrupt } from "#wal";
 
 /** Another member wrote the WAL. */
 export class ForeignWal extends DataDirectoryError {
@@ -29,15 +13,6 @@ export class ForeignWal extends DataDirectoryError {
     super(message);
     this.mismatch = mismatch;
   }
-}
-
-export interface ForeignWalFacts extends Mismatch {
-  readonly kind: "wal-foreign";
-  readonly cause: Error;
-  readonly walWrites: Lineage | undefined;
-  readonly peerUrls: readonly string[];
-  readonly wallMs: number;
-  readonly reports: readonly PeerReport[];
 }
 
 /** Rejects with ForeignWal, DataDirectoryError or WalCorrupt. Changes nothing. */
@@ -77,25 +52,4 @@ async function endsAt({ disk, paths }: DataPlace, { applied }: Backend): Promise
     if (error instanceof WalCorrupt) return false;
     throw error;
   }
-}
-
-/**
- * A host that ran once without one of its two volumes has the files of two of its members. It
- * rejoins if its leader is known to have the writes of both. Pure.
- */
-export function planRejoin(facts: ForeignWalFacts): { note: Rejoin; permit: Permit } | undefined {
-  const { known, owner, lineage, walWrites, peerUrls, wallMs, reports } = facts;
-  const leader = reports.find((one) => one.isLeader && one.clusterId === known.clusterId);
-  const row = leader && rowAt(leader, peerUrls);
-  if (leader === undefined || row === undefined || owner.clusterId !== known.clusterId)
-    return undefined;
-  const isOfPeer = leader.members.some(
-    (other) => other !== row && (other.id === owner.nodeId || other.id === known.id),
-  );
-  const theirs = progressOf(leader).lineage;
-  const permit = permitToGiveUp(lineage, theirs, "refuse");
-  if (isOfPeer || permitToGiveUp(walWrites, theirs, "refuse")?.losesWrites !== false)
-    return undefined;
-  const note = rejoinNote(joinAs(leader, row), asideLabel(wallMs, "added-again"));
-  return permit && { note, permit };
 }

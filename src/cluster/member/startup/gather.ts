@@ -19,27 +19,28 @@ import {
 } from "#datadir";
 import { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
+import {
+  bestReport,
+  type DiskFacts,
+  type EmptySurvey,
+  type ForeignWalFacts,
+  haveOthersQuorum,
+  incarnationToJoin,
+  isElectionSettled,
+  type LostWalFacts,
+  type ReadableFacts,
+  worksWithout,
+} from "#recovery";
 import { MaintenancePacer } from "#scheduler";
 import { WalCorrupt, walExists } from "#wal";
-import { bestReport } from "../core/cluster/discovery.ts";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { knownLoss } from "./abandon-log.ts";
 import { unusedConsent } from "./consent.ts";
-import type { EmptySurvey } from "./empty-start.ts";
-import { isElectionSettled } from "./force-check.ts";
-import { ForeignWal, type ForeignWalFacts } from "./foreign-wal.ts";
+import { ForeignWal } from "./foreign-wal.ts";
 import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
-import {
-  type DiskFacts,
-  haveOthersQuorum,
-  incarnationToJoin,
-  type LostWalFacts,
-  type ReadableFacts,
-  worksWithout,
-} from "./start-decision.ts";
 import { surveyUntil } from "./survey.ts";
 
 const NO_SURVEY: EmptySurvey = { related: [], bootstrap: undefined };

@@ -4,46 +4,11 @@
  * removed takes the new registration at its peer URL. So does one whose host ran once without its
  * volume, and was given a new ID then.
  */
-import { asideLabel, formatId, type Rejoin, writeRejoin } from "#datadir";
-import { type Lineage, type Permit, permitToGiveUp } from "#lineage";
-import type { PeerReport } from "#peer-api";
-import {
-  bestReport,
-  discover,
-  hasServed,
-  joinAs,
-  peerUrlsOf,
-  progressOf,
-  rejoinNote,
-  rowAt,
-} from "../core/cluster/discovery.ts";
+import { formatId, writeRejoin } from "#datadir";
+import { planNewRegistration } from "#recovery";
+import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";
 import type { RaftMember } from "../raft-member.ts";
 import type { OpenMemberOptions } from "./options.ts";
-
-interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
-  readonly peerUrls: readonly string[];
-  readonly lineage: Lineage | undefined;
-}
-
-/** Undefined if its cluster lists no new member at its URL, or lacks one of its writes. Pure. */
-export function planNewRegistration(
-  self: Removed,
-  reports: readonly PeerReport[],
-  wallMs: number,
-): { note: Rejoin; permit: Permit } | undefined {
-  const isOwn = ({ clusterId, incarnation = self.incarnation }: PeerReport): boolean =>
-    clusterId === self.clusterId && incarnation === (self.incarnation ?? incarnation);
-  const report = bestReport(reports.filter(isOwn));
-  const row = report && rowAt(report, self.peerUrls);
-  if (report === undefined || row === undefined) return undefined;
-  if (row.id === self.id) return undefined;
-  // Only Holdfast can replace a member that has served.
-  if (hasServed(row) && !report.isHoldfast) return undefined;
-  // etcd has no lineage. The cluster's own change of its members is the evidence then.
-  const permit = permitToGiveUp(self.lineage, progressOf(report).lineage, "allow");
-  const note = rejoinNote(joinAs(report, row), asideLabel(wallMs, "added-again"));
-  return permit && { note, permit };
-}
 
 /** For a removed member. True if its next start moves its data aside, and joins under a new ID. */
 export async function takeNewRegistration(

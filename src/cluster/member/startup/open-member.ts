@@ -8,15 +8,19 @@
 import { assert } from "#base";
 import { entryName, writeRejoin } from "#datadir";
 import type { EventLog } from "#integrity";
+import {
+  decideStart,
+  type ForeignWalFacts,
+  type LostWalFacts,
+  type StartDecision,
+} from "#recovery";
 import type { RaftMember } from "../raft-member.ts";
 import { abandonLog } from "./abandon-log.ts";
 import { type Assembled, create, resume } from "./assemble.ts";
 import { markConsentUsed } from "./consent.ts";
-import { warnOfSilentPeers } from "./force-check.ts";
-import type { ForeignWalFacts } from "./foreign-wal.ts";
+import { warnOfSilentPeers } from "./force-new-cluster.ts";
 import { gather, type Gathered, openDirectory } from "./gather.ts";
 import type { Opening, OpenMemberOptions } from "./options.ts";
-import { decideStart, type LostWalFacts, type StartDecision } from "./start-decision.ts";
 
 /** The outcomes of an attempt after which the start begins again. */
 export type Repeat =

@@ -3,11 +3,10 @@ import type { Backend } from "#backend";
 import type { DataDirectory, Rejoin, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
+import type { EmptyStart, EmptySurvey, StartMode } from "#recovery";
 import type { MaintenancePacer } from "#scheduler";
 import type { WalOptions, WalSnapshot } from "#wal";
-import type { StartMode } from "../core/cluster/start-mode.ts";
 import type { MemberOwner } from "../core/inputs.ts";
-import type { EmptyStart, EmptySurvey } from "./empty-start.ts";
 import type { MemberEnvironment } from "../core/common/environment.ts";
 import type { LocalStore } from "../core/store/local-store.ts";
 

@@ -20,7 +20,7 @@ import { withAccessControl } from "#gateway";
 import { hostDisk, keptChainOf, systemClock, systemEntropy } from "#host";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { Holdings } from "#lineage";
-import type { StartMode } from "#member";
+import type { StartMode } from "#recovery";
 import type { Finding } from "#runbook";
 import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";

@@ -1,6 +1,7 @@
 import type { BackupSettings } from "#backup";
 import type { LogOptions, TlsOptions } from "#host";
-import type { BootstrapMember, MemoryBudgets, Retention } from "#member";
+import type { MemoryBudgets, Retention } from "#member";
+import type { BootstrapMember } from "#recovery";
 import type { AuditSettings } from "./audit-config.ts";
 import type { TracingSettings } from "#tracing";
 import type { Flags } from "./flag-table.ts";

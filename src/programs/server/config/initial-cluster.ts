@@ -1,6 +1,6 @@
 /** The server's `--initial-cluster`. */
 import { FlagError, parseInitialCluster } from "#cli";
-import type { BootstrapMember } from "#member";
+import type { BootstrapMember } from "#recovery";
 import { ConfigError } from "./config-error.ts";
 
 export { formatInitialCluster as showInitialCluster } from "#cli";

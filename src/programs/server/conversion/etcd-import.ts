@@ -2,7 +2,7 @@
 import { isEtcdDirectory, pathsOf, finishInterrupted, settleCompat, writeCompat } from "#datadir";
 import { hostDisk, lockEtcdWal } from "#host";
 import type { Logger } from "#io";
-import type { StartMode } from "#member";
+import type { StartMode } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 import { givenVersion } from "../config/migration.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";

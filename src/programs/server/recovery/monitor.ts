@@ -8,7 +8,7 @@ import { asideLabel, formatId, writeRejoin } from "#datadir";
 import { holdingTimers, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, sleep, type Timer } from "#io";
 import { permitToGiveUp } from "#lineage";
-import { promised, type RaftMember } from "#member";
+import { holdingsOf, memberFacts, promised, type RaftMember } from "#member";
 import type { PeerCaller } from "#peer-api";
 import {
   areInStep,
@@ -16,13 +16,11 @@ import {
   type ClusterRef,
   Fence,
   forkFindings,
-  holdingsOf,
   type HostFacts,
   type Hosts,
   isTakenForCopy,
   isUnlisted,
   lineageFields,
-  memberFacts,
   nextSeatStep,
   parseId,
   seatOf,

@@ -13,8 +13,9 @@ import {
   systemTimers,
   withoutSync,
 } from "#host";
-import type { MemberSettings, OpenMemberOptions, StartMode } from "#member";
+import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
+import type { StartMode } from "#recovery";
 import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "../conversion/etcd-import.ts";
 import { discoveryOf, startModeOf, surveyEmpty } from "./start-mode.ts";

@@ -18,10 +18,10 @@ import {
   type Outcome,
   type RaftMember,
   type Repeat,
-  type StartMode,
   takeNewRegistration,
   untilStarted,
 } from "#member";
+import type { StartMode } from "#recovery";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deriveMemberId } from "#datadir";
 import { systemDigests as digests } from "#host";
-import { decideEmptyStart, type StartMode } from "#member";
 import type { HttpClient } from "#io";
+import { decideEmptyStart, type StartMode } from "#recovery";
 import { startModeOf, type StartModeParts, surveyEmpty } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 

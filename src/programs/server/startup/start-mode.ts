@@ -4,22 +4,21 @@
  */
 import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
-import {
-  areQuorum,
-  bestReport,
-  decideEmptyStart,
-  discover,
-  type Discovery,
-  type EmptyStart,
-  type EmptySurvey,
-  type JoinMode,
-  type StartMode,
-} from "#member";
+import { discover, type Discovery } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, surveyPeers } from "#peer";
 import { type Digests, type HttpClient, type Logger, sleep } from "#io";
 import { holdingTimers } from "#host";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { REPLICAS_MAX } from "#quorum";
+import {
+  areQuorum,
+  bestReport,
+  decideEmptyStart,
+  type EmptyStart,
+  type EmptySurvey,
+  type JoinMode,
+  type StartMode,
+} from "#recovery";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";

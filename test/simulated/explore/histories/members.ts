@@ -1,10 +1,9 @@
 /** What a running member does by itself when it meets peers, with or without an agent. */
 import { ForkFilter } from "#integrity";
 import { type Lineage, permitToGiveUp } from "#lineage";
+import { clusterToRejoin, planNewRegistration } from "#recovery";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { ForkMonitor } from "../../../../src/cluster/member/core/repair/fork-monitor.ts";
-import { clusterToRejoin } from "../../../../src/cluster/member/core/repair/rejoin-choice.ts";
-import { planNewRegistration } from "../../../../src/cluster/member/startup/new-registration.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { monitorMoves } from "./agents.ts";
 import { holds, isOneCluster, isPrefix } from "./log.ts";

@@ -1,11 +1,7 @@
 /** Runs the shipped decision of a start for a host of the model. */
 import { EMPTY_LINEAGE } from "#lineage";
 import type { PeerReport } from "#peer-api";
-import {
-  decideStart,
-  type ReadableFacts,
-  type StartDecision,
-} from "../../../../src/cluster/member/startup/start-decision.ts";
+import { decideStart, type ReadableFacts, type StartDecision } from "#recovery";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { lineageOf, type Log } from "./log.ts";
 import { idOf, peerMembers } from "./reports.ts";

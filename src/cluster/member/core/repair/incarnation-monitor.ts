@@ -11,25 +11,26 @@ import { errorText } from "#base";
 import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
 import { forkSides, knowsPartOf, parseLineage, permitWithoutData } from "#lineage";
 import type { ClusterOrigin, PeerCaller, PeerMember, PeerReport } from "#peer-api";
+import {
+  bestReport,
+  clusterToRejoin,
+  hasServed,
+  holdsData,
+  isOtherOrigin,
+  isRelated,
+  isRestoredAndAwaits,
+  joinAs,
+  rejoinNote,
+  rowAt,
+} from "#recovery";
 import type { IncarnationSide } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import { NONE } from "#raft";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
-import {
-  bestReport,
-  discover,
-  type Discovery,
-  hasServed,
-  holdsData,
-  isRestoredAndAwaits,
-  joinAs,
-  rejoinNote,
-  rowAt,
-} from "../cluster/discovery.ts";
+import { discover, type Discovery } from "../cluster/discovery.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
-import { clusterToRejoin, isOtherOrigin, isRelated } from "./rejoin-choice.ts";
 import type { MemberEnvironment } from "../common/environment.ts";
 
 const SURVEY_PERIOD_MS = 1_000;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PeerReport } from "#peer-api";
 import { lineageOf } from "../../../../test/support/fixtures/lineage.ts";
-import { planNewRegistration } from "./new-registration.ts";
+import { planNewRegistration } from "./added-again.ts";
 
 const peerUrls = ["http://h3:2380"];
 const SELF = { id: 3n, clusterId: 9n, incarnation: "aa", peerUrls, lineage: lineageOf("a:5") };

@@ -4,15 +4,8 @@
  * unless its --initial-cluster-token asks for another cluster.
  */
 import type { PeerMember, PeerReport } from "#peer-api";
-import {
-  bestReport,
-  hasServed,
-  holdsData,
-  isRestoredAndAwaits,
-  joinAs,
-  rowAt,
-} from "../core/cluster/discovery.ts";
-import type { JoinMode } from "../core/cluster/start-mode.ts";
+import { bestReport, hasServed, holdsData, isRestoredAndAwaits, joinAs, rowAt } from "./reports.ts";
+import type { JoinMode } from "./start-mode.ts";
 
 export interface EmptyMember {
   readonly peerUrls: readonly string[];

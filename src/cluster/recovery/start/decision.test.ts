@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EMPTY_LINEAGE } from "#lineage";
-import { decideStart } from "./start-decision.ts";
+import { decideStart } from "./decision.ts";
 
 const members = [1n, 2n, 3n].map((id) => ({
   id,

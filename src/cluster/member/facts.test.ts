@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NONE } from "#raft";
-import { liveLeaderOf } from "./running-member.ts";
+import { liveLeaderOf } from "./facts.ts";
 
 test("liveLeaderOf: a learner is cut off for longer than an election → it has no leader", () => {
   const learner = { leader: 1n, isLearner: true, serving: { state: "cut off", age: 2 } } as const;

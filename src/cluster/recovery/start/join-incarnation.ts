@@ -3,10 +3,10 @@
  * only way in which a member's data is set aside for that of another incarnation.
  */
 import { assert, ctlLine } from "#base";
-import { asideLabel, DataDirectoryError, formatId, type Rejoin } from "#datadir";
-import { isMissingWrites, type Lineage, type Permit, permitToGiveUp } from "#lineage";
+import { asideLabel, DataDirectoryError, formatId } from "#datadir";
+import { isMissingWrites, type Lineage, permitToGiveUp } from "#lineage";
 import type { PeerReport } from "#peer-api";
-import { bestReport, joinAs, progressOf, rejoinNote, rowAt } from "../core/cluster/discovery.ts";
+import { bestReport, joinAs, progressOf, rejoinNote, type RejoinPlan, rowAt } from "./reports.ts";
 
 export interface JoinIncarnationOptions {
   readonly name: string;
@@ -24,7 +24,7 @@ export interface JoinIncarnationOptions {
 export function planJoinIncarnation(
   options: JoinIncarnationOptions,
   reports: readonly PeerReport[],
-): { note: Rejoin; permit: Permit } | DataDirectoryError {
+): RejoinPlan | DataDirectoryError {
   const { name, wanted, own, hasData, lineage, peerUrls, wallMs } = options;
   const holders = reports.filter(({ incarnation }) => incarnation === wanted);
   const report = bestReport(holders);

@@ -6,11 +6,11 @@ import { DataDirectoryError, type KnownPeers, type Rejoin } from "#datadir";
 import type { Lineage, Permit } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
-import { areQuorum, holdsData } from "../core/cluster/discovery.ts";
+import { type ForeignWalFacts, planRejoin } from "./added-again.ts";
 import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
-import { type ForeignWalFacts, planRejoin } from "./foreign-wal.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
+import { areQuorum, holdsData } from "./reports.ts";
 
 /** The WAL is corrupt, or lacks entries that the store has applied. */
 export interface LostWalFacts {

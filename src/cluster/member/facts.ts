@@ -1,9 +1,9 @@
 /** Reads the facts of a running member. IDs are in hex on this side. */
 import { formatId } from "#datadir";
 import type { Holdings } from "#lineage";
-import type { RaftMember } from "#member";
 import { NONE } from "#raft";
-import type { HostFacts, MemberFacts } from "./facts.ts";
+import { type HostFacts, type MemberFacts, parseId } from "#recovery";
+import type { RaftMember } from "./raft-member.ts";
 
 /** A voter gives up on a silent leader within this many election timeouts. */
 const SILENT_TIMEOUTS = 2;
@@ -31,10 +31,6 @@ interface Known {
   readonly isPublished: boolean;
   readonly record: MemberFacts["record"];
   readonly others: readonly HostFacts[];
-}
-
-export function parseId(hex: string): bigint {
-  return BigInt(`0x${hex}`);
 }
 
 /** A learner never campaigns, so Raft lets it remember a leader that is long gone. */

@@ -1,14 +1,13 @@
 /**
  * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member with writes
- * that this one lacks. Peers that do not respond may only be unreachable, so a warning names them.
+ * that this one lacks. Pure.
  */
 import { assert } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
-import type { Logger } from "#io";
 import { isMissingWrites, type Lineage, type Permit, permitToBegin } from "#lineage";
-import type { PeerMember, PeerReport } from "#peer-api";
+import type { PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
-import { bestReport, peerUrlsOf, progressOf } from "../core/cluster/discovery.ts";
+import { bestReport, progressOf } from "./reports.ts";
 
 /** Whether the peers have a leader, or it is clear that they will get none. */
 export function isElectionSettled(all: readonly PeerReport[], id: bigint | undefined): boolean {
@@ -46,24 +45,6 @@ export function permitToForce(
     `--force-new-cluster is refused: ${name} is running and holds revision ${best.data?.revision}, ` +
       `but this member has at most ${own.revision}, and lacks some of its writes; use the flag on ` +
       `${name} instead, or stop it first if those writes are to be given up`,
-  );
-}
-
-export function warnOfSilentPeers(
-  logger: Logger,
-  self: { readonly knownMembers: readonly PeerMember[]; readonly peerUrls: readonly string[] },
-  reports: readonly PeerReport[],
-): void {
-  const silent = self.knownMembers.filter(
-    ({ id, peerUrls }) =>
-      !peerUrls.some((url) => self.peerUrls.includes(url)) &&
-      !reports.some((report) => report.id === id),
-  );
-  if (silent.length === 0) return;
-  logger.warn(
-    "--force-new-cluster: these members cannot be reached; if they are still running, stop them " +
-      "now, or they go on as a second cluster",
-    { "peer-urls": [...new Set(peerUrlsOf(silent))] },
   );
 }
 

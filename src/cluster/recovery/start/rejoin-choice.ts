@@ -1,6 +1,6 @@
 /** Decides which cluster a member that has never stored anything joins instead. Pure. */
 import type { PeerCaller, PeerReport } from "#peer-api";
-import { bestReport, holdsData, isRestoredAndAwaits, rowAt } from "../cluster/discovery.ts";
+import { bestReport, holdsData, isRestoredAndAwaits, rowAt } from "./reports.ts";
 
 type Provenance = Pick<PeerCaller, "incarnation" | "origin">;
 

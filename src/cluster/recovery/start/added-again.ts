@@ -1,0 +1,75 @@
+/** Decides whether a host takes the new member that its cluster lists at its address. Pure. */
+import { asideLabel, type KnownPeers } from "#datadir";
+import { type Lineage, permitToGiveUp } from "#lineage";
+import type { PeerReport } from "#peer-api";
+import {
+  bestReport,
+  hasServed,
+  joinAs,
+  progressOf,
+  rejoinNote,
+  type RejoinPlan,
+  rowAt,
+} from "./reports.ts";
+
+interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
+  readonly peerUrls: readonly string[];
+  readonly lineage: Lineage | undefined;
+}
+
+/** Undefined if its cluster lists no new member at its URL, or lacks one of its writes. */
+export function planNewRegistration(
+  self: Removed,
+  reports: readonly PeerReport[],
+  wallMs: number,
+): RejoinPlan | undefined {
+  const isOwn = ({ clusterId, incarnation = self.incarnation }: PeerReport): boolean =>
+    clusterId === self.clusterId && incarnation === (self.incarnation ?? incarnation);
+  const report = bestReport(reports.filter(isOwn));
+  const row = report && rowAt(report, self.peerUrls);
+  if (report === undefined || row === undefined) return undefined;
+  if (row.id === self.id) return undefined;
+  // Only Holdfast can replace a member that has served.
+  if (hasServed(row) && !report.isHoldfast) return undefined;
+  // etcd has no lineage. The cluster's own change of its members is the evidence then.
+  const permit = permitToGiveUp(self.lineage, progressOf(report).lineage, "allow");
+  const note = rejoinNote(joinAs(report, row), asideLabel(wallMs, "added-again"));
+  return permit && { note, permit };
+}
+
+export interface Mismatch {
+  readonly known: KnownPeers;
+  readonly owner: { readonly nodeId: bigint; readonly clusterId: bigint };
+  /** The writes in the store. */
+  readonly lineage: Lineage;
+}
+
+export interface ForeignWalFacts extends Mismatch {
+  readonly kind: "wal-foreign";
+  readonly cause: Error;
+  readonly walWrites: Lineage | undefined;
+  readonly peerUrls: readonly string[];
+  readonly wallMs: number;
+  readonly reports: readonly PeerReport[];
+}
+
+/**
+ * A host that ran once without one of its two volumes has the files of two of its members. It
+ * rejoins if its leader is known to have the writes of both.
+ */
+export function planRejoin(facts: ForeignWalFacts): RejoinPlan | undefined {
+  const { known, owner, lineage, walWrites, peerUrls, wallMs, reports } = facts;
+  const leader = reports.find((one) => one.isLeader && one.clusterId === known.clusterId);
+  const row = leader && rowAt(leader, peerUrls);
+  if (leader === undefined || row === undefined || owner.clusterId !== known.clusterId)
+    return undefined;
+  const isOfPeer = leader.members.some(
+    (other) => other !== row && (other.id === owner.nodeId || other.id === known.id),
+  );
+  const theirs = progressOf(leader).lineage;
+  const permit = permitToGiveUp(lineage, theirs, "refuse");
+  if (isOfPeer || permitToGiveUp(walWrites, theirs, "refuse")?.losesWrites !== false)
+    return undefined;
+  const note = rejoinNote(joinAs(leader, row), asideLabel(wallMs, "added-again"));
+  return permit && { note, permit };
+}
