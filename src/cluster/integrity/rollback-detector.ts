@@ -129,6 +129,11 @@ function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
 
+/** A leader counts these toward a quorum. A voter's read request is one of them. */
+function isAcknowledgement({ type, readTerm }: Message): boolean {
+  return type === APP_RESP || type === HEARTBEAT_RESP || readTerm !== undefined;
+}
+
 export class RollbackDetector {
   readonly watermarks: Watermarks;
   readonly #options: RollbackDetectorOptions;
@@ -177,7 +182,7 @@ export class RollbackDetector {
   }
 
   /**
-   * Time since the last append, append response or heartbeat response from `id`, none of which a
+   * Time since the last append or acknowledgement from `id`, neither of which a
    * quarantined member sends. Infinite if there has been none.
    */
   silentMs(id: bigint): number {
@@ -319,7 +324,7 @@ export class RollbackDetector {
     const { type } = message;
     if (this.#isQuarantined && type !== HELLO_RESP) return false;
     if (type === APP) message.note = this.#bootEpochNote;
-    else if (type === APP_RESP || type === HEARTBEAT_RESP) message.note = this.#ackNoteNow();
+    else if (isAcknowledgement(message)) message.note = this.#ackNoteNow();
     else if (WITH_WATERMARKS.has(type)) message.note = this.#fullNote(message);
     return true;
   }

@@ -504,6 +504,7 @@ export class Raft {
         if (this.#options.disableProposalForwarding === true) return "proposalDropped";
         return this.#forward(message);
       case MessageType.READ_INDEX:
+        return this.#forwardRead(message);
       case MessageType.TRANSFER_LEADER:
         return this.#forward(message);
       case MessageType.APP:
@@ -884,13 +885,25 @@ export class Raft {
   #startRead(message: Message): StepResult {
     // A removed leader keeps leading briefly, so check that the single voter is this node.
     const isAlone = this.tracker.isSingleton && this.tracker.isVoter(this.id);
-    if (this.#isLeaseBased || isAlone) {
+    if (this.#isLeaseBased || isAlone || this.isConfirmedBy(message)) {
       this.#answerRead(message, this.log.committed);
       return "ok";
     }
     if (!this.#readOnly.add(this.log.committed, message)) return "proposalDropped";
     this.#broadcastHeartbeat(this.#readOnly.heartbeatContext(), true);
     return "ok";
+  }
+
+  /**
+   * Whether a follower's read request itself shows that this member still leads. It proves what a
+   * heartbeat response would: after the read began, its sender had voted in no later term. If the
+   * two are a quorum, no later term had a leader then.
+   */
+  isConfirmedBy({ from, readTerm }: Message): boolean {
+    const { tracker } = this;
+    if (readTerm !== this.term) return false;
+    if (this.#pendingConfIndex > this.log.applied || isJoint(tracker.config)) return false;
+    return tracker.quorumSize === 2 && tracker.isVoter(from) && tracker.isVoter(this.id);
   }
 
   #releaseEarlyReads(): void {
@@ -935,6 +948,12 @@ export class Raft {
     if (forwarded.from === NONE) forwarded.from = this.id;
     this.#send(forwarded);
     return "ok";
+  }
+
+  /** A member vouches only for its own term, so a relayed request carries none. */
+  #forwardRead(message: Message): StepResult {
+    const confirms = message.from === this.id && this.tracker.isVoter(this.id);
+    return this.#forward({ ...message, readTerm: confirms ? this.term : undefined });
   }
 
   #fromLeader(message: Message): StepResult {

@@ -361,6 +361,8 @@ export interface Message {
   history: string | undefined;
   /** The sender, which leads in `term`, understands BOUND_PROP. */
   takesBound: true | undefined;
+  /** In a voter's MsgReadIndex: the term that the voter had after its read began. */
+  readTerm: number | undefined;
 }
 
 /** mvccpb.Event; `kv` of a DELETE holds only key and modRevision. */

@@ -259,6 +259,8 @@ const DISCONNECTED_TAG = (2006 << 3) | 2;
 const HISTORY_TAG = (2010 << 3) | 2;
 /** Field 2011 of raftpb.Message, a bool that etcd and Holdfast up to 0.6 skip. */
 const TAKES_BOUND_TAG = 2011 << 3;
+/** Field 2012 of raftpb.Message, a varint that etcd and Holdfast up to 0.6 skip. */
+const READ_TERM_TAG = 2012 << 3;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -281,6 +283,7 @@ export function emptyRaftMessage(): Message {
     incarnation: undefined,
     history: undefined,
     takesBound: undefined,
+    readTerm: undefined,
   };
 }
 
@@ -335,6 +338,10 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   if (message.takesBound !== undefined) {
     writer.uint(TAKES_BOUND_TAG);
     writer.bool(true);
+  }
+  if (message.readTerm !== undefined) {
+    writer.uint(READ_TERM_TAG);
+    writer.uint(message.readTerm);
   }
   if (message.disconnected !== undefined) {
     writer.uint(DISCONNECTED_TAG);
@@ -415,6 +422,9 @@ function readAddedField(reader: ByteReader, tag: number, message: Message): void
       return;
     case INCARNATION_TAG:
       message.incarnation = reader.utf8();
+      return;
+    case READ_TERM_TAG:
+      message.readTerm = reader.uint();
       return;
     case HISTORY_TAG:
       message.history = reader.utf8();

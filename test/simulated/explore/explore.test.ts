@@ -12,6 +12,13 @@ const DEPTHS: Readonly<Record<string, readonly [number, number]>> = {
   joint: [9, 13],
   writes: [9, 13],
   mixed: [6, 8],
+  reads: [10, 1_000],
+  "reads-repeated": [7, 11],
+  "reads-crashes": [12, 1_000],
+  "reads-changes": [8, 13],
+  "reads-five": [1_000, 1_000],
+  "reads-removed-leader": [1_000, 1_000],
+  "reads-removed-reader": [1_000, 1_000],
 };
 
 for (const { name, options } of SCOPES) {
@@ -19,10 +26,13 @@ for (const { name, options } of SCOPES) {
   const depthMax = IS_LONG ? long : slice;
   test(`explore ${name}: all states up to depth ${depthMax} → Raft's safety properties hold in each`, (t) => {
     const limits = { depthMax, statesMax: 5_000_000, secondsMax: IS_LONG ? 600 : 60 };
-    const { states, depth, isComplete, breach } = explore({ ...options, ...limits });
+    const { states, depth, isComplete, breach, answeredReads } = explore({ ...options, ...limits });
     t.diagnostic(`${states} states${isComplete ? ", all there are" : ` up to depth ${depth}`}`);
     assert.equal(breach, undefined);
     assert.ok(isComplete || depth === depthMax, `only depth ${depth} in time`);
-    assert.ok(states > 1_000);
+    // A partition leaves few states, and no quorum that could confirm a read.
+    const isPartitioned = options.partition !== undefined;
+    assert.ok(states > (isPartitioned ? 100 : 1_000));
+    assert.equal(answeredReads > 0, options.readsMax > 0 && !isPartitioned);
   });
 }

@@ -1,20 +1,21 @@
 /**
- * A breadth-first search of every state that three Raft nodes can reach in a bounded number of
+ * A breadth-first search of every state that a few Raft nodes can reach in a bounded number of
  * steps, with any message order, loss, duplication and crashes. Each state is visited once and
- * checked against Raft's safety properties (thesis, figure 3.2).
+ * checked against Raft's safety properties (thesis, figure 3.2). A read must get an index that
+ * covers everything that any member had committed when the read began.
  *
  * A message in flight may be delivered at any later time, or never. Messages that can no longer
  * have an effect, because the receiver's term or role has moved on, are dropped.
  */
-import { type Message, MessageType } from "#wire";
+import { type ConfChangeV2, type Message, MessageType } from "#wire";
 import {
+  type AnsweredRead,
   type Input,
   LocalNode,
   type LocalOptions,
   type LocalState,
   textOf,
   type View,
-  VOTERS,
 } from "./local-node.ts";
 
 export interface ExploreOptions extends LocalOptions {
@@ -29,6 +30,16 @@ export interface ExploreOptions extends LocalOptions {
   /** How many messages may be delivered twice. */
   readonly duplicatesMax: number;
   readonly beatsMax: number;
+  readonly readsMax: number;
+  /** Configuration changes that leaders may propose, in this order. */
+  readonly changes: readonly ConfChangeV2[];
+  /** Inputs to member 1 before the search begins. After each, all messages are delivered. */
+  readonly prelude: readonly Input[];
+  /** The members that campaign, and those that read. By default all do. */
+  readonly candidates?: readonly bigint[];
+  readonly readers?: readonly bigint[];
+  /** After the prelude, these members exchange messages only with each other. */
+  readonly partition?: readonly bigint[];
 }
 
 export interface Exploration {
@@ -40,6 +51,8 @@ export interface Exploration {
   /** There are no more states at all within the bounds. */
   readonly isComplete: boolean;
   readonly localStates: number;
+  /** The number of transitions in which a read got its index. */
+  readonly answeredReads: number;
   readonly breach: { readonly text: string; readonly path: readonly string[] } | undefined;
 }
 
@@ -52,6 +65,8 @@ interface State {
   readonly leaders: readonly (number | undefined)[];
   /** The longest log prefix that any member has considered committed. */
   readonly committed: readonly string[];
+  /** For each read so far, the length of `committed` when it began. */
+  readonly reads: readonly number[];
   readonly parent: State | undefined;
   readonly action: string;
 }
@@ -61,6 +76,7 @@ interface Budget {
   readonly crashes: number;
   readonly duplicates: number;
   readonly beats: number;
+  readonly changes: number;
 }
 
 export function explore(options: ExploreOptions): Exploration {
@@ -76,17 +92,19 @@ class Explorer {
   readonly #matched = new Map<string, string | undefined>();
   #next: State[] = [];
   #steps = 0;
+  #answeredReads = 0;
+  #partition: readonly bigint[] = [];
   #breach: Exploration["breach"];
 
   constructor(options: ExploreOptions) {
     this.#options = options;
-    this.#nodes = VOTERS.map((id) => new LocalNode(id, options));
+    this.#nodes = [...options.voters, ...options.learners].map((id) => new LocalNode(id, options));
   }
 
   run(): Exploration {
     const { depthMax, statesMax, secondsMax } = this.#options;
     const endMs = performance.now() + secondsMax * 1_000;
-    let frontier = [this.#first()];
+    let frontier = [this.#afterPrelude(this.#first())];
     let depth = 0;
     let isComplete = false;
     while (depth < depthMax && this.#breach === undefined) {
@@ -113,6 +131,7 @@ class Explorer {
       depth,
       isComplete,
       localStates,
+      answeredReads: this.#answeredReads,
       breach: this.#breach,
     };
   }
@@ -127,13 +146,38 @@ class Explorer {
         crashes: crashesMax,
         duplicates: duplicatesMax,
         beats: beatsMax,
+        changes: this.#options.changes.length,
       },
       leaders: [],
       committed: [],
+      reads: [],
       parent: undefined,
       action: "start",
     };
     this.#seen.add(keyOf(state));
+    return state;
+  }
+
+  #afterPrelude(first: State): State {
+    let state = first;
+    const advance = (step: () => void): void => {
+      this.#next = [];
+      this.#seen.clear();
+      step();
+      state = this.#next[0] as State;
+    };
+    for (const [at, input] of this.#options.prelude.entries()) {
+      advance(() => this.#happen(state, 0, `prelude ${at}: ${input.kind}`, input));
+      while (this.#breach === undefined) {
+        const writer = state.locals.findIndex(({ view }) => view.pendingWrites > 0);
+        if (writer >= 0) advance(() => this.#happen(state, writer, "persist", { kind: "persist" }));
+        else if (state.wire.length > 0)
+          advance(() => this.#deliver(state, state.wire[0] as number));
+        else break;
+      }
+    }
+    this.#seen.clear();
+    this.#partition = this.#options.partition ?? [];
     return state;
   }
 
@@ -143,7 +187,9 @@ class Explorer {
       if (this.#breach !== undefined) return;
       // With empty disks all members are alike, so only member 0 needs to start the first election.
       const isAlike = this.#options.disks.length === 0;
-      const mayCampaign = state.parent !== undefined || at === 0 || !isAlike;
+      const mayCampaign =
+        (state.parent !== undefined || at === 0 || !isAlike) &&
+        isAmong(at, this.#options.candidates);
       if (view.role !== "leader" && view.term < this.#options.termMax && mayCampaign) {
         this.#happen(state, at, "campaign", { kind: "campaign" });
       }
@@ -155,6 +201,7 @@ class Explorer {
       if (view.role === "leader" && left.beats > 0) {
         this.#happen(state, at, "beat", { kind: "beat" }, { ...left, beats: left.beats - 1 });
       }
+      this.#readOrChange(state, at, view);
       if (view.pendingWrites > 0) this.#happen(state, at, "persist", { kind: "persist" });
       if (left.crashes > 0 && state.parent !== undefined) {
         const spent = { ...left, crashes: left.crashes - 1 };
@@ -162,6 +209,22 @@ class Explorer {
       }
     }
     for (const id of state.wire) this.#deliver(state, id);
+  }
+
+  #readOrChange(state: State, at: number, view: View): void {
+    const { readsMax, readers, changes } = this.#options;
+    const { left, reads, committed } = state;
+    if (view.hasLeader && reads.length < readsMax && isAmong(at, readers)) {
+      const id = reads.length;
+      const begun = { ...state, reads: [...reads, committed.length] };
+      this.#happen(begun, at, `read ${id}`, { kind: "read", id }, left, state);
+    }
+    const change = changes[changes.length - left.changes];
+    if (view.role === "leader" && change !== undefined) {
+      const spent = { ...left, changes: left.changes - 1 };
+      this.#happen(state, at, `change ${left.changes}`, { kind: "change", change }, spent);
+    }
+    if (view.pendingApplies > 0) this.#happen(state, at, "apply", { kind: "apply" });
   }
 
   #deliver(state: State, id: number): void {
@@ -187,7 +250,7 @@ class Explorer {
   ): void {
     if (this.#breach !== undefined) return;
     this.#steps += 1;
-    const { next, sent, breach } = (this.#nodes[at] as LocalNode).step(
+    const { next, sent, answered, breach } = (this.#nodes[at] as LocalNode).step(
       state.locals[at] as LocalState,
       name,
       input,
@@ -195,13 +258,22 @@ class Explorer {
     const locals = state.locals.with(at, next);
     const action = `member ${at + 1}: ${input.kind === "deliver" ? textOf(input.message) : name}`;
     const wire = this.#wire(state.wire, sent, locals);
-    const made = { ...this.#checked(state, locals, at), locals, wire, left, parent, action };
+    const { reads } = state;
+    const made = { ...this.#checked(state, locals, at), locals, wire, left, reads, parent, action };
     if (breach !== undefined) this.#broken(breach, made);
+    for (const read of answered) this.#checkRead(read, made);
     const key = keyOf(made);
     if (this.#seen.has(key)) return;
     this.#seen.add(key);
     this.#next.push(made);
     if (this.#pendingBreach !== undefined) this.#broken(this.#pendingBreach, made);
+  }
+
+  #checkRead({ id, entries }: AnsweredRead, state: State): void {
+    this.#answeredReads += 1;
+    const needed = state.reads[id] as number;
+    if (entries >= needed) return;
+    this.#broken(`stale read: it sees ${entries} of ${needed} committed entries`, state);
   }
 
   #pendingBreach: string | undefined;
@@ -219,6 +291,7 @@ class Explorer {
   ): number[] {
     const ids = new Set(wire);
     for (const message of sent) {
+      if (this.#partition.includes(message.from) !== this.#partition.includes(message.to)) continue;
       const text = textOf(message);
       let id = this.#messageIds.get(text);
       if (id === undefined) {
@@ -285,8 +358,14 @@ class Explorer {
   }
 }
 
+function isAmong(at: number, ids: readonly bigint[] | undefined): boolean {
+  return ids?.includes(BigInt(at + 1)) ?? true;
+}
+
 /** Whether the message can never again have an effect on its receiver. */
 function isDead({ type, term }: Message, { role, term: own }: View): boolean {
+  // A read request carries no term, and is relayed by a member that no longer leads.
+  if (type === MessageType.READ_INDEX) return false;
   if (term !== own) return term < own;
   // Within one term, a non-candidate never becomes a candidate, and a follower never leads.
   if (type === MessageType.VOTE_RESP) return role !== "candidate";
@@ -306,8 +385,8 @@ function logMatching(a: readonly string[], b: readonly string[]): string | undef
   return undefined;
 }
 
-function keyOf({ locals, wire, left, leaders, committed }: State): string {
-  const [a, b, c] = locals as [LocalState, LocalState, LocalState];
-  const budget = `${left.proposals}.${left.crashes}.${left.duplicates}.${left.beats}`;
-  return `${a.id} ${b.id} ${c.id}|${wire.join(" ")}|${budget}|${leaders.join(" ")}|${committed.join(" ")}`;
+function keyOf({ locals, wire, left, leaders, committed, reads }: State): string {
+  return [locals.map(({ id }) => id), wire, Object.values(left), leaders, committed, reads].join(
+    "|",
+  );
 }

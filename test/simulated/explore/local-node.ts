@@ -18,11 +18,11 @@ import {
   MessageType,
 } from "#wire";
 
-export const VOTERS = [1n, 2n, 3n];
-
 /** An input to one member: one step of the exploration. */
 export type Input =
-  | { readonly kind: "campaign" | "beat" | "persist" | "crash" }
+  | { readonly kind: "campaign" | "beat" | "persist" | "apply" | "crash" }
+  | { readonly kind: "read"; readonly id: number }
+  | { readonly kind: "change"; readonly change: ConfChangeV2 }
   | { readonly kind: "propose"; readonly data: string }
   | { readonly kind: "deliver"; readonly message: Message };
 
@@ -36,6 +36,15 @@ export interface View {
   readonly committed: number;
   /** Writes that have not reached the disk. */
   readonly pendingWrites: number;
+  /** Batches of committed entries that are not applied yet. */
+  readonly pendingApplies: number;
+  readonly hasLeader: boolean;
+}
+
+/** A read that may be served once `entries` entries of the log are applied. */
+export interface AnsweredRead {
+  readonly id: number;
+  readonly entries: number;
 }
 
 export interface LocalState {
@@ -48,11 +57,17 @@ export interface LocalState {
 export interface LocalStep {
   readonly next: LocalState;
   readonly sent: readonly Message[];
+  readonly answered: readonly AnsweredRead[];
   /** A failed assertion or other violation; undefined for a correct member. */
   readonly breach: string | undefined;
 }
 
 export interface LocalOptions {
+  /** The first configuration. Member IDs count up from 1. */
+  readonly voters: readonly bigint[];
+  readonly learners: readonly bigint[];
+  /** Configuration changes are applied in steps of their own, some time after their commit. */
+  readonly separateApplies: boolean;
   /** Writes reach the disk in steps of their own, so that a crash may lose them. */
   readonly separateWrites: boolean;
   readonly preVote: boolean;
@@ -68,7 +83,7 @@ export interface StartDisk {
   readonly log: readonly (number | { readonly term: number; readonly change: ConfChangeV2 })[];
   /** How many entries of `log` are committed and applied. */
   readonly applied?: number;
-  /** The configuration after those entries. By default all three are voters. */
+  /** The configuration after those entries. By default it is the first one. */
   readonly config?: {
     readonly voters: readonly bigint[];
     readonly votersOutgoing: readonly bigint[];
@@ -101,9 +116,10 @@ export class LocalNode {
     const run = new Run(this.id, this.#options);
     for (const earlier of state.history) run.take(earlier);
     run.sent = [];
+    run.answered = [];
     const breach = breachOf(() => run.take(input)) ?? run.evidence[0];
     const next = this.#intern(run, [...state.history, input]);
-    const step = { next, sent: run.sent, breach };
+    const step = { next, sent: run.sent, answered: run.answered, breach };
     state.steps.set(name, step);
     return step;
   }
@@ -130,6 +146,7 @@ function breachOf(run: () => void): string | undefined {
 /** Replays a sequence of inputs on a fresh RawNode. */
 class Run {
   sent: Message[] = [];
+  answered: AnsweredRead[] = [];
   evidence: string[] = [];
   readonly #id: bigint;
   readonly #options: LocalOptions;
@@ -138,11 +155,14 @@ class Run {
   #writes: StorageMessage[] = [];
   /** Vote responses of the current campaign, which the node does not expose. */
   #votes = new Set<string>();
+  #applies: StorageMessage[] = [];
+  /** What has happened to a leader's pending reads, which the node does not expose either. */
+  #readEvents: string[] = [];
 
   constructor(id: bigint, options: LocalOptions) {
     this.#id = id;
     this.#options = options;
-    this.#storage = new Log(options.disks[Number(id) - 1]);
+    this.#storage = new Log(options, options.disks[Number(id) - 1]);
     this.#node = this.#start();
   }
 
@@ -164,7 +184,7 @@ class Run {
   }
 
   take(input: Input): void {
-    const before = this.#node.raft.term;
+    const { term: before, pendingReadCount, hardState } = this.#node.raft;
     switch (input.kind) {
       case "campaign":
         this.#node.campaign();
@@ -175,6 +195,15 @@ class Run {
       case "propose":
         this.#node.propose(Buffer.from(input.data));
         break;
+      case "read":
+        this.#node.readIndex(Buffer.from(String(input.id)));
+        break;
+      case "change":
+        this.#node.proposeConfChangeV2(input.change);
+        break;
+      case "apply":
+        for (const work of this.#applies.splice(0)) this.#apply(work);
+        break;
       case "deliver":
         this.#noteVote(input.message);
         this.#node.step({ ...input.message });
@@ -184,11 +213,25 @@ class Run {
         break;
       default:
         this.#writes = [];
+        this.#applies = [];
+        this.#readEvents = [];
         this.#node = this.#start();
     }
     if (this.#node.raft.term !== before) this.#votes.clear();
     this.#work();
     if (!this.#node.raft.role.includes("andidate")) this.#votes.clear();
+    this.#noteReads(input, pendingReadCount, hardState.commit);
+  }
+
+  #noteReads(input: Input, pendingBefore: number, committedBefore: number): void {
+    const { pendingReadCount, log } = this.#node.raft;
+    const isAnswer = input.kind === "deliver" && input.message.type === MessageType.HEARTBEAT_RESP;
+    if (pendingReadCount > pendingBefore || (pendingReadCount > 0 && isAnswer)) {
+      const text = input.kind === "deliver" ? textOf(input.message) : (input as { id: number }).id;
+      this.#readEvents.push(`${text} at ${log.committed}`);
+    } else if (pendingBefore > 0 && log.committed > committedBefore) {
+      this.#readEvents.push(`commit ${log.committed}`);
+    }
   }
 
   #noteVote({ type, from, reject }: Message): void {
@@ -204,12 +247,21 @@ class Run {
       if (!this.#node.hasReady()) return;
       const ready = this.#node.ready();
       this.evidence.push(...ready.evidence.map(({ kind }) => `evidence: ${kind}`));
+      for (const { context, index } of ready.readStates) {
+        this.answered.push({ id: Number(String(context)), entries: index - FIRST_INDEX });
+      }
       for (const message of ready.messages) {
         if (!isStorageMessage(message)) this.sent.push(message);
         else if (message.type === MessageType.STORAGE_APPEND) this.#writes.push(message);
+        else if (this.#isAppliedLater(message)) this.#applies.push(message);
         else this.#apply(message);
       }
     }
+  }
+
+  #isAppliedLater({ entries }: StorageMessage): boolean {
+    const hasChange = entries.some(({ type }) => type !== EntryType.NORMAL);
+    return this.#options.separateApplies && (hasChange || this.#applies.length > 0);
   }
 
   /** Applies configuration changes. They are durable at once, together with the applied index. */
@@ -257,6 +309,8 @@ class Run {
       log: this.#entries(),
       committed: log.committed - FIRST_INDEX,
       pendingWrites: this.#writes.length,
+      pendingApplies: this.#applies.length,
+      hasLeader: this.#node.raft.lead !== 0n,
     };
   }
 
@@ -276,6 +330,7 @@ class Run {
       this.#entries(),
       raft.role === "leader" ? progress : [...this.#votes].sort(),
       this.#storage.text,
+      [raft.pendingReadCount, this.#readEvents, raft.pendingConfIndex > log.applied],
       [...tracker.config.incoming, "/", ...tracker.config.outgoing].join(" "),
       this.#writes.map((work) => [textOf(work), work.responses.map(textOf)]),
     ]);
@@ -289,10 +344,10 @@ class Log extends MemoryStorage {
   applied: number;
   #saved = "";
 
-  constructor(disk: StartDisk = { term: 1, log: [] }) {
+  constructor(options: LocalOptions, disk: StartDisk = { term: 1, log: [] }) {
     super();
-    const none = { learners: [], learnersNext: [], autoLeave: false };
-    const first = { ...none, voters: [...VOTERS], votersOutgoing: [] };
+    const none = { learners: [...options.learners], learnersNext: [], autoLeave: false };
+    const first = { ...none, voters: [...options.voters], votersOutgoing: [] };
     const { voters, votersOutgoing } = disk.config ?? first;
     this.confState = { ...none, voters: [...voters], votersOutgoing: [...votersOutgoing] };
     this.applied = FIRST_INDEX + (disk.applied ?? 0);
@@ -331,7 +386,9 @@ export function textOf(message: Message): string {
   const { type, from, to, term, logTerm, index, commit, reject, rejectHint, entries, vote } =
     message;
   const content = entries.map((entry) => `${entry.index}.${entry.term}${entry.data.toString()}`);
-  return `${type} ${from}>${to} ${term} ${logTerm}/${index} ${commit} ${vote} ${reject} ${rejectHint} ${content.join(",")}`;
+  const position = `${term} ${logTerm}/${index} ${commit}`;
+  const read = `${message.readTerm ?? ""} ${message.context.toString("hex")}`;
+  return `${type} ${from}>${to} ${position} ${vote} ${reject} ${rejectHint} ${content} ${read}`;
 }
 
 function local(type: number, from: bigint): Message {

@@ -1,5 +1,5 @@
 /**
- * `npm run explore`: explores every state of three members up to a depth, and prints the number of
+ * `npm run explore`: explores every state of a few members up to a depth, and prints the number of
  * states. Exits with 1 if a state violates one of Raft's safety properties.
  */
 import { flagsOf, misused } from "../../support/harness/arguments.ts";

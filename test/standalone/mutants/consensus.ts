@@ -89,7 +89,7 @@ export const CONSENSUS: readonly Mutant[] = [
     patches: [
       {
         file: RAFT,
-        search: "if (this.#isLeaseBased || isAlone) {",
+        search: "if (this.#isLeaseBased || isAlone || this.isConfirmedBy(message)) {",
         replace: "if (this.id !== 0n) {",
       },
     ],

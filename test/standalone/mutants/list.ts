@@ -8,12 +8,14 @@ import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
 import { PROPOSALS } from "./proposals.ts";
+import { READS } from "./reads.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
 export const MUTANTS: readonly Mutant[] = [
   ...AUTH,
   ...CONSENSUS,
+  ...READS,
   ...MEMBER,
   ...PROPOSALS,
   ...HISTORIES,

@@ -25,7 +25,7 @@ export type Trial =
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;
       readonly profile?: Partial<Profile>;
     }
-  /** Exhaustive exploration of the states of three Raft nodes. */
+  /** Exhaustive exploration of the states of a few Raft nodes. */
   | { readonly kind: "explore"; readonly scope: string }
   /** Exhaustive exploration of forks and recoveries, within the bounds of CI. */
   | { readonly kind: "histories"; readonly scope: string }

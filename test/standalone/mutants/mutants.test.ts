@@ -10,6 +10,7 @@ import { hunt } from "./runner.ts";
 
 const HUNTED = [
   "commit-old-term-by-counting",
+  "follower-read-among-five",
   "14370-one-member-ack-before-fsync",
   "18667-compacted-read-in-transaction",
   "lock-waiter-deletes-adopted-key",

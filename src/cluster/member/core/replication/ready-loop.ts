@@ -158,7 +158,7 @@ export class ReadyLoop {
       return "taken";
     }
     const isRead = message.type === MessageType.READ_INDEX && message.entries.length === 1;
-    if (isRead && status.isLeader) {
+    if (isRead && status.isLeader && !this.#driver.node.raft.isConfirmedBy(message)) {
       this.#driver.reads.addForwarded(message);
     } else {
       this.#driver.node.step(message);
