@@ -75,6 +75,8 @@ export interface RollbackDetectorOptions {
   readonly save: () => Promise<boolean>;
   /** `id` has a new boot epoch: what it acknowledged in earlier epochs must no longer count. */
   readonly onNewBootEpoch: (id: bigint) => void;
+  /** This member has responded to a peer's handshake, so the peer will accept its heartbeats. */
+  readonly onAnswered?: () => void;
   /** This member has lost Raft state. Called at most once. */
   readonly proven: (loss: Loss) => void;
 }
@@ -465,6 +467,13 @@ export class RollbackDetector {
 
   /* Handshakes */
 
+  /** Sends the first handshakes. After a crash, the store may not list the members yet. */
+  start(): void {
+    const { others, listedVoters = [] } = this.#options;
+    const ids = new Set([...others().map(({ id }) => id), ...listedVoters]);
+    for (const id of ids) this.#sendHandshake(HELLO, id);
+  }
+
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#ticks += 1;
@@ -480,6 +489,7 @@ export class RollbackDetector {
   async #answer(to: bigint): Promise<void> {
     if (!(await this.#options.save())) return;
     this.#sendHandshake(HELLO_RESP, to);
+    this.#options.onAnswered?.();
   }
 
   #sendHandshake(type: number, to: bigint): void {

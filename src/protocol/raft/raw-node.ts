@@ -97,6 +97,11 @@ export class RawNode {
     this.raft.tick(mayCampaign);
   }
 
+  /** Sends heartbeats now, if this node leads. */
+  sendHeartbeats(): void {
+    this.#local(MessageType.BEAT);
+  }
+
   /** Starts an election now. */
   campaign(): void {
     this.#local(MessageType.HUP);

@@ -7,8 +7,8 @@ import type { ClusterNode } from "./node.ts";
 
 const { HEARTBEAT, READ_INDEX, READ_INDEX_RESP } = MessageType;
 
-async function setUp(t: TestContext) {
-  const cluster = new SimulatedCluster({ seed: 1, size: 3 });
+async function setUp(t: TestContext, settings = {}) {
+  const cluster = new SimulatedCluster({ seed: 1, size: 3, settings });
   t.after(() => cluster.abandon());
   const send = cluster.network.send.bind(cluster.network);
   const sent: { message: Message; repeat: () => void }[] = [];
@@ -46,4 +46,14 @@ test("read request from an earlier boot epoch, as of a rolled-back disk → no r
   await cluster.settled(follower.start());
   await cluster.run(1_000);
   assert.equal(await responsesToRepeat(), 0);
+});
+
+test("restarted follower → knows its leader before its first tick, whenever it starts", async (t) => {
+  const { cluster, follower } = await setUp(t, { heartbeatMs: 1_000, electionTimeoutMs: 5_000 });
+  for (const downMs of [100, 300, 500, 700]) {
+    follower.kill();
+    await cluster.run(downMs);
+    await cluster.settled(follower.start());
+    await cluster.until(() => follower.running.leader !== 0n, "a leader", 200);
+  }
 });

@@ -52,7 +52,7 @@ async function setUp({
     clock,
     logger: fakeLogger(),
     eventLog: { note: nothing },
-    driver: { forgetPromises: nothing },
+    driver: { forgetPromises: nothing, sendHeartbeats: nothing },
     raft: { ...raft, isLeader: false, isLeaderOnDisk: false },
     filter: { sends: nothing },
     confStates: new ConfStates({ ...emptyConfState(), voters }),

@@ -72,7 +72,7 @@ export interface RollbackRecoveryOptions
   readonly settings: MemberSettings;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Pick<Driver, "forgetPromises">;
+  readonly driver: Pick<Driver, "forgetPromises" | "sendHeartbeats">;
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
   readonly filter: Pick<IncarnationFilter, "sends">;
   readonly state: CurrentState<"alarmSet" | "machine">;
@@ -127,6 +127,7 @@ export class RollbackRecovery {
       send: (message) => this.#send(message),
       save: () => this.#watermarks.save(),
       onNewBootEpoch: (other) => driver.forgetPromises(other),
+      onAnswered: () => driver.sendHeartbeats(),
       proven: (loss) => this.#lossFound(loss),
     });
     this.detector = detector;
@@ -146,6 +147,7 @@ export class RollbackRecovery {
     if (loss !== undefined) return this.detector.prove(loss);
     this.#bootRecorded = this.#recordBoot();
     for (const watermark of witness?.watermarks ?? []) this.detector.witnessed(watermark);
+    this.detector.start();
   }
 
   /* Status */

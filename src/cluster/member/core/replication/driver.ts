@@ -130,6 +130,11 @@ export class Driver {
     this.node.forgetPromises(id);
   }
 
+  /** Lets a peer that has just started find its leader before the next tick. */
+  sendHeartbeats(): void {
+    this.#unlessStopped(() => this.node.sendHeartbeats());
+  }
+
   campaign(mayCampaign: boolean): void {
     if (mayCampaign) this.#unlessStopped(() => this.node.campaign());
   }
