@@ -52,8 +52,6 @@ test("loader: compiled code → is used with the launcher's flags, and only its 
   const launcher = readFileSync(join(import.meta.dirname, "../../../bin/holdfast"), "utf8");
   const [, tuning = ""] = /^tuning="(.*)"$/m.exec(launcher) ?? [];
   assert.equal(run([...tuning.split(" "), "main.js"]), "older true");
-  const [, latency = ""] = /^latency="(.*)"$/m.exec(launcher) ?? [];
-  assert.equal(run([...latency.split(" "), "--v8-pool-size=0", "main.js"]), "older true");
   assert.equal(statSync(code).mode & 0o777, 0o644);
   assert.equal(statSync(join(code, "..")).mode & 0o777, 0o755);
 });

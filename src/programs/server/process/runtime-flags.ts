@@ -12,12 +12,6 @@ const COMPILE_LESS = [
   "--concurrent-turbofan-max-threads=1",
 ];
 
-/** With V8's 400 and 500 calls, Maglev would compete with ordinary requests for a minute. */
-const WARM_UP_SOONER = [
-  "--invocation-count-for-maglev=100",
-  "--minimum-invocations-after-ic-update=100",
-];
-
 const EXTERNAL_IN_LIMIT = "external-memory-accounted-in-global-limit";
 /** Above this fraction of V8's heap limit, external memory stops counting toward that limit. */
 const EXTERNAL_SHARE_MAX = 0.75;
@@ -31,8 +25,6 @@ const COLLECT_LESS = [
   `--${EXTERNAL_IN_LIMIT}`,
   // V8's default factor of up to four would let garbage exceed a member's memory budget.
   "--heap-growing-percent=25",
-  // V8 takes ordinary load for idleness, and then compacts a grown heap twice in a row.
-  "--memory-reducer-gc-count=1",
 ];
 
 /**
@@ -44,12 +36,7 @@ const FREE_BUFFERS_EARLY = process.versions.node.startsWith("24.")
   ? ["--scavenger-max-new-space-capacity-mb=2"]
   : [];
 
-export const RUNTIME_FLAGS = [
-  ...COMPILE_LESS,
-  ...WARM_UP_SOONER,
-  ...COLLECT_LESS,
-  ...FREE_BUFFERS_EARLY,
-];
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, ...FREE_BUFFERS_EARLY];
 
 /** Called when the member serves. The flags hold for the whole process, its threads included. */
 export function tuneRuntime(): void {
@@ -79,5 +66,4 @@ function watchExternalMemory(): void {
  */
 export function enableWorkerHeapLimits(): void {
   setFlagsFromString("--max-semi-space-size=0");
-  setFlagsFromString("--min-semi-space-size=0");
 }
