@@ -21,18 +21,32 @@ export function isBootstrapped(dataDirectory: string): boolean {
 }
 
 /**
- * Ignoring a discovery service at the first start would make every member a cluster of its own.
- * Later starts ignore it, as etcd's do. Throws ConfigError.
+ * Refuses discovery flags that a first start cannot use: each member would form its own cluster.
+ * Later starts ignore them, as etcd's do. Throws ConfigError.
  */
-export function refuseDiscoveryService(config: ServerConfig): void {
-  const { flags } = config;
-  const name = (["discovery", "discovery-endpoints", "discovery-token"] as const).find(
-    (candidate) => flags[candidate].length > 0,
-  );
-  if (name === undefined || isBootstrapped(config.dataDirectory)) return;
-  throw new ConfigError(
-    `cannot bootstrap with --${name}: discovery services are not supported; use ` +
-      "--initial-cluster or --discovery-srv",
+export function refuseDiscoveryService(config: ServerConfig, isAgent = false): void {
+  const problem = discoveryProblemOf(config, isAgent);
+  if (problem !== undefined && !isBootstrapped(config.dataDirectory))
+    throw new ConfigError(problem);
+}
+
+function discoveryProblemOf(config: ServerConfig, isAgent: boolean): string | undefined {
+  const { discovery, "discovery-endpoints": endpoints, "discovery-token": token } = config.flags;
+  if (discovery !== "") {
+    return (
+      "cannot bootstrap with --discovery: v2 discovery is not supported; use " +
+      "--discovery-endpoints, --discovery-srv or --initial-cluster"
+    );
+  }
+  if (endpoints.length === 0 && token === "") return undefined;
+  if (isAgent) return "an agent does not use --discovery-endpoints; list its peers in --join";
+  if (endpoints.length === 0 || token === "") {
+    return "both --discovery-token and --discovery-endpoints must be set";
+  }
+  if (config.initialClusterState === "new" && !config.flags.replica) return undefined;
+  return (
+    '--discovery-endpoints only forms a new cluster; to join one, run "member add" and replace ' +
+    "the --discovery-* flags with those that it prints"
   );
 }
 

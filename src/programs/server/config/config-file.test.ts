@@ -252,3 +252,10 @@ test("config file: bytes that were not UTF-8 → ignored in a comment, refused i
 test("config file: a no-break space, as pasted from a web page → the error names it", () => {
   assert.throws(() => read("name:\u00a0a\ndata-dir: d\n"), /x.yml:1:1: .*no-break space/);
 });
+
+test("readConfigFile: etcd's discovery-config → the discovery flags", () => {
+  const text = "discovery-config: {token: t, client: {endpoints: [a, b], auth: {username: u}}}";
+  const flat = "discovery-token: t\ndiscovery-endpoints: a,b\ndiscovery-user: u";
+  const read = (yaml: string) => readConfigFile("x.yml", yaml, (warning) => assert.fail(warning));
+  assert.deepEqual(read(text), read(flat));
+});

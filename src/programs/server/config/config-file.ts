@@ -25,7 +25,12 @@ const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
 /** For etcd's keys, a duration without a unit below this only causes a warning: 1 ms. */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
-const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+/** The keys of a mapping, each with its flag or its own keys. */
+interface Section {
+  readonly [key: string]: string | Section;
+}
+
+const NESTED: Readonly<Record<string, Section>> = {
   "client-transport-security": {
     "cert-file": "cert-file",
     "key-file": "key-file",
@@ -58,6 +63,23 @@ const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "reuse-address": "socket-reuse-address",
   },
   "discovery-config": {
+    token: "discovery-token",
+    client: {
+      endpoints: "discovery-endpoints",
+      "dial-timeout": "discovery-dial-timeout",
+      "request-timeout": "discovery-request-timeout",
+      "keepalive-time": "discovery-keepalive-time",
+      "keepalive-timeout": "discovery-keepalive-timeout",
+      secure: {
+        cert: "discovery-cert",
+        key: "discovery-key",
+        cacert: "discovery-cacert",
+        "insecure-transport": "discovery-insecure-transport",
+        "insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
+      },
+      auth: { username: "discovery-user", password: "discovery-password" },
+    },
+    // etcd does not read these spellings.
     "discovery-token": "discovery-token",
     "discovery-endpoints": "discovery-endpoints",
     "discovery-dial-timeout": "discovery-dial-timeout",
@@ -154,13 +176,14 @@ class Reader {
     }
   }
 
-  #inside(key: string, names: Readonly<Record<string, string>>, outer: KeyAndValue): void {
+  #inside(key: string, names: Section, outer: KeyAndValue): void {
     const value = outer.value;
     if (value === null || (isScalar(value) && value.value === null)) return;
     if (!isMap(value)) throw new ConfigError(`${this.#place(outer)}: "${key}" must be a mapping`);
     for (const [inner, pair] of this.#effective(value as Keys)) {
       const name = Object.hasOwn(names, inner) ? names[inner] : undefined;
       if (name === undefined) this.#unknown(`${key}.${inner}`, pair);
+      else if (typeof name !== "string") this.#inside(`${key}.${inner}`, name, pair);
       else this.#set(FLAG_BY_NAME.get(name) as Flag, `${key}.${inner}`, pair);
     }
   }

@@ -122,7 +122,7 @@ function bootstrapOf({
       ? [{ name: flags.name, peerUrls: flags["initial-advertise-peer-urls"] }]
       : readInitialCluster(text),
     initialClusterState: state,
-    clusterToken: flags["initial-cluster-token"],
+    clusterToken: flags["discovery-token"] || flags["initial-cluster-token"],
   };
 }
 

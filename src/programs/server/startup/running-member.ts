@@ -8,6 +8,7 @@ import { openOnRequest } from "#disaster/request";
 import { hostDisk, lockMemberDirectories } from "#host";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
+import { isBootstrapped, refuseDiscoveryService } from "../config/bootstrap-checks.ts";
 import { withDiscoveredCluster } from "../config/srv-discovery.ts";
 import { memberHost } from "../recovery/member-host.ts";
 import type { RecoveryMonitor } from "../recovery/monitor.ts";
@@ -24,9 +25,19 @@ export class MemberRemoved extends Error {
   }
 }
 
+/** Asks the discovery service or DNS for the members, if the flags of a first start say so. */
+async function withInitialCluster(config: ServerConfig, logger: Logger): Promise<ServerConfig> {
+  if (config.flags["discovery-endpoints"].length === 0 || isBootstrapped(config.dataDirectory)) {
+    return await withDiscoveredCluster(config, logger);
+  }
+  refuseDiscoveryService(config);
+  const { discoverMembers } = await import("../config/discovery-service.ts");
+  return { ...config, initialCluster: await discoverMembers(config, logger) };
+}
+
 /** Resolves once the member has started, whether or not its cluster has a quorum. */
 export async function runMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
-  const config = await withDiscoveredCluster(given, logger);
+  const config = await withInitialCluster(given, logger);
   const member = new RestartingMember(config, logger, await startMember(config, logger));
   member.serveDisaster();
   return {

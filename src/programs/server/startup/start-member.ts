@@ -270,7 +270,7 @@ async function prepareDirectories(starting: Starting, parts: Parts): Promise<voi
   const { config, isAgent } = starting;
   const isFresh = !isBootstrapped(config.dataDirectory);
   if (isFresh) {
-    refuseDiscoveryService(config);
+    refuseDiscoveryService(config, isAgent);
     await checkInitialCluster(config, systemResolve);
   }
   await makeMemberDirectories(config);

@@ -1,10 +1,9 @@
 /** Flags for bootstrapping a cluster and changing its membership. */
 import type { FlagSpecs } from "./spec.ts";
 
-const NO_DISCOVERY_SERVICE =
-  "discovery services are not supported; bootstrap with --initial-cluster or --discovery-srv";
-/** Why discovery service flags are ignored. bootstrap-checks.ts refuses them at a first start. */
-const REFUSED_AT_FIRST_START = `${NO_DISCOVERY_SERVICE}. A first start with this flag is refused`;
+const NO_V2_DISCOVERY =
+  "v2 discovery is not supported; bootstrap with --discovery-endpoints or --initial-cluster";
+const REFUSED_AT_FIRST_START = `${NO_V2_DISCOVERY}. A first start with this flag is refused`;
 
 export const CLUSTERING_FLAGS = {
   "advertise-client-urls": {
@@ -72,92 +71,79 @@ export const CLUSTERING_FLAGS = {
     kind: "string",
     agreement: "none",
     help: "Token of the cluster to bootstrap through a v3 discovery service.",
-    ignored: REFUSED_AT_FIRST_START,
   },
   "discovery-endpoints": {
     kind: "list",
     agreement: "none",
-    help: "Endpoints of the v3 discovery service.",
-    ignored: REFUSED_AT_FIRST_START,
+    help: "Endpoints of the v3 discovery service. Replaces --initial-cluster. Only used at the first start.",
   },
   "discovery-dial-timeout": {
     kind: "duration",
     agreement: "none",
     default: "2s",
     help: "Timeout for connecting to the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-request-timeout": {
     kind: "duration",
     agreement: "none",
     default: "5s",
     help: "Timeout for a request to the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-keepalive-time": {
     kind: "duration",
     agreement: "none",
     default: "2s",
     help: "Interval between keepalive pings to the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-keepalive-timeout": {
     kind: "duration",
     agreement: "none",
     default: "6s",
     help: "Timeout for a keepalive ping to the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-insecure-transport": {
     kind: "bool",
     agreement: "none",
     default: "true",
     help: "Connect to the discovery service without TLS.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-insecure-skip-tls-verify": {
     kind: "bool",
     agreement: "none",
     default: "false",
     help: "Do not verify the discovery service's certificate.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-cert": {
     kind: "string",
     agreement: "none",
     help: "Path of the client certificate for the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-key": {
     kind: "string",
     agreement: "none",
     help: "Path of the client key for the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-cacert": {
     kind: "string",
     agreement: "none",
     help: "Path of the CA bundle that verifies the discovery service's certificate.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-user": {
     kind: "string",
     agreement: "none",
     help: "User name, or user:password, for the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-password": {
     kind: "string",
     agreement: "none",
     help: "Password for the discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
   },
   "discovery-fallback": {
     kind: "string",
     agreement: "none",
     default: "exit",
     help: "What to do when v2 discovery finds the cluster full: exit or proxy.",
-    ignored: NO_DISCOVERY_SERVICE,
+    ignored: NO_V2_DISCOVERY,
   },
   discovery: {
     kind: "string",
@@ -171,6 +157,6 @@ export const CLUSTERING_FLAGS = {
     agreement: "none",
     help: "HTTP proxy for the v2 discovery service.",
     untilMinor: 6,
-    ignored: NO_DISCOVERY_SERVICE,
+    ignored: NO_V2_DISCOVERY,
   },
 } as const satisfies FlagSpecs;

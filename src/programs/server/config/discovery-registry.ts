@@ -1,0 +1,82 @@
+/** The keys of etcd's v3 discovery protocol, and the initial cluster that follows from them. */
+import { posix } from "node:path";
+import { ctlLine } from "#base";
+import { FlagError, parseInitialCluster } from "#cli";
+import type { BootstrapMember } from "#recovery";
+import { ConfigError } from "./config-error.ts";
+
+/** A member's key, and its value in the syntax of --initial-cluster. */
+export interface Registration {
+  readonly key: string;
+  readonly value: string;
+}
+
+export interface Registry {
+  readonly token: string;
+  /** The value of the size key, which an operator writes. */
+  readonly size: string | undefined;
+  /** In the order of their creation. */
+  readonly registrations: readonly Registration[];
+}
+
+export type DiscoveryStep =
+  | { readonly kind: "register" }
+  | { readonly kind: "wait"; readonly found: number; readonly size: number }
+  | { readonly kind: "bootstrap"; readonly members: BootstrapMember[] };
+
+export function registryKeys(token: string): { size: string; members: string } {
+  const prefix = posix.join("/_etcd/registry", token);
+  return { size: posix.join(prefix, "_config/size"), members: posix.join(prefix, "members") };
+}
+
+/** The first registrations form the cluster. Throws ConfigError if `own` cannot be among them. */
+export function nextDiscoveryStep(registry: Registry, own: Registration): DiscoveryStep {
+  const size = sizeOf(registry);
+  // etcd skips such values, and all members must count alike.
+  const first = registry.registrations.filter(({ value }) => value.includes("=")).slice(0, size);
+  const others = first.filter(({ key }) => key !== own.key);
+  if (others.length === size) {
+    throw new ConfigError(
+      `discovery: cluster is full: token ${registry.token} has size ${size}, and lists ` +
+        `${first.map(({ value }) => value).join(",")}; to join that cluster, run "member add" and ` +
+        "start with the flags that it prints; for a new cluster, use a new token",
+    );
+  }
+  const [name] = membersOf(own).map((member) => member.name);
+  const namesake = others.find((other) => membersOf(other).some((one) => one.name === name));
+  if (namesake !== undefined) {
+    throw new ConfigError(
+      `discovery: another member has registered as ${namesake.value}; give each member its own ` +
+        `--name, or delete ${namesake.key} from the discovery service if it is outdated`,
+    );
+  }
+  if (!first.some(({ key, value }) => key === own.key && value === own.value)) {
+    return { kind: "register" };
+  }
+  if (first.length < size) return { kind: "wait", found: first.length, size };
+  return {
+    kind: "bootstrap",
+    members: parseInitialCluster(first.map(({ value }) => value).join()),
+  };
+}
+
+function sizeOf({ token, size }: Registry): number {
+  if (size !== undefined && /^\+?\d+$/.test(size) && Number(size) > 0) return Number(size);
+  const problem = size === undefined ? "not found" : `is bad (${JSON.stringify(size)})`;
+  throw new ConfigError(
+    `discovery: size key ${problem}; check --discovery-token, or set the number of members on ` +
+      `the discovery service, as in: ${ctlLine("put", [registryKeys(token).size, "3"])}`,
+  );
+}
+
+function membersOf({ key, value }: Registration): BootstrapMember[] {
+  try {
+    return parseInitialCluster(value);
+  } catch (error) {
+    if (!(error instanceof FlagError)) throw error;
+    throw new ConfigError(
+      `discovery: invalid peer URL in ${key}: ${error.message}; delete that key from the ` +
+        "discovery service",
+    );
+  }
+}
