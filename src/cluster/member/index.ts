@@ -15,7 +15,12 @@ export {
 export { isStall } from "./core/replication/stall-checker.ts";
 export { isReady, type MemberServing, type ServingState } from "./core/replication/serving.ts";
 export type { RaftMember } from "./raft-member.ts";
-export type { AuthSettings, MemberSettings, Retention } from "./core/common/settings.ts";
+export {
+  type AuthSettings,
+  type MemberSettings,
+  type Retention,
+  requestTimeoutMsOf,
+} from "./core/common/settings.ts";
 export type * from "./core/common/types.ts";
 export type * from "./member.ts";
 export type { MemberAuth } from "./features/auth/auth-service.ts";

@@ -2,13 +2,18 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { fakeLogger } from "#fakes";
+import { Code } from "#errors";
+import { LocalCall, wholeMessages } from "#grpc";
 import { ClientLoad } from "#load";
-import { openRpc } from "#rpc";
+import { openRpc, type Rpc } from "#rpc";
 import { openV2Api } from "#v2http";
+import { emptyPutRequest, encodePutRequest, marshal } from "#wire";
 import { httpRequest } from "../../support/fakes/http-request.ts";
 import { hangDisk } from "./failover-world.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
+
+const peer = { address: "client:1", isTls: false };
 
 async function setUp(t: TestContext, peersServeV2: boolean) {
   const cluster = await SimulatedCluster.start({ seed: 1, size: 3 });
@@ -16,6 +21,7 @@ async function setUp(t: TestContext, peersServeV2: boolean) {
   const leader = await cluster.untilLeader();
   await cluster.untilApplied();
   const [follower, other] = cluster.followers();
+  const rpcs: Rpc[] = [];
   const open = ({ running: member, process }: ClusterNode) => {
     const host = {
       member,
@@ -31,9 +37,9 @@ async function setUp(t: TestContext, peersServeV2: boolean) {
     });
     const serveHttp = peersServeV2 ? v2.handle : undefined;
     const rpc = openRpc({ ...cluster.settings, ...host, serveHttp });
+    rpcs.push(rpc);
     return (method: string, keyAndQuery: string) => {
       const target = `/v2/keys${keyAndQuery}`;
-      const peer = { address: "client:1", isTls: false };
       const request = httpRequest({ method, target, path: target.split("?")[0], peer });
       return cluster.settled(v2.handle(request, rpc.forwardHttp));
     };
@@ -53,7 +59,7 @@ async function setUp(t: TestContext, peersServeV2: boolean) {
   hangDisk(follower);
   await askLeader("PUT", "/other?value=1");
   await cluster.run(1_500);
-  return { cluster, follower, ask, wait, earlyWait };
+  return { cluster, follower, ask, wait, earlyWait, rpc: rpcs[0] };
 }
 
 test("forwarding: v2 writes, reads and waits → another member serves them, and no older index follows", async (t) => {
@@ -72,4 +78,22 @@ test("forwarding: v2 writes, reads and waits → another member serves them, and
 test("forwarding: the other members run without the v2 API → this one answers from its store", async (t) => {
   const { ask } = await setUp(t, false);
   assert.equal(JSON.parse((await ask("GET", "/k")).body).node.value, "old");
+});
+
+test("forwarding: a v2 read after a forwarded v3 write, with no peer left → fails in time", async (t) => {
+  const { cluster, follower, ask, rpc } = await setUp(t, true);
+  const path = "/etcdserverpb.KV/Put";
+  const status = Promise.withResolvers<Code>();
+  const put = new LocalCall(
+    { path, method: rpc.methods.get(path) },
+    { peer, metadata: [], deadlineMs: Number.POSITIVE_INFINITY },
+    wholeMessages(() => true, status.resolve),
+  );
+  put.request(marshal(encodePutRequest, { ...emptyPutRequest(), key: "k" }));
+  assert.equal(await cluster.settled(status.promise), Code.OK);
+  for (const { host } of cluster.nodes) cluster.network.cut(follower.host, host);
+  await cluster.run(2_000);
+  const startMs = cluster.nowMs;
+  assert.equal((await ask("GET", "/k")).status, 500);
+  assert.ok(cluster.nowMs - startMs < 8_000);
 });

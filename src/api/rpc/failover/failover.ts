@@ -4,7 +4,7 @@ import { assert } from "#base";
 import { errors } from "#errors";
 import type { ClientCall, ServerCall, ServerStream } from "#grpc";
 import type { Timer } from "#io";
-import { isStall } from "#member";
+import { isStall, requestTimeoutMsOf } from "#member";
 import { hasGone, type Requester } from "#scheduler";
 import type { RpcOptions } from "../options.ts";
 import { failCall, isClusterCorrupt, WITHDRAWN } from "../status.ts";
@@ -21,8 +21,6 @@ import { type Reach, type Route, routeOf, wantsPeer } from "./route.ts";
 /** Memory of the calls that wait or are forwarded. If exceeded: calls are served as on etcd. */
 export const TAKEN_BYTES_MAX = 32 * 1024 * 1024;
 const TAKEN_CALL_BYTES = 4_096;
-/** The longest wait: by default, etcd's timeout for a request. */
-const WAIT_ELECTION_TIMEOUTS_MAX = 7;
 /** Watches and streams that change their source in one iteration of the event loop. */
 const MOVES_PER_SLICE = 500;
 
@@ -357,14 +355,13 @@ export class Failover {
   }
 
   #wait(call: ServerStream, taken: Taken): void {
-    const { clock, electionTimeoutMs } = this.#options;
     if (!this.#hasSpaceFor(call)) return failCall(call, errors.TooManyRequests);
-    if (
-      clock.monotonicMs() - taken.sinceMs >= WAIT_ELECTION_TIMEOUTS_MAX * electionTimeoutMs &&
-      taken.method.policy.duration === "short"
-    ) {
+    const { policy } = taken.method;
+    // A lock or a stream waits for as long as its client likes.
+    const hasLimit = policy.duration === "short" || !forwardsItself(policy);
+    const waitedMs = this.#options.clock.monotonicMs() - taken.sinceMs;
+    if (hasLimit && waitedMs >= requestTimeoutMsOf(this.#options))
       return failCall(call, errors.Timeout);
-    }
     this.#take(call, taken);
   }
 

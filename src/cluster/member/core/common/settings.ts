@@ -67,6 +67,8 @@ export function electionTicksOf({ electionTimeoutMs, heartbeatMs }: MemberSettin
 }
 
 /** How long a request may wait for the cluster, as in etcd (FR-08). */
-export function requestTimeoutMsOf({ electionTimeoutMs }: MemberSettings): number {
+export function requestTimeoutMsOf({
+  electionTimeoutMs,
+}: Pick<MemberSettings, "electionTimeoutMs">): number {
   return 5_000 + 2 * electionTimeoutMs;
 }
