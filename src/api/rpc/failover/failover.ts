@@ -58,6 +58,8 @@ export class Failover {
   readonly #search: PeerSearch;
   readonly #taken = new Map<ServerStream, Taken>();
   #takenBytes = 0;
+  /** A stall routes the queued calls at every heartbeat, but decodes each request only once. */
+  readonly #admitted = new WeakMap<ServerCall, Taken>();
   readonly #streams = new Map<ServerCall, MovableStream>();
   #redirects: Redirects | undefined;
   readonly #afterRecovery: (() => void)[] = [];
@@ -267,7 +269,9 @@ export class Failover {
     const method = this.methods.get(call.path);
     if (method === undefined || call.keptRequest === undefined) return "serve";
     if (call.isOver || call.hasResponded) return "serve";
-    return this.#routeOf(call, this.#takenOf(method, call.keptRequest));
+    const taken = this.#admitted.get(call) ?? this.#takenOf(method, call.keptRequest);
+    this.#admitted.set(call, taken);
+    return this.#routeOf(call, taken);
   }
 
   #routeOf(call: ServerCall, { method: { policy }, scope }: Taken): Route {
