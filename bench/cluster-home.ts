@@ -1,6 +1,7 @@
 /**
  * The members of a benchmark cluster. Each keeps its data directory and addresses across restarts.
  */
+import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -40,6 +41,8 @@ const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
 const LEADER_MS_MAX = 30_000;
 const RETRY_MS = 10;
+/** The file system discards freed blocks in the background, after its journal has committed. */
+const DISCARD_MS = 500;
 /** Both servers run with etcd's default timeouts. */
 const TIMEOUTS = ["--heartbeat-interval=100", "--election-timeout=1000"];
 
@@ -199,6 +202,7 @@ export class ClusterHome {
   ): Promise<ClusterHome> {
     const directory = await mkdtemp(join(parent ?? tmpdir(), "holdfast-bench-"));
     liveDirectories.add(directory);
+    await settleDisk(directory);
     const home = new ClusterHome(program, directory, flags);
     const places = [];
     for (let index = 0; index < count; index += 1) places.push(await home.#place());
@@ -292,6 +296,12 @@ export class ClusterHome {
     });
     liveDirectories.delete(this.#directory);
   }
+}
+
+/** A WAL sync stalls while other files are written back, or their deleted blocks are discarded. */
+export async function settleDisk(directory = tmpdir()): Promise<void> {
+  execFileSync("sync", ["--file-system", directory]);
+  await pause(DISCARD_MS);
 }
 
 export function pause(ms: number): Promise<void> {

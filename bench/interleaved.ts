@@ -11,7 +11,7 @@
  */
 import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { type Figures, LISTED_KEYS, OBJECT_BYTES, type OperationName } from "./cases.ts";
-import { ClusterHome, pause } from "./cluster-home.ts";
+import { ClusterHome, pause, settleDisk } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";
 import type { TlsFiles } from "./load/dial.ts";
 import type { Job, RequestsJob } from "./load/jobs.ts";
@@ -166,6 +166,7 @@ async function compareBuilds(
   }
   await pause(SETTLE_MS);
   for (let round = 0; round < rounds; round += 1) {
+    await settleDisk();
     for (const load of loads) {
       for (const side of round % 2 === 0 ? sides : sides.toReversed()) await side.measure(load);
     }

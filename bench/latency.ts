@@ -7,7 +7,7 @@ import { flagsOf, misused } from "../test/support/harness/arguments.ts";
 import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { goProgram } from "../test/support/harness/go-program.ts";
 import { run } from "../test/support/harness/process.ts";
-import { ClusterHome, pause } from "./cluster-home.ts";
+import { ClusterHome, pause, settleDisk } from "./cluster-home.ts";
 import { clientTlsFiles } from "./load/dial.ts";
 import { sumCpuMicros } from "./process-stats.ts";
 import { abandonAllOnSignals, etcdProgram, holdfastProgram } from "./targets.ts";
@@ -86,6 +86,7 @@ async function measure(side: Side): Promise<void> {
   );
   try {
     await home.start();
+    await settleDisk();
     if (warmup > 0) await load(home, warmup);
     const before = sumCpuMicros(home.pids);
     side.samples += await load(home, seconds);
@@ -104,7 +105,7 @@ async function measure(side: Side): Promise<void> {
 function medianAndP99({ samples }: Side, row: RegExp): string {
   const lines = samples.split("\n").filter((line) => row.test(line));
   const times = lines.map((line) => Number(line.split(" ")[2])).sort((a, b) => a - b);
-  return [0.5, 0.99].map((share) => times[Math.floor(share * times.length)]?.toFixed(1)).join(", ");
+  return [0.5, 0.99].map((share) => times[Math.floor(share * times.length)]?.toFixed(2)).join(", ");
 }
 
 abandonAllOnSignals();
