@@ -13,12 +13,13 @@ import {
 import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { type Kind, poll, ROOT } from "../test/support/harness/process.ts";
 import { DISTANT_TIMING, ThreeSites } from "../test/support/harness/sites.ts";
+import { settleDisk } from "./cluster-home.ts";
 import { LatencyHistogram } from "./histogram.ts";
 
 const USAGE = `npm run build && node bench/sites.ts [options]
   --cases a,b      put, snapshot, priority (default: all)
   --targets a,b    etcd, holdfast (default: both)
-  --puts N         puts for each layout (default 200)
+  --puts N         requests of each kind, for each layout (default 200)
   --megabytes N    keys and values in the snapshot (default 1000)
   --returns N      returns of the preferred leader (default 3)`;
 
@@ -53,43 +54,60 @@ async function withCluster<T>(
     ...options,
   });
   try {
+    await settleDisk();
     return await use(cluster);
   } finally {
     await cluster.dispose();
   }
 }
 
-/** One client at the leader's site. The nearer follower is `nearMs` away, the other 150 ms. */
-async function timePuts(kind: Kind, nearMs: number): Promise<LatencyHistogram> {
+/** Member 0 leads. Member 1 is the nearer follower. */
+const REQUESTS = [
+  { title: "put on the leader", member: 0, isPut: true },
+  { title: "get on the leader", member: 0, isPut: false },
+  { title: "put on a follower", member: 1, isPut: true },
+  { title: "get on a follower", member: 1, isPut: false },
+];
+
+/** One client at the member's own site sends requests, one at a time, for as long as `goesOn`. */
+async function timeRequests(
+  { address }: ClusterMember,
+  isPut: boolean,
+  goesOn: (count: number) => boolean,
+): Promise<LatencyHistogram> {
+  const client = connect({ endpoints: [address] });
+  const value = randomBytes(256);
+  const latencies = new LatencyHistogram();
+  await client.kv.get("key");
+  while (goesOn(latencies.count)) {
+    const startMs = performance.now();
+    await (isPut ? client.kv.put("key", value) : client.kv.get("key"));
+    latencies.record(performance.now() - startMs);
+  }
+  client.close();
+  return latencies;
+}
+
+/** The nearer follower is `nearMs` away, the other 150 ms. */
+async function timeLayout(kind: Kind, nearMs: number): Promise<void> {
   const network = new ThreeSites([nearMs, FAR_MS, FAR_MS], 0);
-  return await withCluster(kind, { members: 3, network }, async (cluster) => {
+  await withCluster(kind, { members: 3, network }, async (cluster) => {
     await cluster.moveLeader(cluster.member(0));
-    const client = connect({ endpoints: [cluster.member(0).address] });
-    const value = randomBytes(256);
-    for (const endMs = performance.now() + WARM_UP_MS; performance.now() < endMs; ) {
-      await client.kv.put("key", value);
-      await sleep(20);
+    const warmMs = performance.now() + WARM_UP_MS;
+    await timeRequests(cluster.member(0), true, () => performance.now() < warmMs);
+    for (const { title, member, isPut } of REQUESTS) {
+      const latencies = await timeRequests(cluster.member(member), isPut, (count) => count < PUTS);
+      const [median, p99] = [latencies.percentileMs(0.5), latencies.percentileMs(0.99)];
+      console.log(
+        `${kind}: ${title}, quorum at ${nearMs} ms: median ${median.toFixed(1)} ms ` +
+          `(${(median / nearMs).toFixed(2)} round trips), p99 ${p99.toFixed(1)} ms`,
+      );
     }
-    const latencies = new LatencyHistogram();
-    while (latencies.count < PUTS) {
-      const startMs = performance.now();
-      await client.kv.put("key", value);
-      latencies.record(performance.now() - startMs);
-    }
-    client.close();
-    return latencies;
   });
 }
 
 async function put(kind: Kind): Promise<void> {
-  for (const nearMs of [2, 40, FAR_MS]) {
-    const latencies = await timePuts(kind, nearMs);
-    const [median, p99] = [latencies.percentileMs(0.5), latencies.percentileMs(0.99)];
-    console.log(
-      `${kind}: put, quorum at ${nearMs} ms: median ${median.toFixed(1)} ms ` +
-        `(${(median / nearMs).toFixed(2)} round trips), p99 ${p99.toFixed(1)} ms`,
-    );
-  }
+  for (const nearMs of [2, 40, FAR_MS]) await timeLayout(kind, nearMs);
 }
 
 async function fill({ address }: ClusterMember): Promise<void> {
