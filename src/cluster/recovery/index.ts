@@ -1,6 +1,6 @@
 export {
-  CHOICE,
   type Choice,
+  CHOICE,
   choiceOf,
   hasGivenWay,
   isOtherSideRunning,

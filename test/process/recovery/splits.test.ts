@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
+import type { Host } from "../fleet/harness.ts";
 import { inBothModes, type Scene } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
@@ -91,5 +92,35 @@ inBothModes(
     scene.start(h3);
     await scene.whole(["/common", "/new"]);
     assert.deepEqual(scene.aside(), ["h3"]);
+  },
+);
+
+inBothModes(
+  "restore of all hosts: it is repeated one host at a time → each waits for the rest, or joins if it is emptied",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const file = await scene.snapshot(h1);
+    const restore = async (...hosts: Host[]): Promise<void> => {
+      await scene.kill(...hosts);
+      scene.wipe(...hosts);
+      for (const host of hosts) scene.restore(host, file, [h1, h2, h3]);
+      scene.start(...hosts);
+    };
+    await restore(h1, h2, h3);
+    await scene.put(h1, "/unwanted");
+    await scene.whole(["/common", "/unwanted"]);
+    await restore(h3);
+    await h3.server.says(/restored while the cluster on h1, h2 runs.*directories aside/);
+    await h3.server.stop();
+    scene.wipe(h3);
+    scene.start(h3);
+    await scene.whole(["/common", "/unwanted"]);
+    for (const host of [h1, h2]) {
+      await restore(host);
+      await host.server.says(/it starts once those have stopped/);
+    }
+    await restore(h3);
+    await scene.whole(["/common"]);
   },
 );

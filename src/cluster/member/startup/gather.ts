@@ -24,6 +24,7 @@ import {
   type DiskFacts,
   type EmptySurvey,
   type ForeignWalFacts,
+  hasServed,
   haveOthersQuorum,
   incarnationToJoin,
   isElectionSettled,
@@ -103,11 +104,13 @@ export async function gather(
     const found = await readDiskFacts(recovery);
     const isChanging = incarnationToJoin(found) !== undefined;
     const log = isChanging ? undefined : await readLogOf(recovery, found);
-    const reports = isChanging || found.isForced ? await askPeers(recovery, found) : [];
+    const restoredAs = isFirstRunOfRestore(found) ? log?.metadata.clusterId : undefined;
+    const mustAsk = isChanging || found.isForced || restoredAs !== undefined;
+    const reports = mustAsk ? await askPeers(recovery, found) : [];
     const isEmpty = !isChanging && !found.hasWal && found.rejoin === undefined;
     const survey = isEmpty && surveyEmpty ? await surveyEmpty() : NO_SURVEY;
     const known = found.known ?? (log && (await peersInPlaceOfFile(recovery, log)));
-    const self = { name, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
+    const self = { name, restoredAs, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
     return { kind: "readable", ...found, ...survey, ...self, known, reports, recovery, log };
   } catch (cause) {
     await recovery?.local.close(true);
@@ -128,6 +131,11 @@ export async function gather(
         : [];
     return { kind: "wal-lost", cause, known, mayReplace, mayReturn, reports };
   }
+}
+
+/** No member runs without peers.json, and only a restore lists members of which none has served. */
+function isFirstRunOfRestore({ known, knownMembers }: DiskFacts): boolean {
+  return known === undefined && knownMembers.length > 1 && !knownMembers.some(hasServed);
 }
 
 async function gatherForeignWal(opening: Opening, cause: ForeignWal): Promise<ForeignWalFacts> {

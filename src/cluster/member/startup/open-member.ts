@@ -8,6 +8,8 @@
 import { assert } from "#base";
 import { entryName, writeRejoin } from "#datadir";
 import type { EventLog } from "#integrity";
+import { sleep } from "#io";
+import type { PeerReport } from "#peer-api";
 import {
   decideStart,
   type ForeignWalFacts,
@@ -21,6 +23,7 @@ import { markConsentUsed } from "./consent.ts";
 import { warnOfSilentPeers } from "./force-new-cluster.ts";
 import { gather, type Gathered, openDirectory } from "./gather.ts";
 import type { Opening, OpenMemberOptions } from "./options.ts";
+import { surveyUntil } from "./survey.ts";
 
 /** The outcomes of an attempt after which the start begins again. */
 export type Repeat =
@@ -52,7 +55,7 @@ export async function openMember(
   let outcome: Assembled | Repeat | undefined;
   try {
     const decision = decideStart(facts);
-    if (["resume", "rejoin", "empty"].includes(decision.kind))
+    if (["resume", "wait", "rejoin", "empty"].includes(decision.kind))
       await markConsentUsed(options, opening.paths);
     outcome = await act(opening, facts, decision);
   } finally {
@@ -98,6 +101,9 @@ async function act(
         path: `${paths.root}/${entryName("quarantinedMember", decision.note.label)}`,
       });
       return { kind: "rejoin-recorded" };
+    case "wait":
+      await waitForPeers(facts, decision.reason);
+      return resume(facts, undefined);
     case "resume":
       return resume(facts, decision.force);
     case "rejoin":
@@ -107,4 +113,14 @@ async function act(
       return mode.kind === "version-adopted" ? mode : create(facts, decision.force, mode);
     }
   }
+}
+
+/** A peer that misses one survey has not stopped, so the reason must stay away for a while. */
+async function waitForPeers(facts: Gathered, reason: string): Promise<void> {
+  const { logger, timers, settings } = facts.recovery;
+  const mustWait = (reports: readonly PeerReport[]): boolean =>
+    decideStart({ ...facts, reports }).kind === "wait";
+  logger.warn(reason);
+  while (mustWait(await surveyUntil(facts.recovery, facts.knownMembers, mustWait)))
+    await sleep(timers, settings.electionTimeoutMs);
 }

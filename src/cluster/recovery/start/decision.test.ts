@@ -38,6 +38,9 @@ const FORCED = { ...RAN, isForced: true };
 const LOST = { kind: "wal-lost", cause: new Error("corrupt"), known, mayReplace: true };
 const follower = { ...leader, id: 3n, isLeader: false };
 const MISSING = { ...LOST, mayReturn: true };
+const RESTORED = { hasWal: true, appliedIndex: 3, restoredAs: 9n };
+const earlier = { ...follower, origin: "restored" };
+const awaiting = { ...earlier, members: members.with(0, { ...members[0], clientUrls: [] }) };
 const CHANGE = "change-incarnation incarnation-a";
 
 const CASES: [string, object, string][] = [
@@ -46,6 +49,9 @@ const CASES: [string, object, string][] = [
   ["an empty directory beside an unrelated cluster", { reports: [leader] }, "empty configured"],
   ["a WAL and a store", RAN, "resume"],
   ["a WAL and an empty store", { ...RAN, appliedIndex: 0 }, "resume"],
+  ["a restore beside an earlier one", { ...RESTORED, reports: [earlier] }, "wait"],
+  ["a restore beside its own peers", { ...RESTORED, reports: [awaiting] }, "resume"],
+  ["a restore with a new token", { ...RESTORED, restoredAs: 8n, reports: [earlier] }, "resume"],
   ["a lost WAL", LOST, "replace-wal"],
   ["a lost WAL that must not be replaced", { ...LOST, mayReplace: false }, "exit"],
   ["a lost WAL without peers.json", { ...LOST, known: undefined }, "exit"],

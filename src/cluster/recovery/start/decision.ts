@@ -10,6 +10,7 @@ import { type ForeignWalFacts, planRejoin } from "./added-again.ts";
 import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
+import { reasonToDelay } from "./repeated-restore.ts";
 import { areQuorum, holdsData } from "./reports.ts";
 
 /** The WAL is corrupt, or lacks entries that the store has applied. */
@@ -55,7 +56,9 @@ export interface ReadableFacts extends DiskFacts, EmptySurvey {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly wallMs: number;
-  /** Peers are asked only for --force-new-cluster and --join-incarnation. */
+  /** The cluster ID of a member that was restored with peers, and has never run. */
+  readonly restoredAs: bigint | undefined;
+  /** Peers are asked only then, and for --force-new-cluster and --join-incarnation. */
   readonly reports: readonly PeerReport[];
 }
 
@@ -69,6 +72,8 @@ export type StartDecision =
   | { readonly kind: "replace-both"; readonly note: Rejoin; readonly permit: Permit }
   /** Goes on with its data. With `force`, it first removes all other members. */
   | { readonly kind: "resume"; readonly force: Permit | undefined }
+  /** Goes on with its restored data once the members of an earlier restore have stopped. */
+  | { readonly kind: "wait"; readonly reason: string }
   /** Joins without data, under the ID that rejoin.json records. */
   | { readonly kind: "rejoin"; readonly force: Permit | undefined; readonly rejoin: Rejoin }
   /** Bootstraps, joins or exits, as `how` says. */
@@ -92,6 +97,8 @@ export function decideStart(facts: LostWalFacts | ForeignWalFacts | ReadableFact
     if (plan instanceof DataDirectoryError) return { kind: "exit", error: plan };
     return { kind: "change-incarnation", ...plan };
   }
+  const reason = force ? undefined : reasonToDelay(facts.restoredAs, facts.peerUrls, reports);
+  if (reason !== undefined) return { kind: "wait", reason };
   if (facts.hasWal) return { kind: "resume", force };
   if (rejoin !== undefined) return { kind: "rejoin", force, rejoin };
   return { kind: "empty", force, how: decideEmptyStart(facts.related, facts) };

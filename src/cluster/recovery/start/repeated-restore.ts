@@ -1,0 +1,26 @@
+/**
+ * A restore with the flags of an earlier one gives the same IDs and the same origin. The members of
+ * the earlier one would take it for a disk rollback, and replace its data with theirs. Pure.
+ */
+import type { PeerReport } from "#peer-api";
+import { namesOf } from "../hosts.ts";
+import { hasServed, rowAt } from "./reports.ts";
+
+/** Why a restored member must not begin its first run yet. Undefined if it may. */
+export function reasonToDelay(
+  clusterId: bigint | undefined,
+  peerUrls: readonly string[],
+  reports: readonly PeerReport[],
+): string | undefined {
+  const earlier = reports.filter((report) => {
+    const row = rowAt(report, peerUrls);
+    return report.clusterId === clusterId && report.origin === "restored" && row && hasServed(row);
+  });
+  if (earlier.length === 0) return undefined;
+  const rows = earlier.flatMap(({ id, members }) => members.filter((row) => row.id === id));
+  return (
+    `this member was restored while the cluster on ${namesOf(rows)} runs and lists its address; ` +
+    "it starts once those have stopped; to join them instead, stop it, move its data and WAL " +
+    "directories aside, and start it again"
+  );
+}
