@@ -7,6 +7,8 @@ import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from 
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
+/** Those of the earliest recoveries are dropped first. */
+const FORMER_URLS_MAX = 32;
 
 /** Which host a member runs on. It is still known when the host is down. */
 export type Placement = Infer<typeof PLACEMENT>;
@@ -148,6 +150,8 @@ interface Recovery {
   readonly isCopy?: boolean | undefined;
   /** Other clusters whose data the operator has given up. */
   readonly replaces?: readonly ClusterRef[] | undefined;
+  /** A peer URL of each member of the lost cluster. */
+  readonly peerUrls?: readonly string[];
   /** The recovered member's ID in the lost cluster. */
   readonly memberId: string;
   /** The zones of the hosts that respond, the recovered one first. Empty without an agent. */
@@ -167,7 +171,7 @@ export function voterZonesAfter(
 /** `chain` ends with the cluster that was recovered. */
 export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
   const origin = isCopy
-    ? { predecessors: [], copiedFrom: chain.at(-1) }
+    ? { predecessors: [], copiedFrom: chain.at(-1), formerUrls: undefined }
     : { predecessors: [...chain] };
   return { ...origin, unsettled: undefined };
 }
@@ -183,7 +187,8 @@ export function recordAfterDisaster(
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
   const chain = [...(before.unsettled ?? before.predecessors), lost].slice(-PREDECESSORS_MAX);
-  const { isCopy } = recovery;
+  const { isCopy, peerUrls = [] } = recovery;
+  const formerUrls = [...new Set([...peerUrls, ...(before.formerUrls ?? [])])];
   const changes = {
     incarnation: recovery.incarnation,
     voterZones: voterZonesAfter(before, recovery),
@@ -192,6 +197,7 @@ export function recordAfterDisaster(
     drained: [],
     invited: undefined,
     restart: undefined,
+    formerUrls: formerUrls.slice(0, FORMER_URLS_MAX),
     ...(isCopy === undefined ? { predecessors: [], unsettled: chain } : settled(chain, isCopy)),
   };
   const origin = isCopy === true ? "created from a copy of" : "recovered from the loss of";

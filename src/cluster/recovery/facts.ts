@@ -16,6 +16,8 @@ export const SUCCESSION_FIELDS = {
   unsettled: array(CLUSTER_REF).optional(),
   /** The cluster from a copy of which this one was made. Only the other copies join it. */
   copiedFrom: CLUSTER_REF.optional(),
+  /** A peer URL of each member before a recovery, where another may have been made. Since 0.7.0. */
+  formerUrls: array(string).optional(),
 };
 
 export type MemberRow = Infer<typeof MEMBER_ROW>;

@@ -45,6 +45,7 @@ export {
   succeeds,
 } from "./hosts.ts";
 export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
+export { unlistedRivals } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
 export {
   decideStart,

@@ -201,7 +201,7 @@ async function makeSingleMemberCluster(
   };
   writeMembership(backend, [record]);
   backend.delete("local", CHECKPOINT_KEY);
-  recordSuccession(backend, log, { clusterId, incarnation }, options);
+  recordSuccession(backend, survivor, { clusterId, incarnation }, options);
   const revision = Math.max(replay.revision, options.revisionSeen ?? 0) + REVISION_BUMP;
   bumpRevision(backend, revision);
   // Record the recovery as if it were one more entry, in a new term.
@@ -241,7 +241,7 @@ async function makeSingleMemberCluster(
 /** Records the new incarnation and the one that it replaces, for the fleet and for backups. */
 function recordSuccession(
   backend: Backend,
-  log: IntactSurvivor["log"],
+  { log, members }: IntactSurvivor,
   { clusterId, incarnation }: { readonly clusterId: bigint; readonly incarnation: string },
   { isCopy, replaces, zones = [] }: RecoverOptions,
 ): void {
@@ -261,6 +261,7 @@ function recordSuccession(
         isCopy,
         replaces,
         memberId: formatId(log.memberId),
+        peerUrls: members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)),
         zones,
       }),
     ),

@@ -21,16 +21,7 @@ export function inBothModes(
   always: readonly Mode[],
   run: (scene: Scene, t: TestContext) => Promise<void>,
 ): void {
-  inModes(MODES, title, always, run);
-}
-
-export function inModes(
-  modes: readonly Mode[],
-  title: string,
-  always: readonly Mode[],
-  run: (scene: Scene, t: TestContext) => Promise<void>,
-): void {
-  for (const mode of modes) {
+  for (const mode of MODES) {
     test(`${title} (${mode})`, { skip: !always.includes(mode) && SKIP_UNLESS_LONG }, async (t) => {
       const fleet = await Fleet.create(t, 3, ["--bootstrap-expect=3", "--size=3", ...TIMING]);
       const scene = new Scene(fleet, mode);

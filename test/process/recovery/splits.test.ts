@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import type { Host } from "../fleet/harness.ts";
-import { inBothModes, type Scene } from "./scene.ts";
+import { inBothModes, type Scene, walOf } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
 async function restoreOne(scene: Scene): Promise<void> {
@@ -121,6 +121,31 @@ inBothModes(
       await host.server.says(/it starts once those have stopped/);
     }
     await restore(h3);
+    await scene.whole(["/common"]);
+  },
+);
+
+inBothModes(
+  "two recoveries: the survivors were recovered apart, and start again → one serves, and either can be chosen",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await scene.kill(h1, h2, h3);
+    scene.start(h1);
+    await h1.server.says("recovered");
+    await keepDataOf(h1.directory);
+    await h1.kill();
+    await scene
+      .operator()
+      .run(`holdfast disaster recover ${h2.directory} --wal-dir ${walOf(h2)} --yes`);
+    scene.start(h1, h2);
+    const fenced = await Promise.any(
+      [h1, h2].map((host) => host.server.says(/the cluster has split/).then(() => host)),
+    );
+    await scene.assertRefuses(fenced);
+    await scene.put(fenced === h1 ? h2 : h1, "/discarded");
+    await keepDataOf(fenced.directory);
+    scene.start(h3);
     await scene.whole(["/common"]);
   },
 );

@@ -18,13 +18,13 @@ import {
   forkFindings,
   type HostFacts,
   type Hosts,
-  isTakenForCopy,
   isUnlisted,
   lineageFields,
   nextSeatStep,
   parseId,
   seatOf,
   SUCCESSION_FIELDS,
+  unlistedRivals,
   type Verdict,
   verdictOn,
 } from "#recovery";
@@ -113,7 +113,7 @@ export class RecoveryMonitor {
     const own = stored?.incarnation === incarnation ? stored : undefined;
     // No agent will say whether a recovery was that of a copy. But nobody polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
-    const record = { predecessors, copiedFrom: own?.copiedFrom };
+    const record = { predecessors, copiedFrom: own?.copiedFrom, formerUrls: own?.formerUrls };
     const { isPublished } = running.core.lifecycle;
     const member = memberFacts(running, { isPublished, record, others: this.#seen.others });
     // A member without a store knows its peers only from its start.
@@ -164,20 +164,6 @@ export class RecoveryMonitor {
     for (const { peerUrls } of hosts) this.#options.peers.learn(peerUrls[0]);
   }
 
-  /** The URLs to poll after a recovery. A copy has none, or its original would give way to it. */
-  formerUrls(): string[] {
-    const { config, peers } = this.#options;
-    const self = { ...this.report(), peerUrls: config.advertisePeerUrls };
-    if (isTakenForCopy(self)) return [];
-    const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
-    return [...peers.formerUrls, ...listed];
-  }
-
-  /** A former member that was recovered too would never call this one. */
-  watchFormer(urls: readonly string[]): void {
-    this.#options.peers.formerUrls = urls;
-  }
-
   wake(timeouts = 0.5): void {
     const delayMs = timeouts * this.#options.config.flags["election-timeout"];
     const atMs = systemClock.monotonicMs() + delayMs;
@@ -200,7 +186,8 @@ export class RecoveryMonitor {
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
-    this.#seen = await peers.poll(this.report(), this.#isUrgent());
+    const further = unlistedRivals(this.hosts(), config.advertisePeerUrls);
+    this.#seen = await peers.poll(this.report(), further, this.#isUrgent());
     if (this.#isClosed) return;
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);

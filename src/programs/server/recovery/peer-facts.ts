@@ -28,8 +28,6 @@ interface Local {
 export class PeerFacts {
   /** Set once the member runs. */
   local: Local | undefined;
-  /** The members from before a recovery. Each is polled until the member list has it again. */
-  formerUrls: readonly string[] = [];
   readonly #http: HttpClient;
   readonly #timeoutMs: number;
   readonly #logger: Logger;
@@ -67,13 +65,13 @@ export class PeerFacts {
   /** Never rejects. `servers` run etcd, an agent or a release before 0.7.0. */
   async poll(
     self: HostFacts,
+    furtherUrls: readonly string[],
     isUrgent: boolean,
   ): Promise<{ others: HostFacts[]; servers: string[] }> {
     for (const [url, atMs] of this.#learnedAtMs)
       if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
     const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
-    this.formerUrls = this.formerUrls.filter((url) => !hasAddress(listed, url));
-    const learned = [...new Set([...this.formerUrls, ...this.#learnedAtMs.keys()])].filter(
+    const learned = [...new Set([...furtherUrls, ...this.#learnedAtMs.keys()])].filter(
       (url) => !hasAddress(listed, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
     );
     const others = new Map<string, HostFacts>();

@@ -99,7 +99,7 @@ class RestartingMember {
     const [config, logger] = [this.#config, this.#logger];
     const host = memberHost(
       () => this.#monitor,
-      (work) => this.#recover(work),
+      (work) => this.#withMemberStopped(work),
       config.flags["election-timeout"],
     );
     const serving = (): Promise<void> => this.current.serving;
@@ -130,12 +130,6 @@ class RestartingMember {
     await this.#withMemberStopped(next).catch((error: unknown) =>
       this.#failed.resolve(toError(error)),
     );
-  }
-
-  async #recover<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#isStopped || this.#isClosing) throw new Error(STOPPING);
-    const urls = this.#monitor.formerUrls();
-    return this.#withMemberStopped(work).finally(() => this.#monitor.watchFormer(urls));
   }
 
   #withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
