@@ -191,7 +191,6 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/recovery/member-host.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/monitor.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/peer-facts.ts": "test/process/recovery/ runs it",
-  "src/programs/server/recovery/replaced-file.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/serve-disaster.ts": "test/process/recovery/ runs it",
   "src/programs/server/agent/process-host.ts": "the suites under test/process/fleet/ start it",
   "src/programs/server/agent/fleet-service.ts":

@@ -13,7 +13,6 @@ import type { PeerCaller } from "#peer-api";
 import {
   areInStep,
   areRivals,
-  type ClusterRef,
   Fence,
   forkFindings,
   type HostFacts,
@@ -32,7 +31,7 @@ import { type Finding, relationsOf } from "#runbook";
 import { object, parseAs, string } from "#schema";
 import type { ServerConfig } from "../config/config.ts";
 import type { PeerFacts } from "./peer-facts.ts";
-import { writeReplacedBy } from "./replaced-file.ts";
+import type { ReplacedFile } from "./replaced-file.ts";
 
 /** While all hosts in sight follow one leader, they are polled every so many election timeouts. */
 const CALM_TIMEOUTS = 10;
@@ -44,7 +43,7 @@ export interface MonitorOptions {
   readonly config: ServerConfig;
   readonly member: RaftMember;
   readonly peers: PeerFacts;
-  readonly replacedBy: ClusterRef | undefined;
+  readonly replaced: ReplacedFile;
   readonly logger: Logger;
   readonly end: (ending: "removed" | Error) => void;
 }
@@ -55,7 +54,6 @@ export class RecoveryMonitor {
   readonly #fence: Fence;
   readonly #leaving = Promise.withResolvers<() => Promise<void>>();
   #seen: Awaited<ReturnType<PeerFacts["poll"]>> = { others: [], servers: [] };
-  #replacedBy: ClusterRef | undefined;
   /** Rounds run one at a time. */
   #round: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
@@ -67,7 +65,6 @@ export class RecoveryMonitor {
     this.#options = options;
     this.member = options.member;
     this.#fence = new Fence(options.config.flags["election-timeout"]);
-    this.#replacedBy = options.replacedBy;
     options.peers.local = this;
     options.member.onLeaderChange(() => this.wake());
     this.#decide();
@@ -79,7 +76,7 @@ export class RecoveryMonitor {
   }
 
   get isReplaced(): boolean {
-    return this.#replacedBy !== undefined;
+    return this.#options.replaced.by !== undefined;
   }
 
   /**
@@ -89,7 +86,8 @@ export class RecoveryMonitor {
   async start(): Promise<void> {
     const { id, members = [], isJustRestored } = this.report().member ?? {};
     const { flags } = this.#options.config;
-    const isOnlyVoter = members.every((row) => row.isLearner || row.id === id);
+    const isOnlyVoter =
+      flags["force-new-cluster"] || members.every((row) => row.isLearner || row.id === id);
     if (isJustRestored)
       await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, flags["election-timeout"]));
     else if (!isOnlyVoter && !flags.replica) return void this.refresh();
@@ -129,7 +127,7 @@ export class RecoveryMonitor {
       hasData: true,
       member: { ...member, members },
       ...lineageFields(holdingsOf(running)),
-      replacedBy: this.#replacedBy,
+      replacedBy: this.#options.replaced.by,
       servers: this.#seen.servers,
     };
   }
@@ -192,20 +190,20 @@ export class RecoveryMonitor {
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
     if (verdict.kind === "set-replaced") {
-      this.#replacedBy = verdict.by;
+      this.#options.replaced.by = verdict.by;
       this.#decide();
-      await (this.#saving = writeReplacedBy(config.dataDirectory, verdict.by));
     } else if (verdict.kind === "leave" && verdict.heir !== undefined) this.#join(verdict.heir);
     else if (verdict.kind === "run") this.#makeSeat();
     else if (verdict.kind === "stop-removed" && isUnlisted(this.hosts()))
       this.#options.end("removed");
+    await (this.#saving = this.#options.replaced.save());
   }
 
   #decide(): Verdict {
     const hosts = this.hosts();
     const verdict = verdictOn(hosts);
-    const replaced =
-      this.#replacedBy && `an operator has chosen other data, of cluster ${this.#replacedBy.id}`;
+    const { by } = this.#options.replaced;
+    const replaced = by && `an operator has chosen other data, of cluster ${by.id}`;
     this.member.fleet.fence(
       replaced ?? this.#fence.update(verdict, hosts, systemClock.monotonicMs()),
     );

@@ -7,35 +7,57 @@ import {
   resumeRejoin,
   writeWhole,
 } from "#datadir";
-import { hostDisk } from "#host";
+import type { Disk } from "#io";
 import { CLUSTER_REF, type ClusterRef } from "#recovery";
 import { object, parseAs } from "#schema";
 import type { ServerConfig } from "../config/config.ts";
 
 const FILE = object({ cluster: CLUSTER_REF.optional() });
 
-export function writeReplacedBy(root: string, cluster: ClusterRef | undefined): Promise<void> {
-  return writeWhole(hostDisk, pathsOf(root).replacedBy, Buffer.from(JSON.stringify({ cluster })));
-}
+type Start = Pick<ServerConfig, "dataDirectory" | "walDirectory"> & {
+  readonly flags: Pick<ServerConfig["flags"], "force-new-cluster">;
+};
 
-/** Call it before the member opens. Throws DataDirectoryError. */
-export async function readReplacedBy({
-  dataDirectory,
-  walDirectory,
-  flags,
-}: ServerConfig): Promise<ClusterRef | undefined> {
-  const paths = pathsOf(dataDirectory);
-  if (!(await hostDisk.exists(paths.replacedBy))) return undefined;
-  // A recorded rejoin takes the file aside with the data.
-  await resumeRejoin(hostDisk, dataDirectory, walDirectory);
-  const bytes = await readWhole(hostDisk, paths.replacedBy);
-  if (bytes === undefined) return undefined;
-  // That flag is a later choice of this member's data.
-  if (flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, paths)))
-    return void (await writeReplacedBy(dataDirectory, undefined));
-  const parsed = parseAs(FILE, bytes.toString());
-  if (parsed !== undefined) return parsed.cluster;
-  throw new DataDirectoryError(
-    `${paths.replacedBy} is corrupt; start the cluster that replaced this member's, and remove the file`,
-  );
+export class ReplacedFile {
+  /** The cluster that has replaced the member's. `save` makes a change durable. */
+  by: ClusterRef | undefined;
+  readonly #disk: Disk;
+  readonly #path: string;
+  #saved: string;
+
+  /** Call it before the member opens. Throws DataDirectoryError. */
+  static async open(
+    disk: Disk,
+    { dataDirectory, walDirectory, flags }: Start,
+  ): Promise<ReplacedFile> {
+    const paths = pathsOf(dataDirectory);
+    const path = paths.replacedBy;
+    // A recorded rejoin takes the file aside with the data.
+    if (await disk.exists(path)) await resumeRejoin(disk, dataDirectory, walDirectory);
+    const file = new ReplacedFile(disk, path, (await readWhole(disk, path))?.toString() ?? "{}");
+    // That flag is a later choice of this member's data. If it is refused, nothing is saved.
+    if (flags["force-new-cluster"] && !(await isForceLeftOver(disk, paths))) return file;
+    const parsed = parseAs(FILE, file.#saved);
+    if (parsed === undefined) {
+      throw new DataDirectoryError(
+        `${path} is corrupt; start the cluster that replaced this member's, and remove the file`,
+      );
+    }
+    file.by = parsed.cluster;
+    return file;
+  }
+
+  private constructor(disk: Disk, path: string, saved: string) {
+    this.#disk = disk;
+    this.#path = path;
+    this.#saved = saved;
+  }
+
+  /** Writes only if the file is out of date, as after a failed call. Calls must not overlap. */
+  async save(): Promise<void> {
+    const json = JSON.stringify({ cluster: this.by });
+    if (json === this.#saved) return;
+    await writeWhole(this.#disk, this.#path, Buffer.from(json));
+    this.#saved = json;
+  }
 }

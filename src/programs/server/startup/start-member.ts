@@ -43,7 +43,7 @@ import { openAuthSettings } from "../config/auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
 import { RecoveryMonitor } from "../recovery/monitor.ts";
 import { PeerFacts } from "../recovery/peer-facts.ts";
-import { readReplacedBy } from "../recovery/replaced-file.ts";
+import { ReplacedFile } from "../recovery/replaced-file.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
@@ -125,7 +125,7 @@ async function attempt(
     await prepareDirectories(starting, parts);
     prepared = await restoreIfDue(starting);
   });
-  const { peerPorts, peerFacts } = await openPeerPorts(starting, supervisor);
+  const { peerPorts, peerFacts: peers } = await openPeerPorts(starting, supervisor);
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(prepared, peerPorts, logger);
@@ -152,7 +152,7 @@ async function attempt(
     onReplaced: () => end("replaced"),
     onRemoved: () => end("removed"),
   });
-  const replacedBy = peerFacts && (await readReplacedBy(config));
+  const replaced = peers && (await ReplacedFile.open(hostDisk, config));
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 
@@ -161,7 +161,7 @@ async function attempt(
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers };
   const recovery =
-    peerFacts && new RecoveryMonitor({ config, member, peers: peerFacts, replacedBy, logger, end });
+    peers && replaced && new RecoveryMonitor({ config, member, peers, replaced, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
   if (recovery !== undefined) await startRecovery(recovery, parts);
