@@ -4,9 +4,10 @@ import { NONE } from "#raft";
 import { liveLeaderOf } from "./facts.ts";
 
 test("liveLeaderOf: a learner is cut off for longer than an election → it has no leader", () => {
-  const learner = { leader: 1n, isLearner: true, serving: { state: "cut off", age: 2 } } as const;
+  const serving = { state: "catching up", age: 2 };
+  const learner = { leader: 1n, isLearner: true, serving, fleet: { isCutOff: () => true } };
   assert.equal(liveLeaderOf(learner), NONE);
-  assert.equal(liveLeaderOf({ ...learner, serving: { state: "cut off", age: 1 } }), 1n);
-  assert.equal(liveLeaderOf({ ...learner, serving: { state: "not applying", age: 2 } }), 1n);
+  assert.equal(liveLeaderOf({ ...learner, serving: { ...serving, age: 1 } }), 1n);
+  assert.equal(liveLeaderOf({ ...learner, fleet: { isCutOff: () => false } }), 1n);
   assert.equal(liveLeaderOf({ ...learner, isLearner: false }), 1n);
 });

@@ -24,7 +24,8 @@ type Running = Pick<
 >;
 
 interface Following extends Pick<Running, "isLearner" | "leader"> {
-  readonly serving: Pick<Running["serving"], "age" | "state">;
+  readonly serving: Pick<Running["serving"], "age">;
+  readonly fleet: Pick<Running["fleet"], "isCutOff">;
 }
 
 interface Known {
@@ -34,8 +35,8 @@ interface Known {
 }
 
 /** A learner never campaigns, so Raft lets it remember a leader that is long gone. */
-export function liveLeaderOf({ leader, isLearner, serving }: Following): bigint {
-  return isLearner && serving.state === "cut off" && serving.age >= SILENT_TIMEOUTS ? NONE : leader;
+export function liveLeaderOf({ leader, isLearner, serving, fleet }: Following): bigint {
+  return isLearner && fleet.isCutOff() && serving.age >= SILENT_TIMEOUTS ? NONE : leader;
 }
 
 /** With a leader, the rest of the log is about to be applied, and is not read. */

@@ -31,6 +31,8 @@ export interface FleetAccess {
   /** With a reason, the member refuses clients, but stays in Raft. */
   fence(reason: string | undefined): void;
   isFenced(): boolean;
+  /** It hears no leader. The serving state hides that while it catches up or is fenced. */
+  isCutOff(): boolean;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
@@ -83,6 +85,7 @@ export function openFleet(
     beganWithRestore: () => core.origin() === "restored",
     fence: (reason) => void (core.repair.fenceReason = reason),
     isFenced: () => core.repair.fenceReason !== undefined,
+    isCutOff: () => raft.isCutOff,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
     limitPriorityTransfers: (allows) => void (transfers.allows = allows),
