@@ -1,14 +1,18 @@
 /**
  * Programs copy the data directory of a running member, and some fail on a socket. So a member
- * without an agent opens its socket only while `holdfast disaster` asks for it with a file.
+ * without an agent opens its socket only while `holdfast disaster` keeps touching a file.
  */
-import { existsSync, rmSync, watch, writeFileSync } from "node:fs";
+import { closeSync, existsSync, futimesSync, openSync, rmSync, watch } from "node:fs";
+import { rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { entryName, pathsOf } from "#datadir";
 
 /** etcd and earlier releases never respond. */
 const WAIT_MS = 3_000;
 const POLL_MS = 50;
+const RENEW_MS = 1_000;
+/** A request that is not renewed for this long is that of a command that was killed. */
+export const EXPIRY_MS = 10_000;
 
 interface Closable {
   close(): void;
@@ -23,14 +27,21 @@ export function openOnRequest(
   const { socketRequest, agentSocket } = pathsOf(directory);
   let socket: Closable | undefined;
   let isClosed = false;
+  let expiry: NodeJS.Timeout | undefined;
   let last = Promise.resolve();
+  const expire = (): void => void rm(socketRequest, { force: true }).catch(onError);
   const update = async (): Promise<void> => {
-    if (!isClosed && existsSync(socketRequest)) return void (socket ??= await open());
+    clearTimeout(expiry);
+    if (!isClosed && existsSync(socketRequest)) {
+      expiry = setTimeout(expire, EXPIRY_MS).unref();
+      socket ??= await open();
+      return;
+    }
     socket?.close();
     socket = undefined;
   };
   const schedule = (): void => void (last = last.then(update).catch(onError));
-  // A command or a member that was killed leaves these behind.
+  // A member that was killed leaves these behind.
   for (const path of [socketRequest, agentSocket]) rmSync(path, { force: true });
   const watcher = watch(directory, { persistent: false }, (_, name) => {
     if (name === entryName("socketRequest")) schedule();
@@ -49,12 +60,15 @@ export async function withRequestedSocket<T>(directory: string, use: () => Promi
   const { socketRequest, agentSocket } = pathsOf(directory);
   // The directory's owner may be less trusted than the caller, so no link is followed.
   rmSync(socketRequest, { force: true });
-  writeFileSync(socketRequest, "", { flag: "wx" });
+  const file = openSync(socketRequest, "wx");
+  const renewal = setInterval(() => futimesSync(file, new Date(), new Date()), RENEW_MS);
   try {
     for (let waitedMs = 0; waitedMs < WAIT_MS && !existsSync(agentSocket); waitedMs += POLL_MS)
       await delay(POLL_MS);
     return await use();
   } finally {
+    clearInterval(renewal);
+    closeSync(file);
     rmSync(socketRequest, { force: true });
   }
 }
