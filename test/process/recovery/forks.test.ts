@@ -1,12 +1,12 @@
 /** A cluster has lost its quorum or has two histories, and one command on either side ends that. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import { test } from "node:test";
 import { pathsOf } from "#datadir";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
-import { inBothModes } from "./scene.ts";
+import { inBothModes, walOf } from "./scene.ts";
 
 inBothModes(
   "lost quorum: one host returns with its disk, and one runs empty → both follow the recovered one",
@@ -149,3 +149,24 @@ test("a leftover --force-new-cluster: the member restarts in its process → the
   await keepDataOf(first.dataDirectory);
   assert.ok(existsSync(pathsOf(first.dataDirectory).forced));
 });
+
+inBothModes(
+  "lost quorum: the survivor's data runs at another address → it is recovered as a copy",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await scene.kill(h1, h2, h3);
+    scene.wipe(h2);
+    cpSync(h1.directory, h2.directory, { recursive: true, filter: (path) => !/sock$/.test(path) });
+    cpSync(walOf(h1), walOf(h2), { recursive: true });
+    scene.start(h2);
+    await h2.server.says("recovered");
+    assert.match(await keepDataOf(h2.directory), /it may be a copy/);
+    await h2.kill();
+    // An outdated flag does not make a copy. An agent would move to that address.
+    const outdated = `--initial-advertise-peer-urls=${h2.peerUrl}`;
+    scene.startWith(h1, scene.mode === "agents" ? [] : [outdated]);
+    await h1.server.says("recovered");
+    assert.match(await keepDataOf(h1.directory), /they stop and join it/);
+  },
+);

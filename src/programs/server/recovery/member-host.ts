@@ -15,13 +15,15 @@ export function memberHost(
     withMemberStopped,
     report: () => monitor().report(),
     freshHosts: async () => {
+      const peerUrls = await monitor().peerUrls();
       await monitor().refresh();
       // A follower would otherwise take its own cluster's last writes for another history's.
       const caughtUp =
         monitor().report().member?.leader &&
         promised<void>((waiter) => monitor().member.readIndex(waiter));
       await waitAtMost(systemTimers, electionTimeoutMs, Promise.allSettled([caughtUp]));
-      return monitor().hosts();
+      const [self, ...others] = monitor().hosts();
+      return [{ ...self, peerUrls }, ...others];
     },
     keep: async (plan) => {
       // The choice is stored in the fleet record, even without agents.

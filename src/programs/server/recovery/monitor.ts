@@ -17,6 +17,7 @@ import {
   forkFindings,
   type HostFacts,
   type Hosts,
+  isAt,
   isUnlisted,
   lineageFields,
   nextSeatStep,
@@ -160,6 +161,16 @@ export class RecoveryMonitor {
   /** Keeps these hosts in sight, although no member list has them. */
   watch(hosts: readonly HostFacts[]): void {
     for (const { peerUrls } of hosts) this.#options.peers.learn(peerUrls[0]);
+  }
+
+  /** Where this host is. As in etcd, its flags may be out of date, so they alone do not say. */
+  async peerUrls(): Promise<readonly string[]> {
+    const { config, peers } = this.#options;
+    const self = this.report();
+    if (isAt(self, config.advertisePeerUrls)) return self.peerUrls;
+    const checks = await Promise.allSettled(self.peerUrls.map((url) => peers.leadsHere(url)));
+    const isListed = checks.some((check) => check.status === "fulfilled" && check.value);
+    return isListed ? self.peerUrls : config.advertisePeerUrls;
   }
 
   wake(timeouts = 0.5): void {

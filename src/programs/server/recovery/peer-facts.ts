@@ -2,6 +2,7 @@
  * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are only ever
  * fetched, so a host counts only if it is reached at the address that its member list gives it.
  */
+import { randomUUID } from "node:crypto";
 import { errorText, isTlsUrl } from "#base";
 import { systemClock } from "#host";
 import { type HttpClient, type HttpStreamHandler, type Logger, readAll } from "#io";
@@ -13,10 +14,16 @@ import { parseAs } from "#schema";
 const TARGET = "/members/facts";
 /** The caller's peer URL if it wants to be asked in turn, or else "-". No browser can send it. */
 const FROM = "x-holdfast-facts-from";
+/** Random for each start, so that a member can tell its own response from that of a copy. */
+const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
 /** Most URLs that are polled besides the members'. Further ones wait until one is forgotten. */
 const LEARNED_MAX = 32;
 const FORGET_MS = 600_000;
+
+interface Page extends Pick<Awaited<ReturnType<HttpClient["request"]>>, "headers" | "status"> {
+  readonly json: string;
+}
 
 interface Local {
   report(): HostFacts;
@@ -28,6 +35,7 @@ interface Local {
 export class PeerFacts {
   /** Set once the member runs. */
   local: Local | undefined;
+  readonly #run = randomUUID();
   readonly #http: HttpClient;
   readonly #timeoutMs: number;
   readonly #logger: Logger;
@@ -45,7 +53,7 @@ export class PeerFacts {
       const from = request.headers[FROM];
       if (local !== undefined && request.path === TARGET && from !== undefined) {
         this.learn(from);
-        const headers = { "content-type": "application/json" };
+        const headers = { "content-type": "application/json", [RUN]: this.#run };
         return response.send(200, headers, JSON.stringify(local.report()));
       }
       const caller = callerOf(request.headers);
@@ -78,15 +86,7 @@ export class PeerFacts {
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
       try {
-        const { status, body } = await this.#http.request({
-          method: "GET",
-          url,
-          target: TARGET,
-          headers: { [FROM]: (isUrgent && self.peerUrls[0]) || "-" },
-          connectTimeoutMs: this.#timeoutMs,
-          answerTimeoutMs: this.#timeoutMs,
-        });
-        const json = (await readAll(body, BODY_BYTES_MAX, this.#timeoutMs)).toString();
+        const { status, json } = await this.#get(url, (isUrgent && self.peerUrls[0]) || "-");
         const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
         if (facts !== undefined && isAt(facts, [url])) others.set(facts.peerUrls.join(), facts);
         else if (status === 404) servers.push(url);
@@ -96,5 +96,23 @@ export class PeerFacts {
     };
     await Promise.all([...listed, ...learned].filter((url) => !isAt(self, [url])).map(ask));
     return { others: [...others.values()], servers };
+  }
+
+  /** Whether this very member responds at `url`. Rejects if nothing does. */
+  async leadsHere(url: string): Promise<boolean> {
+    return (await this.#get(url, "-")).headers[RUN] === this.#run;
+  }
+
+  async #get(url: string, from: string): Promise<Page> {
+    const { status, headers, body } = await this.#http.request({
+      method: "GET",
+      url,
+      target: TARGET,
+      headers: { [FROM]: from },
+      connectTimeoutMs: this.#timeoutMs,
+      answerTimeoutMs: this.#timeoutMs,
+    });
+    const json = (await readAll(body, BODY_BYTES_MAX, this.#timeoutMs)).toString();
+    return { status, headers, json };
   }
 }
