@@ -42,6 +42,10 @@ inBothModes(
     await scene.kill(h3, h1, h2);
     rollBack();
     rmSync(h3.directory, { recursive: true });
+    // Its first start finds no peer.
+    scene.start(h3);
+    await h3.server.says(/hosts to bootstrap|this member cannot serve/);
+    await h3.server.stop();
     scene.start(h1, h2, h3);
     await prove(scene.operator(h1, h2), "history-fork", {
       says: /h3 \(revision \d+\) with 1 write that the other side lacks/,

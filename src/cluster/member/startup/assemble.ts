@@ -28,7 +28,7 @@ export interface Assembled {
 
 export async function resume(facts: Gathered, force: Permit | undefined): Promise<Assembled> {
   const { recovery, known } = facts;
-  const boot = await beginBootEpoch(recovery, undefined);
+  const boot = await beginBootEpoch(recovery, facts.log, undefined);
   const isListed = recovery.local.machine.members().some(({ id }) => id === known?.id);
   const knownPeers = recovery.loss === undefined && isListed ? [] : (known?.members ?? []);
   return assemble(facts, force, { boot, knownPeers });
@@ -56,7 +56,7 @@ export async function create(
     known = { clusterId, id, members, origin };
     await writePeers(disk, paths, known);
   }
-  const boot = await beginBootEpoch(recovery, join);
+  const boot = await beginBootEpoch(recovery, undefined, join);
   const created = await createLog(recovery, startMode);
   known ??= { ...created, origin: "empty" };
   // The checks for a clone need the file, so no member may run without it.

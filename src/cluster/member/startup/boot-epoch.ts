@@ -10,15 +10,16 @@ import {
   writeBootEpoch,
   writeRejoin,
 } from "#datadir";
-import { permitWithoutData } from "#lineage";
+import { type Lineage, permitWithoutData } from "#lineage";
 import { type JoinMode, rejoinNote } from "#recovery";
-import { walExists } from "#wal";
 import type { BootState } from "../core/repair/rollback-recovery.ts";
+import type { RaftLogFound } from "./log-recovery.ts";
 import type { Opening, Recovery } from "./options.ts";
 
 /** The new epoch is durable before any peer is told of it. */
 export async function beginBootEpoch(
   opening: Recovery,
+  log: RaftLogFound | undefined,
   join: JoinMode | undefined,
 ): Promise<BootState> {
   const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
@@ -52,14 +53,26 @@ export async function beginBootEpoch(
     });
   }
   const witness = await openWitness(opening);
-  // Every start writes the epoch before the WAL, so this WAL has outlived its data directory.
-  const isWalOrphaned =
-    next.epoch === 1 &&
-    opening.local.backend.applied.index === 0 &&
-    (await walExists(disk, paths.wal));
-  const walWrites = isWalOrphaned ? await readWalWrites(disk, paths.wal) : undefined;
+  const walWrites = isDamaged ? undefined : await orphanedWrites(opening, next, log);
   const acceptsLoss = acceptsRollback;
   return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss, walWrites };
+}
+
+/**
+ * The writes of a WAL that was there before the data directory's first start. They count at every
+ * start until a leader has added to that log.
+ */
+async function orphanedWrites(
+  { disk, paths, local, loss }: Recovery,
+  { boots: [first] = [] }: StoredBootEpoch,
+  log: RaftLogFound | undefined,
+): Promise<Lineage | undefined> {
+  const { applied } = local.backend;
+  const last = log?.entries.at(-1) ?? loss?.base ?? applied;
+  const isUnchanged =
+    first === undefined ? applied.index === 0 : first.epoch === 1 && first.lastIndex === last.index;
+  const writes = log && isUnchanged ? await readWalWrites(disk, paths.wal) : undefined;
+  return writes?.spans.length === 0 ? undefined : writes;
 }
 
 /** Opens this member's rollback-detection file in a directory that other members may share. */
