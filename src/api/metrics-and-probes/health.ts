@@ -2,7 +2,7 @@
 import type { HttpRequest, HttpResponse } from "#io";
 import type { Member } from "#member";
 import { alarmName } from "#wire";
-import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
+import { alarmsOf, isFenced, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 
 export interface HealthOptions extends Probe {
   /** False for etcd 3.4, whose response has no reason field. */
@@ -53,13 +53,13 @@ export async function healthProblem(
     (member.status().leader === 0n ? "RAFT NO LEADER" : rangeError(await read()));
   if (failure !== undefined) return failure;
   // A voter that is rejoining as a learner rejects client requests, so report it as unhealthy.
-  const states = member.faults().map(({ state }) => state);
-  if (states.includes("rejoining")) return "REJOINING AS LEARNER";
-  return states.includes("fenced") ? "FENCED" : undefined;
+  const isRejoining = member.faults().some(({ state }) => state === "rejoining");
+  return isRejoining ? "REJOINING AS LEARNER" : undefined;
 }
 
 function localProblem(member: Member, excluded: readonly string[]): string | undefined {
   if (member.rollbackEvidence !== undefined) return `TIME TRAVEL:${member.rollbackEvidence}`;
+  if (isFenced(member)) return "FENCED";
   const names = alarmsOf(member).map(({ alarm }) => alarmName(alarm));
   const name = names.find((one) => !excluded.includes(one));
   return name && `ALARM ${name}`;

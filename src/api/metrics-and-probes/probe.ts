@@ -27,8 +27,14 @@ export function alarmsOf(member: Member): readonly AlarmMember[] {
     .filter(({ isScoped, memberId }) => isScoped !== true || memberId === member.id);
 }
 
+/** Its data is intact, but another side of the cluster serves the clients. */
+export function isFenced(member: Member): boolean {
+  return member.isQuarantined && member.faults().some(({ state }) => state === "fenced");
+}
+
 /** Returns the reason for a failure, or undefined if the read succeeds. */
 export function serializableRead(probe: Probe): string | undefined {
+  if (isFenced(probe.member)) return "this member is fenced";
   try {
     const response = probe.member.kv.range({
       ...emptyRangeRequest(),

@@ -128,7 +128,11 @@ export class Scene {
   async assertRefuses(host: Host): Promise<void> {
     using client = this.client(host, 1_000);
     await assert.rejects(client.kv.put("/refused", "v"));
-    for (const page of ["/readyz", "/health"]) assert.equal((await host.page(page)).status, 503);
+    for (const page of ["/readyz", "/health"]) {
+      const { status, body } = await host.page(page);
+      assert.equal(status, 503);
+      assert.doesNotMatch(body, /corrupt cluster/);
+    }
   }
 
   /** Waits until all hosts are voters of one cluster, which must have exactly these keys. */
