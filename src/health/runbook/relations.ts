@@ -76,7 +76,7 @@ export const TWO_HISTORIES: Relations = {
     "absence",
     ...VOTER_EFFECTS,
   ],
-  replaces: ["intruder"],
+  replaces: ["intruder", "shortage"],
   isClusterWide: true,
   isSplit: true,
 };

@@ -347,3 +347,15 @@ test("health: a quarantine stops the backups → a symptom, unlike a location th
     }
   }
 });
+
+test("health: a side of a split lacks voters → no advice to start more hosts", async () => {
+  const text = "1 of 3 voters; start 2 more hosts";
+  const faults = [
+    diagnose("fenced", { name: "a", reason: "the cluster has split" }),
+    diagnose("fleet-blocked", { name: "", rule: "no-standby", text }),
+  ];
+  const states = (await check(members(1, "", { a: { faults } }))).findings.map(
+    ({ state }) => state,
+  );
+  assert.deepEqual(states, ["fenced"]);
+});
