@@ -10,7 +10,7 @@ import {
   type StatusResponse,
 } from "#client";
 import { findingText } from "#runbook";
-import { type Listed, parseSelfReport } from "#verdict";
+import { type Listed, parseSelfReport, type PicturePage } from "#verdict";
 import { fetchDetails, fetchPicture } from "./fetch-pages.ts";
 
 class CredentialsNeeded extends Error {
@@ -74,14 +74,16 @@ export async function listMembers(
       .sort((a, b) => b.revision - a.revision);
     if (newest !== undefined) return newest;
     const { picture } = (await pictures).find((one) => one.picture?.isRelayed) ?? {};
-    if (picture !== undefined) {
-      const members = picture.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
-        return { id: BigInt(`0x${id}`), name, peerUrls, clientUrls, isLearner };
-      });
-      return { clusterId: BigInt(`0x${picture.clusterId}`), members };
-    }
+    if (picture !== undefined) return listedIn(picture);
     throw reports.some(({ needs }) => needs === "user") ? new CredentialsNeeded() : error;
   }
+}
+
+export function listedIn(picture: PicturePage): Listed {
+  const members = picture.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
+    return { id: BigInt(`0x${id}`), name, peerUrls, clientUrls, isLearner };
+  });
+  return { clusterId: BigInt(`0x${picture.clusterId}`), members };
 }
 
 function isOfWrongCredentials(error: unknown): boolean {

@@ -24,19 +24,37 @@ import {
   type PicturePage,
 } from "#verdict";
 import { DETAILS_PATH, fetchDetails, fetchPicture } from "./fetch-pages.ts";
-import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
+import { type ClusterReader, listedIn, listMembers, preferringTls } from "./list-members.ts";
 
 /** Rejects only if the members cannot be listed. */
 export async function pollCluster(
   reader: ClusterReader,
   endpoints: readonly string[] = [],
 ): Promise<ClusterPoll> {
-  const answers = await fetchAnswers(reader, endpoints);
+  const first = await fetchAnswers(reader, endpoints, await listMembers(reader, endpoints));
+  const side = servingSide(first);
+  const answers = side ? await fetchAnswers(reader, endpoints, listedIn(side)) : first;
   return { members: answers.polls, alarms: answers.alarms ?? [], picture: mergeAnswers(answers) };
 }
 
-async function fetchAnswers(reader: ClusterReader, endpoints: readonly string[]): Promise<Answers> {
-  const listed = await listMembers(reader, endpoints);
+/** If a fenced side has listed the members: the picture of an endpoint that serves in its place. */
+function servingSide({ polls, others }: Answers): PicturePage | undefined {
+  const isFenced = ({ collector, members }: PicturePage): boolean =>
+    members.some(
+      ({ id, report }) =>
+        id === collector && report?.faults.some(({ state }) => state === "fenced"),
+    );
+  if (!polls.some(({ picture }) => picture && isFenced(picture))) return undefined;
+  return [...others.map((one) => one.picture), ...polls.map((one) => one.foreignPicture)].find(
+    (picture) => picture && hasLeader(picture) && !isFenced(picture),
+  );
+}
+
+async function fetchAnswers(
+  reader: ClusterReader,
+  endpoints: readonly string[],
+  listed: Listed,
+): Promise<Answers> {
   const members = listed.members.map((member) => preferringTls(member, endpoints));
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const unlisted = endpoints.filter((url) => !urls.includes(url));

@@ -1,6 +1,7 @@
 /** Two sides of a cluster could each serve, and only one does. */
 import assert from "node:assert/strict";
 import { prove } from "../../support/fixtures/proof.ts";
+import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import type { Host } from "../fleet/harness.ts";
 import { inBothModes, type Scene, walOf } from "./scene.ts";
@@ -28,6 +29,8 @@ inBothModes(
       async remedy() {
         await scene.assertRefuses(h3);
         await scene.put(h1, "/later");
+        const { stdout } = await ctl(["health", `--endpoints=${h3.url},${h1.url}`]);
+        assert.match(stdout, /h[12] .*leader[^]*`holdfast disaster`/);
         await keepDataOf(h1.directory);
       },
     });

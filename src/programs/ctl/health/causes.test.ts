@@ -359,3 +359,19 @@ test("health: a side of a split lacks voters → no advice to start more hosts",
   );
   assert.deepEqual(states, ["fenced"]);
 });
+
+test("health: a fenced host lists the members first → the table is that of the side that serves", async () => {
+  const faults = [diagnose("fenced", { name: "x", reason: "the cluster has split" })];
+  const fenced = clusterReaderOf([{ id: 9n, name: "x", faults }]);
+  const serving = clusterReaderOf(members(3));
+  const lists = await Promise.all([fenced.list(), serving.list()]);
+  const endpoints = lists.map((list) => list.members[0].clientUrls[0]);
+  const at = (url: string): ClusterReader => (url.startsWith(endpoints[0]) ? fenced : serving);
+  const reader: ClusterReader = {
+    ...fenced,
+    get: (url) => at(url).get(url),
+    status: (url) => at(url).status(url),
+  };
+  const { rows } = assess(await pollCluster(reader, endpoints), 7);
+  assert.equal(rows.map(({ name }) => name).join(), "a,b,c");
+});
