@@ -6,7 +6,7 @@ import type { AgentState } from "#assessment";
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { KnownStandby } from "#exchange";
-import { sleep, type Timer, waitAtMost } from "#io";
+import { type Timer, waitAtMost } from "#io";
 import { type Holdings, type Permit, permitWithoutData } from "#lineage";
 import {
   areInStep,
@@ -15,11 +15,9 @@ import {
   type ClusterRef,
   type DisasterPlan,
   Fence,
-  isOtherSideRunning,
   lineageFields,
   parseId,
   stateOf,
-  STOP_TIMEOUTS,
   type StoredMember,
   verdictOn,
 } from "#recovery";
@@ -269,15 +267,6 @@ export class Agent {
   async choose(choice: Choice): Promise<void> {
     if (this.#running?.local.leaderTerm === undefined) throw errors.NotLeader;
     await this.#running.manager.choose(choice);
-  }
-
-  /**
-   * Resolves when the members that this cluster has replaced have stopped, or have had the time.
-   */
-  async untilOthersStop(): Promise<void> {
-    const { timers, settings } = this.#options;
-    for (let waited = 0; waited < STOP_TIMEOUTS && isOtherSideRunning(this.hosts()); waited += 1)
-      await sleep(timers, settings.electionTimeoutMs);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** An operator's choice between two histories, made on a cluster that has a leader. Pure. */
+/** An operator's choice between two histories, made on a cluster that has a leader. No I/O. */
 import { isWithout, permitByConsent, SPANS } from "#lineage";
 import { array, type Infer, object } from "#schema";
 import type { DisasterPlan } from "./disaster-check.ts";
@@ -8,7 +8,7 @@ import { areRelated, withoutForks } from "./forks.ts";
 import { isSameCluster } from "./hosts.ts";
 
 /** After a choice, the other side gets this many election timeouts to stop. */
-export const STOP_TIMEOUTS = 10;
+const STOP_TIMEOUTS = 10;
 
 export type Choice = Infer<typeof CHOICE>;
 export const CHOICE = object({ waived: SPANS, replaces: array(CLUSTER_REF) });
@@ -30,6 +30,20 @@ export function isOtherSideRunning([self, ...others]: Hosts): boolean {
         : !isOwn && other.member.isFenced !== true;
     return mayWrite && areRelated(self, other) && !isUnreplaced(other, self);
   });
+}
+
+/**
+ * Resolves when the members that this side has replaced have stopped, or have had the time. `pause`
+ * waits for one election timeout.
+ */
+export async function untilOthersStop(
+  host: { freshHosts(): Promise<Hosts> },
+  pause: () => Promise<unknown>,
+): Promise<void> {
+  for (let waited = 0; waited < STOP_TIMEOUTS; waited += 1) {
+    if (!isOtherSideRunning(await host.freshHosts())) return;
+    await pause();
+  }
 }
 
 /** Whether a host that was chosen `before` has given way, as the other side was chosen too. */

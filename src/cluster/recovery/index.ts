@@ -1,11 +1,4 @@
-export {
-  type Choice,
-  CHOICE,
-  choiceOf,
-  hasGivenWay,
-  isOtherSideRunning,
-  STOP_TIMEOUTS,
-} from "./choice.ts";
+export { CHOICE, type Choice, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
 export { copyText } from "./copies.ts";
 export {
   checkDisaster,

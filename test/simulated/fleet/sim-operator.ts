@@ -1,7 +1,8 @@
 /** The operator of a simulated fleet, who runs `holdfast disaster` and notes what it printed. */
 import assert from "node:assert/strict";
 import type { Agent } from "#fleet";
-import { checkDisaster, type DisasterPlan, forkFindings } from "#recovery";
+import { sleep } from "#io";
+import { checkDisaster, type DisasterPlan, forkFindings, untilOthersStop } from "#recovery";
 import { recover } from "./sim-disaster.ts";
 import { keysOnDisk } from "./sim-disk-keys.ts";
 import type { SimulatedHost, World } from "./sim-host.ts";
@@ -97,7 +98,8 @@ export class Operator {
         ? agent.keep(plan)
         : recover(agent, host.node, plan, cluster.invariants.mayFork),
     );
-    if (plan.isContested) await cluster.settled(agent.untilOthersStop());
+    const pause = () => sleep(cluster.time, cluster.settings.electionTimeoutMs);
+    if (plan.isContested) await cluster.settled(untilOthersStop(agent, pause));
     return plan;
   }
 

@@ -1,8 +1,8 @@
 /** What `holdfast disaster` needs of a member without an agent, across its restarts. */
 import { systemClock, systemTimers } from "#host";
-import { sleep, waitAtMost } from "#io";
+import { waitAtMost } from "#io";
 import { promised } from "#member";
-import { choiceOf, isOtherSideRunning, STOP_TIMEOUTS } from "#recovery";
+import { choiceOf } from "#recovery";
 import type { RecoveryMonitor } from "./monitor.ts";
 import type { DisasterHost } from "./serve-disaster.ts";
 
@@ -33,13 +33,6 @@ export function memberHost(
         systemClock.wallMs(),
       );
       await monitor().refresh();
-    },
-    untilOthersStop: async () => {
-      for (let waited = 0; waited < STOP_TIMEOUTS; waited += 1) {
-        await monitor().refresh();
-        if (!isOtherSideRunning(monitor().hosts())) return;
-        await sleep(systemTimers, electionTimeoutMs);
-      }
     },
   };
 }

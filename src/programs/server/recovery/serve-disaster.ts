@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { errorText } from "#base";
 import { serveAgentSocket } from "#disaster/socket";
 import { systemClock, systemTimers } from "#host";
-import { type Logger, waitAtMost } from "#io";
+import { type Logger, sleep, waitAtMost } from "#io";
 import {
   type BackupSide,
   checkDisaster,
@@ -11,6 +11,7 @@ import {
   hasGivenWay,
   type HostFacts,
   type Hosts,
+  untilOthersStop,
 } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 
@@ -34,7 +35,6 @@ export interface DisasterHost {
   /** Commits the choice of this side, which has a leader. */
   keep(plan: DisasterPlan): Promise<void>;
   withMemberStopped<T>(work: () => Promise<T>): Promise<T>;
-  untilOthersStop(): Promise<void>;
 }
 
 export interface DisasterOptions {
@@ -74,7 +74,8 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
         text += `\n${SERVICE_IS_BACK}${options.zones ? NEW_AGENTS : NEW_MEMBERS}`;
         await options.serving();
       }
-      if (plan.isContested) await host.untilOthersStop();
+      if (plan.isContested)
+        await untilOthersStop(host, () => sleep(systemTimers, config.flags["election-timeout"]));
       if (hasGivenWay(before, host.report())) throw new Error(CHOSEN_TOO);
       return text;
     },
