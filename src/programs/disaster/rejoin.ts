@@ -5,6 +5,7 @@
 import { isIP } from "node:net";
 import type { MemberRecord } from "#apply";
 import { printable, shellLine } from "#base";
+import { isAt } from "#recovery";
 import { withSuggestions } from "./unpublished.ts";
 import { nameOf } from "./verdict.ts";
 
@@ -45,12 +46,12 @@ export function rejoinText(facts: RejoinFacts): string {
   const former = facts.former.map((member) => withSuggestions(member, facts.former));
   const unpublished = facts.former.filter(({ clientUrls }) => clientUrls.length === 0);
   const wasReplica = former.some(
-    (member) => sharesUrl(member, own) && replicas.includes(member.id),
+    (member) => isAt(member, own.peerUrls) && replicas.includes(member.id),
   );
   // After a recovery from a replica, the two sites swap their roles.
   const isReplica = ({ id }: MemberRecord): boolean => replicas.includes(id) !== wasReplica;
   const others = former
-    .filter((member) => !sharesUrl(member, own))
+    .filter((member) => !isAt(member, own.peerUrls))
     .sort(
       (a, b) => Number(isReplica(a)) - Number(isReplica(b)) || (nameOf(a) < nameOf(b) ? -1 : 1),
     );
@@ -157,10 +158,6 @@ function toListen(url: string): string {
 
 function ctl(own: MemberRecord): string {
   return `holdfast ctl --endpoints=${urls(own.clientUrls)}`;
-}
-
-function sharesUrl(a: MemberRecord, b: MemberRecord): boolean {
-  return a.peerUrls.some((url) => b.peerUrls.includes(url));
 }
 
 function urls(list: readonly string[]): string {

@@ -3,11 +3,11 @@
  * of a cluster's disks, started with other addresses, would otherwise find the original through its
  * member list, and take the place of a member there as soon as that one is down.
  */
-import { peerAddressOf } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
 import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
 import type { PeerMember } from "#peer-api";
+import { isAt } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 import { leadsHere } from "./early-callers.ts";
 
@@ -55,8 +55,4 @@ export function areFlagsForeign(
   const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
   const areSeveral = members.length > 1 && initialCluster.length > 1;
   return areSeveral && !members.some((row) => isAt(row, configured));
-}
-
-function isAt({ peerUrls }: PeerMember, urls: readonly string[]): boolean {
-  return peerUrls.some((url) => urls.map(peerAddressOf).includes(peerAddressOf(url)));
 }
