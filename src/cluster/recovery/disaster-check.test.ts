@@ -88,3 +88,11 @@ test("checkDisaster: the other side's leader is fenced → does not say that it 
   const { text } = checkDisaster([LEADER, voter("c", LATE, { leader: "c", isFenced: true })], 0);
   assert.match(text, /^ {2}c is at revision/m);
 });
+
+test("checkDisaster: backups of a later restore have no lineage → names them by their ancestors", () => {
+  const self = voter("c", EARLY);
+  const files = { ancestors: [self.cluster.incarnation] };
+  const backup = { name: "2-a", incarnation: "2", lineage: undefined, revision: 900 };
+  assert.match(checkDisaster([self], 0, [{ ...backup, files }]).text, /2-a reach revision 900/);
+  assert.doesNotMatch(checkDisaster([self], 0, [backup]).text, /2-a/);
+});

@@ -4,7 +4,9 @@ import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#l
 import { quorumSize } from "#quorum";
 import {
   type BackupSide,
+  highestRevision,
   isUnreplaced,
+  logOf,
   newerBackups,
   type OtherSides,
   otherSides,
@@ -98,7 +100,7 @@ export function checkDisaster(
     // A copy does not replace its original, so it gives up none of its backups.
     shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
     replaces: sides.replaces,
-    revisionSeen: Math.max(0, ...related.map(revisionOf), ...saved.map(({ revision }) => revision)),
+    revisionSeen: highestRevision(related, saved),
     isCopy,
     isContested: rivals.some(({ member }) => member?.leader !== undefined),
   };
@@ -143,7 +145,11 @@ function peersOf([self, ...others]: Hosts): HostFacts[] {
   return [self, ...own.filter((other) => !(isLeaderApart && isApart(other)))];
 }
 
-function lostVoters(own: MemberFacts, peers: readonly HostFacts[]): MemberFacts["members"] {
+/** Those that are not among `peers`, or have lost what they acknowledged. */
+export function lostVoters(
+  own: MemberFacts | undefined,
+  peers: readonly HostFacts[],
+): MemberFacts["members"] {
   const isThere = (id: string): boolean =>
     peers.some(({ member }) => member?.id === id && member.hasLostData !== true);
   return voterRows(own).filter(({ id }) => !isThere(id));
@@ -203,7 +209,7 @@ function situationText(
   hosts: Hosts,
   wallMs: number,
   plan: DisasterPlan,
-  { lines, hasHosts }: OtherSides,
+  { lines, names }: OtherSides,
 ): string[] {
   const [self] = hosts;
   const own = self.member;
@@ -215,7 +221,7 @@ function situationText(
   return [
     `Cluster ${self.cluster?.id} has more than one history. ${self.name} is at revision ${revisionOf(self)}.`,
     ...loss,
-    ...(plan.isCopy ? [APART_NOTE] : hasHosts ? [OTHER_HOSTS_NOTE] : []),
+    ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];
 }
 
@@ -280,7 +286,11 @@ function lastHeardText({ name, member }: HostFacts, wallMs: number): string[] {
   ];
 }
 
-function isAhead(host: HostFacts, than: HostFacts): boolean {
+/**
+ * Whether a recovery should use `host` in place of `than`. Committed writes come first, since terms
+ * alone would mislead after a rollback or a copy, which elects leaders of its own.
+ */
+export function isAhead(host: HostFacts, than: HostFacts): boolean {
   const [theirs, ours] = [holdingsIn(host), holdingsIn(than)];
   // A rolled-back member may have acknowledged the entries that it lacks.
   if (host.member?.hasLostData === true && coverage(theirs.logged, ours.logged) === "lacks")
@@ -291,9 +301,5 @@ function isAhead(host: HostFacts, than: HostFacts): boolean {
   // Raft's order says which entries may have been acknowledged, unless a disk was rolled back.
   if (a !== undefined && b !== undefined && a.hasLostData !== true && b.hasLostData !== true)
     return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
-  const logOf = (one: HostFacts) => ({
-    lineage: holdingsIn(one).logged,
-    revision: revisionOf(one),
-  });
   return isMissingWrites(logOf(than), logOf(host)) && !isMissingWrites(logOf(host), logOf(than));
 }

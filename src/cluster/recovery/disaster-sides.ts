@@ -1,5 +1,13 @@
 /** What `holdfast disaster` gives up on other hosts and in backups, and how it says so. Pure. */
-import { countLacking, coverage, isMissingWrites, knowsPartOf, type Lineage } from "#lineage";
+import {
+  countLacking,
+  coverage,
+  coverageOfBackup,
+  isMissingWrites,
+  knowsPartOf,
+  type Lineage,
+  type Progress,
+} from "#lineage";
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
 import { holdingsIn } from "./forks.ts";
@@ -11,6 +19,7 @@ export interface BackupSide {
   readonly incarnation: string;
   readonly lineage: Lineage | undefined;
   readonly revision: number;
+  readonly files?: { readonly ancestors: readonly string[] | undefined };
 }
 
 export interface OtherSides {
@@ -18,8 +27,8 @@ export interface OtherSides {
   readonly lines: readonly string[];
   /** The data that those lines describe. */
   readonly shown: readonly Lineage[];
-  /** False if only backups differ. */
-  readonly hasHosts: boolean;
+  /** The names of those hosts. Empty if only backups differ. */
+  readonly names: readonly string[];
   /** The other clusters among the hosts. Their hosts stop, and join this one. */
   readonly replaces: readonly ClusterRef[];
 }
@@ -31,14 +40,30 @@ export function revisionOf(host: HostFacts): number {
 /**
  * The backups of this host's cluster, from before or after a recovery, with writes that it lacks.
  */
-export function newerBackups(self: HostFacts, backups: readonly BackupSide[]): BackupSide[] {
-  const own = { lineage: holdingsIn(self).logged, revision: revisionOf(self) };
-  return backups.filter((backup) =>
-    backup.incarnation === self.cluster?.incarnation
-      ? isMissingWrites(own, backup)
-      : knowsPartOf(own.lineage, backup.lineage) &&
-        coverage(own.lineage, backup.lineage) === "lacks",
-  );
+export function newerBackups<Side extends BackupSide>(
+  self: HostFacts,
+  backups: readonly Side[],
+): Side[] {
+  const own = logOf(self);
+  const { id = "", incarnation = id } = self.cluster ?? {};
+  return backups.filter((backup) => {
+    if (backup.incarnation === incarnation) return isMissingWrites(own, backup);
+    const isDescendant = backup.files?.ancestors?.includes(incarnation) === true;
+    if (!isDescendant && !knowsPartOf(own.lineage, backup.lineage)) return false;
+    const found = coverageOfBackup(own.lineage, backup.lineage);
+    return found === "unknown" ? backup.revision > own.revision : found === "lacks";
+  });
+}
+
+export function logOf(host: HostFacts): Progress {
+  return { lineage: holdingsIn(host).logged, revision: revisionOf(host) };
+}
+
+export function highestRevision(
+  hosts: readonly HostFacts[],
+  backups: readonly BackupSide[],
+): number {
+  return Math.max(0, ...hosts.map(revisionOf), ...backups.map(({ revision }) => revision));
 }
 
 export function otherSides(
@@ -65,7 +90,7 @@ export function otherSides(
   const clusters = foreign.flatMap(({ cluster }) => cluster ?? []);
   return {
     lines: [...losers.map(hostLine).sort(), ...backups.map(backupLine)],
-    hasHosts: losers.length > 0,
+    names: losers.map(({ name }) => name),
     shown: [
       ...losers.flatMap((host) => holdingsIn(host).logged ?? []),
       ...backups.flatMap(({ lineage }) => lineage ?? []),

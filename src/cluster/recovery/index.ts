@@ -5,8 +5,16 @@ export {
   CUT_LINK_WARNING,
   type DisasterCheck,
   type DisasterPlan,
+  isAhead,
+  lostVoters,
 } from "./disaster-check.ts";
-export type { BackupSide } from "./disaster-sides.ts";
+export {
+  type BackupSide,
+  highestRevision,
+  newerBackups,
+  type OtherSides,
+  otherSides,
+} from "./disaster-sides.ts";
 export {
   CLUSTER_REF,
   type ClusterRef,

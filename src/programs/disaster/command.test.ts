@@ -135,12 +135,12 @@ test("holdfast disaster: the backups are newer → it says so, and a recovery wa
   writeFileSync(`${prefix}_etcd_r51_i56.db`, "");
   assert.match(
     (await disaster(directory)).stdout,
-    /are newer, up to revision 51: .*\n +some writes/,
+    /reach revision 51, with writes that \S+ may lack\.\n.*\n +holdfast utl snapshot restore/,
   );
   const lost = await committedIn(`${root}/lost`);
   writeFileSync(`${prefix}_lineage_i56.json`, JSON.stringify(lost));
   const { stdout } = await disaster("recover", directory, "--yes");
-  assert.match(stdout, /are newer, up to revision 51: .*\n +30 writes/);
+  assert.match(stdout, /reach revision 51, with 30 writes/);
   assert.doesNotMatch(stdout, /Most advanced/);
   assert.match(stdout, /revision +1000000051 \(was 21\)/);
   assert.equal(coverage(await committedIn(directory), lost), "waived");
@@ -160,12 +160,16 @@ test("holdfast disaster: two survivors have forked → it shows that, and its co
   await makeMember(first);
   await makeMember(second, { id: 2n, term: 9 });
   const { stdout } = await disaster(first, second);
-  assert.ok(stdout.includes(`${first} has 18 writes that this member lacks`), stdout);
+  assert.ok(
+    stdout.includes(`${first} is at revision 21, with 20 writes that ${second} lacks`),
+    stdout,
+  );
   const words = /holdfast disaster (recover .*)\n$/.exec(stdout)?.[1]?.split(" ") ?? [];
   const recovery = await disaster(...words);
   assert.equal(recovery.code, 0);
   assert.match(recovery.stdout, /utl diff DATA-OF-A-LOST-HOST$/m, "they parted before any --since");
-  assert.equal(coverage(await committedIn(second), await committedIn(first)), "waived");
+  const { logged } = (await readSurvivor({ directory: first, walDirectory: undefined })).holdings;
+  assert.equal(coverage(await committedIn(second), logged), "waived");
 });
 
 test("holdfast disaster: control characters in what it reads → none is printed", async (t) => {

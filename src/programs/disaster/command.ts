@@ -226,8 +226,9 @@ async function inspect(wanted: readonly Place[], io: DisasterIo): Promise<number
   const verdict = await assess(survivors, io);
   io.stdout(verdictText(verdict));
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
+  const others = verdict.leftOut?.survivors ?? [];
   io.stdout(
-    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen, ...verdict.leftOut.survivors)}\n`,
+    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen, ...others)}\n`,
   );
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }
@@ -279,13 +280,12 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
     return printRecovered(marked, io);
   }
   const verdict = await assess(survivors, io);
-  const { chosen } = verdict;
-  if (chosen === undefined || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
+  const { chosen, leftOut } = verdict;
+  if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
-  const { survivors: others, backups, revisionSeen } = verdict.leftOut;
-  const shown = [...others, ...backups].flatMap(({ lineage }) => lineage ?? []);
+  const { shown } = leftOut;
   const permit = permitByConsent(chosen.holdings.logged, shown);
-  await recover(chosen, { disk: hostDisk, permit, revisionSeen, onStep: progressPrinter(io) });
+  await recover(chosen, { ...leftOut, disk: hostDisk, permit, onStep: progressPrinter(io) });
   const isForked = shown.some((other) => isWithout(other, chosen.holdings.logged));
   return printRecovered(await readSurvivor(chosen), io, isForked);
 }

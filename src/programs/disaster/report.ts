@@ -4,9 +4,14 @@ import { shellLine, timeText } from "#base";
 import { formatId } from "#datadir";
 import { quorumSize } from "#quorum";
 import { CUT_LINK_WARNING } from "#recovery";
-import type { LeftOut } from "./left-out.ts";
 import type { Survivor } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";
+import {
+  type IntactSurvivor,
+  isIntact,
+  type LeftOut,
+  nameOf,
+  type RecoveryAssessment,
+} from "./verdict.ts";
 
 export function survivorText(survivor: Survivor): string {
   const { directory, walDirectory, log, store, members, faults } = survivor;
@@ -70,7 +75,7 @@ export function verdictText({
   leftOut,
 }: RecoveryAssessment): string {
   const lines: string[] = [];
-  if (chosen !== undefined && missing !== undefined) {
+  if (chosen !== undefined && missing !== undefined && leftOut !== undefined) {
     const { log } = chosen;
     const givenUp = leftOutLines(leftOut);
     const isNewest = givenUp.length === 0;
@@ -90,23 +95,13 @@ export function verdictText({
   return lines.join("\n");
 }
 
-function leftOutLines({ survivors, backups }: LeftOut): string[] {
-  const count = (writes: number | undefined): string =>
-    writes === 0
-      ? "a later restore or recovery"
-      : writes === 1
-        ? "1 write"
-        : `${writes ?? "some"} writes`;
+function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
+  const usable = survivors.filter((one) => isIntact(one) && !one.isIncomplete);
   return [
-    ...survivors.flatMap((one) => [
-      `${one.directory} has ${count(one.writes)} that this member lacks, and that the recovery gives up.`,
-      ...(isIntact(one) && !one.isIncomplete
-        ? ["  To keep that data instead, give only its directory."]
-        : []),
-    ]),
-    ...backups.flatMap(({ location, name, incarnation, revision, writes }) => [
-      `The backups in ${location}/${name}-* are newer, up to revision ${revision}: they have`,
-      `${count(writes)} that this member lacks, and that the recovery gives up. To keep that data instead:`,
+    ...lines.map((line) => line.trim()),
+    ...usable.map(({ directory }) => `To keep the data of ${directory} instead, give only that.`),
+    ...backups.flatMap(({ location, name, incarnation }) => [
+      `To keep the data in ${location}/${name}-* instead:`,
       `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
     ]),
   ];

@@ -1,9 +1,5 @@
 /**
- * Decides which survivor is the most advanced, and what data it may lack. No I/O.
- *
- * A survivor that lacks another's committed writes is behind it. Among the rest, the highest (last
- * term, last index) wins, as in Raft elections (section 5.4.1). Terms alone would mislead after a
- * rollback or a copy, which elects leaders of its own.
+ * Compares stopped members by the rules of #recovery, and adds what only their files show. No I/O.
  *
  * An acknowledged write is on a majority of the voters. So if fewer than a majority are lost, some
  * survivor has it, and the most advanced survivor has all such writes.
@@ -12,8 +8,16 @@ import type { MemberRecord } from "#apply";
 import { formatId } from "#datadir";
 import { standing } from "#lineage";
 import { quorumSize } from "#quorum";
-import { type LeftOut, leftOutBy } from "./left-out.ts";
+import {
+  highestRevision,
+  isAhead,
+  lostVoters,
+  newerBackups,
+  type OtherSides,
+  otherSides,
+} from "#recovery";
 import type { SeenBackups } from "./read-backups.ts";
+import { factsOf } from "./stopped-facts.ts";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";
 
 export interface IntactSurvivor extends Survivor {
@@ -29,7 +33,14 @@ export interface RecoveryAssessment {
   /** What the operator should know before recovering. */
   readonly warnings: readonly string[];
   readonly missing: Missing | undefined;
-  readonly leftOut: LeftOut;
+  readonly leftOut: LeftOut | undefined;
+}
+
+/** The writes in sight that a recovery from the chosen survivor gives up. */
+export interface LeftOut extends OtherSides {
+  readonly survivors: readonly Survivor[];
+  readonly backups: SeenBackups["histories"];
+  readonly revisionSeen: number;
 }
 
 export interface Missing {
@@ -91,7 +102,7 @@ export function assessSurvivors(
       refusals: [...refusals, noneText(survivors)],
       warnings: [],
       missing: undefined,
-      leftOut: { survivors: [], backups: [], revisionSeen: 0 },
+      leftOut: undefined,
     };
   }
   const leftOut = leftOutBy(chosen, survivors, backups);
@@ -107,10 +118,25 @@ export function assessSurvivors(
   return { chosen, refusals, warnings, missing, leftOut };
 }
 
+function leftOutBy(
+  chosen: Survivor,
+  all: readonly Survivor[],
+  { histories }: SeenBackups,
+): LeftOut {
+  const [self, hosts] = [factsOf(chosen), all.map(factsOf)];
+  const backups = newerBackups(self, histories);
+  const readable = hosts.filter(({ member }) => member !== undefined);
+  const sides = otherSides(self, readable, backups);
+  const survivors = all.filter(({ directory }) => sides.names.includes(directory));
+  const stored = all.map(({ store }) => store?.revision ?? 0);
+  const revisionSeen = Math.max(highestRevision(hosts, histories), ...stored);
+  return { ...sides, survivors, backups, revisionSeen };
+}
+
 export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor | undefined {
   const ranked = among.toSorted(byProgress);
-  const isBehind = ({ holdings }: Survivor): boolean =>
-    among.some((other) => standing(holdings, other.holdings) === "behind");
+  const isBehind = (one: Survivor): boolean =>
+    among.some((other) => isAhead(factsOf(other), factsOf(one)));
   return ranked.find((one) => !isBehind(one)) ?? ranked[0];
 }
 
@@ -157,9 +183,7 @@ function compareProgress(a: LogFacts, b: LogFacts): number {
 
 function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]): Missing {
   const voters = chosen.members.filter(({ isLearner }) => !isLearner);
-  const unquarantined = intact.filter(({ repair }) => repair.quarantine === undefined);
-  const ids = new Set(unquarantined.map(({ log }) => log.memberId));
-  const lost = voters.filter(({ id }) => !ids.has(id));
+  const lost = lostVoters(factsOf(chosen).member, intact.map(factsOf));
   const committed = Math.max(
     ...intact.flatMap(({ repair, log }) => [repair.committed, log.commit]),
   );
@@ -168,7 +192,7 @@ function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]):
   return {
     voters: voters.length,
     present: voters.length - lost.length,
-    lost: lost.map(nameOf).sort(),
+    lost: lost.map(({ id, name }) => name || id).sort(),
     mayBeMissing: lost.length >= quorumSize(voters.length) || known > 0 || isBehind,
     known,
     unconfirmed: chosen.log.lastIndex - chosen.log.commit,
