@@ -1,4 +1,4 @@
-export { CHOICE, type Choice, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
+export { type Choice, CHOICE, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
 export { copyText } from "./copies.ts";
 export {
   checkDisaster,
@@ -46,7 +46,7 @@ export {
   succeeds,
 } from "./hosts.ts";
 export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
-export { unlistedRivals } from "./split.ts";
+export { succeedOneCluster } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
 export {
   decideStart,

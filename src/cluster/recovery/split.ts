@@ -8,7 +8,7 @@
  */
 import { assert, compareKeys } from "#base";
 import { areForked, coverage, overrules } from "#lineage";
-import type { HostFacts, Hosts, MemberRow } from "./facts.ts";
+import type { HostFacts, MemberRow } from "./facts.ts";
 import { areInStep, areRelated } from "./forks.ts";
 import {
   isAt,
@@ -55,22 +55,6 @@ export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced |
   return { kind: "fence", reason: "another side of the cluster serves", writer: undefined };
 }
 
-/**
- * The peer URLs at which another recovery of this host's cluster may run, which no member list has.
- * A copy at other addresses looks for none, or its original would give way to it.
- */
-export function unlistedRivals([self, ...others]: Hosts, ownUrls: readonly string[]): string[] {
-  const { formerUrls = [] } = self.member?.record ?? {};
-  // The leader of such a side may be on a host that was added since.
-  const voters = others
-    .filter((other) => succeedOneCluster(self, other))
-    .flatMap(({ member }) => voterRows(member));
-  return [
-    ...(isAt({ peerUrls: formerUrls }, ownUrls) ? formerUrls : []),
-    ...voters.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)),
-  ];
-}
-
 function sideOf(leader: HostFacts, all: readonly HostFacts[]): Side {
   return { leader, hosts: all.filter((host) => host === leader || areInStep(leader, host)) };
 }
@@ -110,7 +94,7 @@ function isCopyOf(a: HostFacts, b: HostFacts): boolean {
 }
 
 /** As when `holdfast disaster` ran on two survivors that were cut off from each other. */
-function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
+export function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
   const { predecessors = [] } = a.member?.record ?? {};
   return !isSameCluster(a.cluster, b.cluster) && predecessors.some((lost) => succeeds(b, lost));
 }

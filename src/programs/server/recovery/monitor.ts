@@ -24,7 +24,6 @@ import {
   parseId,
   seatOf,
   SUCCESSION_FIELDS,
-  unlistedRivals,
   type Verdict,
   verdictOn,
 } from "#recovery";
@@ -195,8 +194,7 @@ export class RecoveryMonitor {
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
-    const further = unlistedRivals(this.hosts(), config.advertisePeerUrls);
-    this.#seen = await peers.poll(this.report(), further, this.#isUrgent());
+    this.#seen = await peers.poll(this.report(), config.advertisePeerUrls, this.#isUrgent());
     if (this.#isClosed) return;
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeLogger } from "#fakes";
 import type { HttpBody, HttpClient, HttpHeaders } from "#io";
-import { rows, voter } from "../../../../test/support/fixtures/fleet-reports.ts";
+import { rows, successor, voter } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import { PeerFacts } from "./peer-facts.ts";
 
@@ -18,11 +18,11 @@ function bodyOf(text: string): HttpBody {
 }
 
 /** Every URL responds with the facts of the host b. */
-function setUp() {
+function setUp(b = voter("b", lineageOf("a:5"))) {
   const asked: string[] = [];
-  const request: HttpClient["request"] = ({ url }) => {
-    asked.push(url);
-    const body = bodyOf(JSON.stringify(voter("b", lineageOf("a:5"))));
+  const request: HttpClient["request"] = ({ url, headers }) => {
+    asked.push(`${url} ${headers["x-holdfast-facts-from"]}`);
+    const body = bodyOf(JSON.stringify(b));
     return Promise.resolve({ status: 200, headers: {}, body });
   };
   const facts = new PeerFacts({ request, close: ignore }, 100, fakeLogger());
@@ -48,24 +48,37 @@ test("PeerFacts: a request without the header, as from a browser → gets no fac
 test("PeerFacts: a stranger reports the address of another host → it does not count", async () => {
   const { facts, callFrom } = setUp();
   await callFrom("http://x:2380");
-  assert.deepEqual((await facts.poll(SELF, false)).others, []);
+  assert.deepEqual((await facts.poll(SELF, [], false)).others, []);
   await callFrom("http://b:2380");
-  assert.equal((await facts.poll(SELF, false)).others.length, 1);
+  assert.equal((await facts.poll(SELF, [], false)).others.length, 1);
 });
 
 test("PeerFacts: strangers name many URLs → 32 are asked, and none in plain text from a TLS host", async () => {
   const { facts, asked, callFrom } = setUp();
   for (let count = 0; count < 40; count += 1) await callFrom(`http://x${count}:2380`);
-  await facts.poll({ ...SELF, peerUrls: ["https://a:2380"] }, false);
+  await facts.poll({ ...SELF, peerUrls: ["https://a:2380"] }, [], false);
   assert.equal(asked.length, 0);
-  await facts.poll(SELF, false);
+  await facts.poll(SELF, [], false);
   assert.equal(asked.length, 32);
 });
 
-test("PeerFacts: a member from before a recovery never calls → it is asked until it has rejoined", async () => {
-  const { facts } = setUp();
-  facts.formerUrls = ["http://b:2380"];
-  assert.equal((await facts.poll(SELF, false)).others.length, 1);
-  await facts.poll(voter("a", lineageOf("a:5"), { members: rows("ab") }), false);
-  assert.deepEqual((await facts.poll(SELF, false)).others, []);
+function recovered(name: string, members = name) {
+  const host = successor(name, lineageOf("a:5"));
+  const record = { ...host.member.record, formerUrls: ["http://a:2380", "http://b:2380"] };
+  const member = { ...host.member, members: rows(members), record };
+  return { ...host, cluster: { id: name, incarnation: name }, member };
+}
+
+test("PeerFacts: a former member was recovered too → it counts, and its new peers are asked", async () => {
+  const { facts, asked } = setUp(recovered("b", "be"));
+  assert.equal((await facts.poll(recovered("a"), SELF.peerUrls, false)).others.length, 1);
+  await facts.poll(recovered("a"), SELF.peerUrls, true);
+  assert.equal(asked.at(-1), "http://e:2380 http://a:2380");
+});
+
+test("PeerFacts: the former cluster runs and never calls → it is left alone, and a copy does not even ask", async () => {
+  const { facts, asked } = setUp();
+  await facts.poll(recovered("a"), ["http://copy:2380"], true);
+  assert.deepEqual((await facts.poll(recovered("a"), SELF.peerUrls, true)).others, []);
+  assert.deepEqual(asked, ["http://b:2380 -"]);
 });

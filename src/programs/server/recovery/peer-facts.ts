@@ -8,7 +8,7 @@ import { systemClock } from "#host";
 import { type HttpClient, type HttpStreamHandler, type Logger, readAll } from "#io";
 import { callerOf } from "#peer";
 import type { PeerCaller } from "#peer-api";
-import { hasAddress, HOST_FACTS, type HostFacts, isAt } from "#recovery";
+import { hasAddress, HOST_FACTS, type HostFacts, isAt, succeedOneCluster } from "#recovery";
 import { parseAs } from "#schema";
 
 const TARGET = "/members/facts";
@@ -70,32 +70,48 @@ export class PeerFacts {
     this.local?.wake();
   }
 
-  /** Never rejects. `servers` run etcd, an agent or a release before 0.7.0. */
+  /** Never rejects. `ownUrls` are the flags'. `servers` run etcd, an agent or an old release. */
   async poll(
     self: HostFacts,
-    furtherUrls: readonly string[],
+    ownUrls: readonly string[],
     isUrgent: boolean,
   ): Promise<{ others: HostFacts[]; servers: string[] }> {
-    for (const [url, atMs] of this.#learnedAtMs)
-      if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
-    const listed = self.member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
-    const learned = [...new Set([...furtherUrls, ...this.#learnedAtMs.keys()])].filter(
-      (url) => !hasAddress(listed, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
-    );
+    const { known, former } = this.#urlsFor(self, ownUrls);
     const others = new Map<string, HostFacts>();
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
+      // A former cluster that no longer calls has removed this host, and must not give way to it.
+      const isKnown = known.includes(url);
+      const from = (isKnown && isUrgent && self.peerUrls[0]) || "-";
       try {
-        const { status, json } = await this.#get(url, (isUrgent && self.peerUrls[0]) || "-");
+        const { status, json } = await this.#get(url, from);
+        if (isKnown && status === 404) servers.push(url);
         const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
-        if (facts !== undefined && isAt(facts, [url])) others.set(facts.peerUrls.join(), facts);
-        else if (status === 404) servers.push(url);
+        if (facts === undefined || !isAt(facts, [url])) return;
+        const isRecoveredToo = succeedOneCluster(self, facts);
+        // The leader of that side may be on a host that was added since.
+        if (isRecoveredToo) for (const one of memberUrls(facts)) this.learn(one);
+        if (isKnown || isRecoveredToo) others.set(facts.peerUrls.join(), facts);
       } catch (error) {
         this.#logger.debug("cannot compare data with a peer", { url, error: errorText(error) });
       }
     };
-    await Promise.all([...listed, ...learned].filter((url) => !isAt(self, [url])).map(ask));
+    await Promise.all([...known, ...former].filter((url) => !isAt(self, [url])).map(ask));
     return { others: [...others.values()], servers };
+  }
+
+  /** `former`: where another recovery of the same cluster may run. A copy elsewhere has none. */
+  #urlsFor(self: HostFacts, ownUrls: readonly string[]): { known: string[]; former: string[] } {
+    for (const [url, atMs] of this.#learnedAtMs)
+      if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
+    const beyond = (asked: readonly string[], urls: readonly string[]): string[] =>
+      urls.filter(
+        (url) => !hasAddress(asked, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
+      );
+    const listed = memberUrls(self);
+    const known = [...listed, ...beyond(listed, [...this.#learnedAtMs.keys()])];
+    const peerUrls = self.member?.record?.formerUrls ?? [];
+    return { known, former: isAt({ peerUrls }, ownUrls) ? beyond(known, peerUrls) : [] };
   }
 
   /** Whether this very member responds at `url`. Rejects if nothing does. */
@@ -115,4 +131,8 @@ export class PeerFacts {
     const json = (await readAll(body, BODY_BYTES_MAX, this.#timeoutMs)).toString();
     return { status, headers, json };
   }
+}
+
+function memberUrls({ member }: HostFacts): string[] {
+  return member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
 }
