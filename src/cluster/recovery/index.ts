@@ -12,8 +12,8 @@ export {
   type BackupSide,
   highestRevision,
   newerBackups,
-  type OtherSides,
   otherSides,
+  type OtherSides,
 } from "./disaster-sides.ts";
 export {
   CLUSTER_REF,

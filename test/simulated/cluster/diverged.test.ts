@@ -1,12 +1,15 @@
 /** Two rolled-back members run as a cluster before the intact third returns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { prove } from "../../support/fixtures/proof.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode, StartOptions } from "./node.ts";
 import { observe } from "./observer.ts";
 
 const WATERMARKS = "/data/member.etcd/member/floors";
+
+function untilHealthy(cluster: SimulatedCluster, only?: readonly ClusterNode[]) {
+  return observe(cluster, only).until("the end of all faults", ({ isHealthy }) => isHealthy);
+}
 
 /** The rolled-back members elect a leader, but take no write. */
 async function diverged() {
@@ -43,13 +46,9 @@ async function diverged() {
 
 test("diverged cluster: --force-new-cluster keeps the intact member's data", async () => {
   const { cluster, intact, others, restart } = await diverged();
-  await prove(observe(cluster, [intact]), "diverged-no-quorum", {
-    says: /run `holdfast disaster`/,
-    remedy() {
-      for (const node of others) node.crash();
-      return restart(intact, { forceNewCluster: true });
-    },
-  });
+  for (const node of others) node.crash();
+  await restart(intact, { forceNewCluster: true });
+  await untilHealthy(cluster, [intact]);
   assert.deepEqual([await cluster.get("old"), await cluster.get("new")], ["4", undefined]);
   await cluster.close();
 });
@@ -144,12 +143,8 @@ test("rollback of a majority: it writes past the intact member's log → it goes
 test("rollback of a majority: it has taken no write → it stops, until the operator accepts the rollback on every member", async () => {
   const { cluster, intact, others, restart, rejoined } = await outgrown(4, { takesWrites: false });
   assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
-  await prove(observe(cluster), "rolled-back-forked", {
-    says: /run `holdfast disaster`/,
-    async remedy() {
-      for (const node of [...others, intact]) await restart(node, { acceptsRollback: true });
-    },
-  });
+  for (const node of [...others, intact]) await restart(node, { acceptsRollback: true });
+  await untilHealthy(cluster);
   await rejoined();
   for (const node of cluster.nodes) {
     assert.equal(await cluster.settled(cluster.getOn(node, "old")), undefined);
@@ -163,10 +158,8 @@ test("rollback of a majority: no peer remembers its later state → the intact m
   await restart(intact);
   await cluster.run(10_000);
   assert.equal(stateOf(intact), "diverged");
-  await prove(observe(cluster), "diverged", {
-    says: /run `holdfast disaster`/,
-    remedy: () => restart(intact, { acceptsRollback: true }),
-  });
+  await restart(intact, { acceptsRollback: true });
+  await untilHealthy(cluster);
   await rejoined();
   assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "29");
   await cluster.close();
@@ -195,12 +188,9 @@ test("forced cluster: the majority was only cut off, and has written since → i
   for (const node of others) await cluster.settled(node.start());
   await cluster.run(10_000);
   for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "new")), "1");
-  await prove(observe(cluster, [forced]), "history-fork", {
-    says: /run `holdfast disaster`/,
-    remedy() {
-      for (const node of others) node.crash();
-    },
-  });
+  await cluster.until(() => stateOf(forced) === "history-fork", "the report");
+  for (const node of others) node.crash();
+  await untilHealthy(cluster, [forced]);
   await cluster.close();
 });
 

@@ -1,0 +1,75 @@
+/** The findings after the rollback of a majority, each cleared by the command that it prints. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { prove } from "../../support/fixtures/proof.ts";
+import { SimulatedCluster } from "../cluster/harness.ts";
+import { observe } from "../cluster/observer.ts";
+import { SimulatedHost, type World } from "./sim-host.ts";
+import { Operator } from "./sim-operator.ts";
+
+/** Two hosts run on old disks. The third is down, and has the only copy of the key "old". */
+async function rolledBack() {
+  const settings = { heartbeatMs: 200, logSegmentBytes: 65_536 };
+  const cluster = new SimulatedCluster({ seed: 2, size: 0, diskDelayMaxMs: 0, settings });
+  const hosts: SimulatedHost[] = [];
+  const world: World = {
+    ...{ cluster, hosts, settings: { size: 3, bootstrapExpect: 3, deadAfterMs: 600_000 } },
+    srvRecords: () => hosts.flatMap(({ node }) => node.peerUrls),
+    canReach: () => true,
+    breach: (text) => cluster.invariants.breaches.push(text),
+  };
+  const restart = async (some: readonly SimulatedHost[], ms = 4_000): Promise<void> => {
+    for (const host of some) host.crash();
+    for (const host of some) host.start();
+    await cluster.run(ms);
+  };
+  hosts.push(...["h1", "h2", "h3"].map((name) => new SimulatedHost(world, name, "z")));
+  const [intact, ...others] = hosts;
+  for (const host of hosts) host.start();
+  await cluster.run(20_000);
+  await cluster.put("common", "1");
+  cluster.invariants.mayFork = true;
+  const images = others.map(({ node }) => node.image());
+  for (let count = 0; count < 5; count += 1) await cluster.put("old", "1");
+  await cluster.run(1_500);
+  intact.crash();
+  for (const [at, host] of others.entries()) host.rollBack(images[at]);
+  await restart(others);
+  await cluster.untilLeader();
+  return { cluster, intact, others, restart, operator: new Operator(world) };
+}
+
+const CAUSES = {
+  async diverged({ cluster, intact }) {
+    await cluster.put("new", "1");
+    intact.start();
+  },
+  async "diverged-no-quorum"({ intact, others: [host], restart }) {
+    await restart([intact], 10_000);
+    const start = host.node.start.bind(host.node);
+    host.node.start = (options) => start({ ...options, acceptsRollback: true });
+    await restart([host]);
+  },
+  async "rolled-back-forked"({ intact, others, restart }) {
+    for (let round = 0; round < 4; round += 1) await restart(others);
+    intact.start();
+  },
+} satisfies Record<string, (scene: Awaited<ReturnType<typeof rolledBack>>) => Promise<void>>;
+
+for (const code of Object.keys(CAUSES) as (keyof typeof CAUSES)[]) {
+  test(`rollback of a majority: ${code} → \`holdfast disaster\` keeps the intact host's data`, async () => {
+    const scene = await rolledBack();
+    const { cluster, intact, operator } = scene;
+    await prove(observe(cluster), code, {
+      cause: () => CAUSES[code](scene),
+      says: /run `holdfast disaster`/,
+      async remedy() {
+        await cluster.run(2_000);
+        assert.equal(await operator.disaster([intact]), intact);
+      },
+    });
+    await cluster.untilApplied();
+    for (const node of cluster.nodes) assert.equal(cluster.read(node, "old"), "1");
+    cluster.abandon();
+  });
+}
