@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { pki } from "../../support/fixtures/pki.ts";
 import { ctl } from "../../support/harness/ctl.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { holdfastCommand, poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
@@ -12,7 +13,7 @@ import { Fleet, type Host } from "./harness.ts";
 const WAIT_MS = 120_000;
 
 /** Three hosts that have stored a key, of which the second and third are then lost. */
-async function loseQuorum(t: TestContext, isFleet: boolean) {
+async function loseQuorum(t: TestContext, isFleet: boolean, loss: "destroy" | "kill" = "destroy") {
   const flags = ["--bootstrap-expect=3", "--size=3", "--election-timeout=2000"];
   const fleet = await Fleet.create(t, 3, flags);
   fleet.peerScheme = "https";
@@ -45,7 +46,7 @@ async function loseQuorum(t: TestContext, isFleet: boolean) {
   const [survivor, ...lost] = fleet.hosts.map(start) as [Host, ...Host[]];
   if (isFleet) await fleet.settled(3);
   await until(survivor, "put key kept", /OK/);
-  await Promise.all(lost.map((host) => host.destroy()));
+  await Promise.all(lost.map((host) => host[loss]()));
   return { fleet, survivor, lost, secret, start, until };
 }
 
@@ -81,4 +82,14 @@ test("disaster: in a fleet with the cluster secret → empty hosts join the surv
   lost.forEach(start);
   await fleet.settled(3);
   for (const host of fleet.hosts) await until(host, "get key", /kept/);
+});
+
+test("disaster: without agents, with the cluster secret → returning hosts join the survivor", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
+  const { fleet, survivor, lost, start, until } = await loseQuorum(t, false, "kill");
+  await keepDataOf(survivor.directory);
+  await until(survivor, "put key recovered", /OK/);
+  lost.forEach(start);
+  for (const host of fleet.hosts) await until(host, "get key", /recovered/);
 });

@@ -100,6 +100,11 @@ export class Scene {
     execFileSync(program, [...args, ...words], { stdio: "pipe" });
   }
 
+  recoverStopped(host: Host): Promise<void> {
+    const directories = `${host.directory} --wal-dir ${walOf(host)}`;
+    return this.operator().run(`holdfast disaster recover ${directories} --yes`);
+  }
+
   client({ url }: Host, timeoutMs = WAIT_MS): Client {
     return connect({ endpoints: [url], timeoutMs });
   }

@@ -4,7 +4,7 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import type { Host } from "../fleet/harness.ts";
-import { inBothModes, type Scene, walOf } from "./scene.ts";
+import { inBothModes, type Scene } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
 async function restoreOne(scene: Scene): Promise<void> {
@@ -138,9 +138,7 @@ inBothModes(
     await h1.server.says("recovered");
     await keepDataOf(h1.directory);
     await h1.kill();
-    await scene
-      .operator()
-      .run(`holdfast disaster recover ${h2.directory} --wal-dir ${walOf(h2)} --yes`);
+    await scene.recoverStopped(h2);
     scene.start(h1, h2);
     const fenced = await Promise.any(
       [h1, h2].map((host) => host.server.says(/the cluster has split/).then(() => host)),

@@ -1,0 +1,59 @@
+/** Repairs that need no operator, and the other ways into the decisions of the command. */
+import assert from "node:assert/strict";
+import { keepDataOf } from "../../support/harness/disaster.ts";
+import { inBothModes } from "./scene.ts";
+
+inBothModes(
+  "repair: one host is rolled back, and then loses its disks → it rejoins each time",
+  [],
+  async (scene) => {
+    const [h1, , h3] = scene.hosts;
+    const rollBack = await scene.image(h3);
+    await scene.put(h3, "/later");
+    await h3.kill();
+    rollBack();
+    scene.start(h3);
+    await scene.whole(["/common", "/later"]);
+    assert.deepEqual(scene.aside(), ["h3"]);
+    await h3.kill();
+    scene.wipe(h3);
+    await scene.put(h1, "/meanwhile");
+    scene.start(h3);
+    await scene.whole(["/common", "/later", "/meanwhile"]);
+  },
+);
+
+inBothModes(
+  "--accept-rollback: on the intact voter beside a rolled-back majority → it joins that",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const rollBack = await scene.image(h2, h3);
+    await scene.put(h1, "/intact");
+    await scene.kill(h1, h2, h3);
+    rollBack();
+    scene.start(h2, h3);
+    await scene.put(h2, "/majority");
+    scene.startWith(h1, ["--accept-rollback"]);
+    await scene.whole(["/common", "/majority"]);
+    assert.deepEqual(scene.aside(), ["h1"]);
+  },
+);
+
+inBothModes(
+  "disaster: on a stopped survivor, and the lost hosts return with a further write → they wait for the command",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await h1.kill();
+    await scene.put(h2, "/majority");
+    await scene.kill(h2, h3);
+    await scene.recoverStopped(h1);
+    scene.start(h1);
+    await scene.ready(h1);
+    scene.start(h2, h3);
+    for (const { server } of [h2, h3]) await server.says(/keeps its data/);
+    assert.match(await keepDataOf(h1.directory), /h2 is at .* 1 write that h1 lacks/);
+    await scene.whole(["/common"]);
+  },
+);
