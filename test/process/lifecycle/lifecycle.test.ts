@@ -79,6 +79,7 @@ const LONG_PLANS: readonly Plan[] = [
         "restore-snapshot",
         "wipe-but-wal",
         "remount-data",
+        "restore-one-host",
       ],
     }),
   ),

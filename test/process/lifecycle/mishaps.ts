@@ -246,7 +246,17 @@ export const MISHAPS: Steps = {
   "wipe-but-wal": {
     applies: (setup) => toleratesLoss(setup) && has(setup, "wal-disk"),
     async take(site, { host }) {
-      await site.sh(`host kill h${host}`, `rm -rf h${host}/disk/data`, `host start h${host}`);
+      const name = `h${host}`;
+      await site.sh(`host kill ${name}`, `rm -rf ${name}/disk/data`);
+      const lines = Number(await site.until(`wc -l <${name}/log`));
+      await site.sh(`host start ${name} may-exit`);
+      // A WAL whose writes cannot be compared is moved only by an operator.
+      const advice = `tail -n +${lines + 1} ${name}/log | grep -o 'move that WAL aside'`;
+      const isBack = `curl -fs ${site.address(host)}:2381/readyz`;
+      const standsBy = `tail -n +${lines + 1} ${name}/log | grep -q 'moved aside a WAL'`;
+      if ((await site.until(`{ ${advice} || ${isBack} || ${standsBy}; }`)).includes("aside"))
+        await site.sh(`host wipe ${name}`, `host start ${name}`);
+      await site.sh(`rm -f ${name}/may-exit`);
       return { ...REPAIRS_ITSELF, codes: [...REPAIRS_ITSELF.codes, "store-repair"] };
     },
   },

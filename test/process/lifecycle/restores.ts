@@ -82,6 +82,27 @@ export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promis
   await addReplicas();
 }
 
+/** One host is restored while the others run. It is fenced, and joins once they are chosen. */
+export async function restoreOneHost(site: Site, host: number): Promise<void> {
+  const [name, url] = [`h${host}`, site.url(host, 2380)];
+  const kept = site.hosts.find((other) => other !== host)!;
+  await site.sh(
+    `${site.endpoints([kept])} ${command("backup.md: Take a snapshot", "snapshot save")}`,
+    `host wipe ${name}`,
+  );
+  const restoration = command("restore.md: Restore from a snapshot", "restore", {
+    "--name m1": `--name ${name}`,
+    "m1.etcd": site.directories(host),
+    "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380": `${name}=${url}`,
+    "urls http://10.0.0.1:2380": `urls ${url}`,
+  });
+  await restore(site, host, restoration);
+  await site.ready(kept);
+  await site.sh(`host start ${name}`);
+  await site.until(`curl -s ${site.address(host)}:2381/readyz | grep -q 'it was restored while'`);
+  await takeBack(site, kept, [host]);
+}
+
 /** Starts a cluster of one on the data that is ready on `first`, and adds the rest. */
 export async function rebuild(site: Site, first: number, add = join): Promise<void> {
   const addReplicas = setReplicasAside(site);

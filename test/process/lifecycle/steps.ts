@@ -11,7 +11,13 @@ import { unnoticed } from "./planned-work.ts";
 import * as procedures from "./procedures.ts";
 import { REPLICA_MISHAPS } from "./replica-mishaps.ts";
 import { FAILED_MIGRATION, RESOURCES } from "./resources.ts";
-import { recover, restoreBackups, restoreByEtcdutl, restoreSnapshot } from "./restores.ts";
+import {
+  recover,
+  restoreBackups,
+  restoreByEtcdutl,
+  restoreOneHost,
+  restoreSnapshot,
+} from "./restores.ts";
 import type { Site } from "./site.ts";
 import { type Step, type Steps, toleratesLoss, uses } from "./step.ts";
 import { changeTls, revoke, rotateCa, rotateSecret } from "./tls-procedures.ts";
@@ -124,6 +130,10 @@ const PROCEDURES: Steps = {
   },
   undo: { take: procedures.undo },
   "restore-snapshot": { take: (site) => restoreSnapshot(site) },
+  "restore-one-host": {
+    applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),
+    take: (site, { host }) => restoreOneHost(site, host),
+  },
   "restore-by-etcdutl": {
     applies: (setup) => !has(setup, "fleet", "own-ca", "secret", "non-root", "quotas", "http-port"),
     take: restoreByEtcdutl,
