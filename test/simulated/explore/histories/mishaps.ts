@@ -1,5 +1,6 @@
 /** Everything that counts against the bound on mishaps. Crashes and partitions are unbounded. */
 import { quorumSize } from "#quorum";
+import { readRecord } from "../../../../src/cluster/fleet/record.ts";
 import {
   acceptRollback,
   disaster,
@@ -7,10 +8,11 @@ import {
   joinIncarnation,
   restores,
 } from "./commands.ts";
-import { append, covers, newCluster, writeTo } from "./log.ts";
+import { append, covers, type Log, newCluster, writeTo } from "./log.ts";
+import { peersOf } from "./members.ts";
 import { commit, isRunning, lists, type Sight, sightOf } from "./raft.ts";
 import { idOf, peerReport, TOKEN } from "./reports.ts";
-import { startBesideWal, startOf } from "./start.ts";
+import { startBesideWal, startOf, startWithoutWal } from "./start.ts";
 import {
   changed,
   emptied,
@@ -38,13 +40,13 @@ export function seenIn({ hosts }: Sight, move: Move): Move {
 
 function onAnyHost(
   { sights }: Situation,
-  hasAgent: boolean,
+  hasAgent: boolean | "either",
   run: (sight: Sight, host: Holder) => Move[],
 ): Move[] {
   return sights.flatMap((sight) =>
     sight.hosts
       .filter(hasData)
-      .filter((host) => host.hasAgent === hasAgent)
+      .filter((host) => hasAgent === "either" || host.hasAgent === hasAgent)
       .flatMap((host) => run(sight, host))
       .map((move) => seenIn(sight, move)),
   );
@@ -123,6 +125,66 @@ function returningVolumes({ world, sights }: Situation): Move[] {
     );
 }
 
+/** A member that exits for its missing WAL has only crashed, which is no move. */
+function missingWal(sight: Sight, host: Holder): Move[] {
+  if (!isRunning(host)) return [];
+  const rest = sightOf(sight.hosts.filter((one) => one !== host));
+  const peers = peersOf(rest, host);
+  const start = startWithoutWal(
+    host,
+    peers.map((peer) => peerReport(rest, peer)),
+  );
+  const text = `${host.name} boots without its WAL`;
+  if (start.kind === "exit") {
+    const isListed = rest.quorums.some(([leader]) => peers.includes(leader) && lists(leader, host));
+    return isListed ? [{ text, hosts: [], breach: "a host that is listed exits" }] : [];
+  }
+  const isAlone = peers.length < quorumSize(host.data.log.seats.length);
+  const breach = isAlone ? "a WAL is given up without a quorum to replace it" : undefined;
+  return [{ text, hosts: [changed(host, { isQuarantined: true })], breach }];
+}
+
+/** All hosts are restored with one member list: some from an old file, the rest from a new one. */
+function mixedRestores({ first, world }: Situation): Move[] {
+  const members = first.hosts.filter(hasData);
+  const old = members[0]!.data.log;
+  const id = `e${world.used.mishaps}`;
+  const restored = (file: Log): Log =>
+    append(file, {
+      ...{ index: 1, term: 1, seats: old.seats, removed: [], replaced: [], restoredAs: id },
+      cluster: { id, incarnation: id },
+      // Each file makes a decision of its own.
+      writes: file.writes | (nextBit(world, "mishaps") << (file === old ? 0 : 8)),
+      entry: { kind: "new-history", waived: [] },
+      record: readRecord(undefined, id),
+    });
+  const files = new Set(world.hosts.filter(hasData).map(({ data }) => data.log));
+  return [...files]
+    .filter((file) => file.writes !== old.writes)
+    .flatMap((file) =>
+      subsetsOf(members).map((some) => ({
+        text: `${names(some)} restore revision ${old.revision}, any others ${file.revision}`,
+        hosts: members.map((host) =>
+          started(host, restored(some.includes(host) ? old : file), host.data.id),
+        ),
+      })),
+    );
+}
+
+/** The last restore is repeated on one host. It waits, and the operator empties it, as advised. */
+function repeatedRestore(sight: Sight, host: Holder): Move[] {
+  const { restoredAs, cluster } = host.data.log;
+  const reports = peersOf(sight, host)
+    .filter((peer) => lists(peer, host))
+    .map((peer) => peerReport(sight, peer));
+  if (restoredAs !== cluster.id || reports.length === 0) return [];
+  const start = startOf(host, { known: undefined, restoredAs: idOf(cluster.id), reports });
+  const again = startOf(emptied(host), { related: reports });
+  const isSound = start.kind === "wait" && again.kind === "empty" && again.how.kind === "join";
+  const breach = isSound ? undefined : "a repeated restore is undone, or cannot rejoin";
+  return [{ text: `${host.name} is restored again`, hosts: [emptied(host)], breach }];
+}
+
 export type Mishap = keyof typeof MISHAPS;
 export const MISHAPS = {
   wipe: ({ world }) =>
@@ -166,16 +228,16 @@ export const MISHAPS = {
       ),
     })),
   restore: ({ world }) => world.hosts.flatMap((host) => restores(world, host)),
-  disaster: (now) =>
-    [true, false].flatMap((hasAgent) =>
-      onAnyHost(now, hasAgent, (sight, host) => disaster(now.world, sight, host)),
-    ),
+  disaster: (now) => onAnyHost(now, "either", (sight, host) => disaster(now.world, sight, host)),
   "missing-data-volume": ({ world }) =>
     world.hosts.filter(isRunning).map((host) => ({
       text: `${host.name} boots with only its WAL`,
       // Without an agent, the member starts from that WAL, and finds its boot epoch lost.
       hosts: [changed(host, host.hasAgent ? { state: "wal-only" } : { isQuarantined: true })],
     })),
+  "missing-wal-volume": (now) => onAnyHost(now, "either", missingWal),
+  "mixed-restore": mixedRestores,
+  "repeated-restore": (now) => onAnyHost(now, "either", repeatedRestore),
   "returning-volume": returningVolumes,
   "empty-start": emptyStarts,
   "force-new-cluster": (now) => onAnyHost(now, false, forceNewCluster),

@@ -118,6 +118,7 @@ export function peerReport(sight: Sight, host: Holder): PeerReport {
     incarnation: log.cluster.incarnation,
     data: { keys: 0, revision: log.revision },
     replacing: [],
+    ...(log.restoredAs !== undefined && { origin: "restored" }),
     tokenIds: [TOKEN],
     lineage: JSON.stringify(lineageOn(host)),
   };

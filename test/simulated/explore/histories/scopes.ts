@@ -47,6 +47,13 @@ const SCOPES: readonly Scope[] = [
     large: upTo(2, 2, 0, 1),
   },
   {
+    name: "starts",
+    voters: "abc",
+    mishaps: ["mixed-restore", "repeated-restore", "missing-wal-volume"],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
     name: "fleet",
     voters: "abc",
     empty: "d",
@@ -163,7 +170,7 @@ const SCOPES: readonly Scope[] = [
   },
 ];
 
-const IN_BOTH_MODES = ["volumes", "restores", "fleet", "choices", "replicas", "backups"];
+const IN_BOTH_MODES = ["volumes", "restores", "starts", "fleet", "choices", "replicas", "backups"];
 
 export const HISTORY_SCOPES: readonly Scope[] = [
   ...SCOPES,

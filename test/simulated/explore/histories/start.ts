@@ -47,3 +47,16 @@ export function startBesideWal(
     reports: [peer],
   });
 }
+
+/** The host has its store, and its WAL volume is missing. */
+export function startWithoutWal({ data }: Holder, reports: readonly PeerReport[]): StartDecision {
+  const { log, id } = data;
+  return decideStart({
+    kind: "wal-lost",
+    cause: new Error("there is no WAL"),
+    known: { clusterId: idOf(log.cluster.id), id: idOf(id), members: peerMembers(log) },
+    mayReplace: true,
+    mayReturn: true,
+    reports,
+  });
+}
