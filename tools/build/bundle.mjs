@@ -13,7 +13,7 @@ import { basename, dirname, isAbsolute, join, relative, resolve } from "node:pat
 import { transform } from "esbuild";
 import { rollup } from "rollup";
 import { withoutPrivateNames } from "./private-names.mjs";
-import { bundlePackages, PACKAGES } from "./program/packages.mjs";
+import { bundlePackages, FUNCTION_START, PACKAGES } from "./program/packages.mjs";
 
 const directory = resolve(process.argv[2]);
 const program = join(directory, "program");
@@ -44,8 +44,6 @@ const ENTRIES = [
   "storage/s3/store-thread.js",
   "api/tracing/exporter-thread.js",
 ];
-
-const FUNCTION_START = "(function (exports, require, module, __filename, __dirname) {";
 
 /** V8 keeps the source text in memory, so comments are dropped and the rest is made ASCII. */
 const asFunction = {
@@ -139,7 +137,7 @@ for (const entry of ENTRIES) {
   await bundleEntry(join(directory, entry), name);
   writeFileSync(join(program, `${name}.js`), `require("./loader.js").load("./${name}.code.js");\n`);
 }
-await bundlePackages(program, FUNCTION_START);
+await bundlePackages(program);
 writeFileSync(join(program, "package.json"), '{ "type": "commonjs" }\n');
 for (const name of ["loader", "compile"]) {
   copyFileSync(new URL(`program/${name}.cjs`, import.meta.url), join(program, `${name}.js`));

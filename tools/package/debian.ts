@@ -13,10 +13,9 @@ import { hash } from "node:crypto";
 import { basename, dirname, join } from "node:path";
 import { output } from "./command.ts";
 import { bashCompletion, fishCompletion, zshCompletion } from "./completions.ts";
-import type { Architecture } from "./tree.ts";
+import { type Architecture, DEBIAN_ARCHITECTURE } from "./tree.ts";
 
 const TEMPLATES = join(import.meta.dirname, "debian");
-const DEBIAN_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
 const GENERATOR = "holdfast-etcd-alias";
 /**
  * postinst creates holdfast.env instead. As a conffile, dpkg would replace an unedited one with new

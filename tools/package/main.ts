@@ -12,24 +12,30 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { etcdVersionOf, MINOR_VERSION_DEFAULT } from "#host/etcd-version";
 import { output, PackagingError, ROOT } from "./command.ts";
 import { buildDebianPackage } from "./debian.ts";
+import { buildExecutables } from "./executable/build.ts";
 import { sbomOf } from "./sbom.ts";
 import {
   type Architecture,
   ARCHITECTURES,
   compileTree,
+  DEBIAN_ARCHITECTURE,
   finishTree,
   installTree,
   packForNpm,
 } from "./tree.ts";
 
-const FORMATS = ["archive", "deb", "directory"] as const;
-const USAGE = `npm run package -- [--arch ${ARCHITECTURES.join("|")}]... [--format ${FORMATS.join("|")}]... [--output DIRECTORY]`;
+const FORMATS = ["archive", "deb", "directory", "etcd"] as const;
+const USAGE =
+  `npm run package -- [--arch ${ARCHITECTURES.join("|")}]... ` +
+  `[--format ${FORMATS.join("|")}]... [--etcd-version 3.Y.Z]... [--output DIRECTORY]`;
 
 interface Options {
   readonly architectures: readonly Architecture[];
   readonly formats: readonly (typeof FORMATS)[number][];
+  readonly etcdVersions: readonly string[];
   readonly outputDirectory: string;
 }
 
@@ -44,13 +50,20 @@ function readOptions(): Options {
     const { values } = parseArgs({
       options: {
         arch: { type: "string", multiple: true, default: [...ARCHITECTURES] },
-        format: { type: "string", multiple: true, default: ["archive", "deb"] },
+        format: { type: "string", multiple: true, default: ["archive", "deb", "etcd"] },
+        "etcd-version": { type: "string", multiple: true },
         output: { type: "string", default: "release" },
       },
     });
     // Docker and Debian call x64 "amd64".
     const architectures = values.arch.map((arch) => (arch === "amd64" ? "x64" : arch));
+    const etcdVersions = values["etcd-version"] ?? [etcdVersionOf(MINOR_VERSION_DEFAULT)];
+    const unknown = etcdVersions.find((version) => !/^3\.[5-7]\.(0|[1-9]\d*)$/.test(version));
+    if (unknown !== undefined) {
+      throw new Error(`--etcd-version "${unknown}" is not a version of 3.5 to 3.7, such as 3.6.11`);
+    }
     return {
+      etcdVersions,
       architectures: chosen("arch", architectures, ARCHITECTURES),
       formats: chosen("format", values.format, FORMATS),
       outputDirectory: resolve(ROOT, values.output),
@@ -69,7 +82,8 @@ function buildArchive(tree: string, outputDirectory: string): string {
   return path;
 }
 
-function writeRelease({ architectures, formats, outputDirectory }: Options, work: string): void {
+async function writeRelease(options: Options, work: string): Promise<void> {
+  const { architectures, formats, etcdVersions, outputDirectory } = options;
   const manifest = readFileSync(join(ROOT, "package.json"), "utf8");
   const { version } = JSON.parse(manifest) as { version: string };
   let checksums = "";
@@ -93,6 +107,12 @@ function writeRelease({ architectures, formats, outputDirectory }: Options, work
       const root = join(work, `debian-${arch}`);
       written(buildDebianPackage({ tree, version, arch, root, outputDirectory }));
     }
+    for (const etcdVersion of formats.includes("etcd") ? etcdVersions : []) {
+      const files = join(work, `etcd-v${etcdVersion}-linux-${DEBIAN_ARCHITECTURE[arch]}`);
+      const source = { tree, runtime: join(tree, "runtime"), arch, etcdVersion };
+      await buildExecutables({ ...source, work: `${files}.work`, outputDirectory: files });
+      written(buildArchive(files, outputDirectory));
+    }
     // The Debian package compiles when it is installed, which works for every architecture.
     compileTree(tree, arch);
     if (formats.includes("archive")) written(buildArchive(tree, outputDirectory));
@@ -113,7 +133,7 @@ try {
   process.env.SOURCE_DATE_EPOCH ??= existsSync(join(ROOT, ".git"))
     ? output("git", ["log", "-1", "--format=%ct"]).trim()
     : String(Math.floor(Date.now() / 1000));
-  writeRelease(options, work);
+  await writeRelease(options, work);
 } catch (error) {
   if (!(error instanceof PackagingError)) throw error;
   console.error(`holdfast: ${error.message}`);

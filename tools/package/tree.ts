@@ -8,6 +8,8 @@ import { output, ROOT } from "./command.ts";
 
 export const ARCHITECTURES = ["x64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];
+/** etcd's archives use these names too. */
+export const DEBIAN_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
 
 /** Symbolic links to bin/holdfast, which acts as the program that it is invoked as. */
 const LINKS = ["etcd", "etcdctl", "etcdutl", "flanneld"];

@@ -1,4 +1,5 @@
 /** A worker thread whose methods can be called. If it throws, exits or hangs, its calls fail. */
+import { getAsset, isSea } from "node:sea";
 import { type Transferable, Worker } from "node:worker_threads";
 import { errorText, toError } from "#base";
 import { backoffMs } from "#io";
@@ -225,7 +226,11 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   #spawn(): Worker {
     const { entry, workerData, heapMb, youngMb = 4 } = this.#options;
     const [name, beside] = entry;
-    const worker = new Worker(new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside), {
+    const file = new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside);
+    // A single executable has no files. Its start script runs the thread that `argv` names.
+    const worker = new Worker(isSea() ? getAsset("start.js", "utf8") : file, {
+      eval: isSea(),
+      argv: [name],
       workerData: workerData?.(),
       resourceLimits: { maxYoungGenerationSizeMb: youngMb, maxOldGenerationSizeMb: heapMb },
     });

@@ -1,6 +1,7 @@
 /** The files that the browser loads, as tools/build/setup.mjs bundles them from browser/. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { getAsset, isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 import { Refusal } from "./request.ts";
 
@@ -20,9 +21,10 @@ const FILES: ReadonlyMap<string, string> = new Map([
 /** The file for a URL path. Unknown paths get index.html, whose script does the routing. */
 export async function assetAt(path: string): Promise<{ type: string; body: Buffer }> {
   const type = FILES.get(path);
-  const file = join(DIRECTORY, type === undefined ? "index.html" : path);
+  const file = type === undefined ? "index.html" : path.slice(1);
   try {
-    return { type: type ?? "text/html; charset=utf-8", body: await readFile(file) };
+    const body = isSea() ? Buffer.from(getAsset(file)) : await readFile(join(DIRECTORY, file));
+    return { type: type ?? "text/html; charset=utf-8", body };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new Refusal(

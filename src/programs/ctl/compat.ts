@@ -4,11 +4,12 @@
  * ETCDCTL_API=3 is set.
  */
 import { badArgs, CliExit, type CliIo, Exit } from "#cli";
+import { MINOR_VERSION_DEFAULT } from "#host/etcd-version";
 
 type Io = Pick<CliIo, "env" | "stderr">;
 
 /** The minor version of etcdctl that is emulated by default. */
-export const DEFAULT_MINOR = 7;
+export const DEFAULT_MINOR: number = MINOR_VERSION_DEFAULT;
 const NEWEST_MINOR = 8;
 /** The last minor version of etcdctl that defaulted to the v2 API. */
 const LAST_MINOR_OF_V2 = 3;

@@ -1,6 +1,7 @@
 /** One member as a child process. It logs to a file, and exits when this process does. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { isSea } from "node:sea";
 import type { PlannedMember } from "./plan.ts";
 
 export type ChildState = "running" | "frozen" | "down";
@@ -10,7 +11,7 @@ const STOP_MS_MAX = 7_000;
 const LOG_TAIL_BYTES = 8 * 1024;
 
 /** The Holdfast program itself, which runs a member if it is given no subcommand. */
-const MAIN = process.argv[1] as string;
+const MAIN = isSea() ? [] : [...process.execArgv, process.argv[1] as string];
 
 export class ChildMember {
   readonly plan: PlannedMember;
@@ -49,7 +50,7 @@ export class ChildMember {
     this.#isFrozen = false;
     const log = openSync(this.plan.logFile, "a", 0o600);
     // Use a separate process group, so that Ctrl-C at the terminal reaches only this process.
-    const child = spawn(process.execPath, [...process.execArgv, MAIN, ...this.plan.flags], {
+    const child = spawn(process.execPath, [...MAIN, ...this.plan.flags], {
       env: memberEnvironment(),
       detached: true,
       stdio: ["pipe", log, log],

@@ -11,6 +11,7 @@ import {
   runProgram,
   textFlag,
 } from "#cli";
+import { etcdVersionOf, MINOR_VERSION_DEFAULT as MINOR } from "#host/etcd-version";
 import { BBOLT_COMMANDS } from "./bbolt/registry.ts";
 import type { UtlCommand, UtlEntry } from "./types.ts";
 
@@ -20,7 +21,8 @@ const version: UtlCommand = {
   usage: "",
   examples: [],
   flags: [],
-  run: async ({ io }) => io.stdout("etcdutl version: 3.7.1\nAPI version: 3.7\n"),
+  run: async ({ io }) =>
+    io.stdout(`etcdutl version: ${etcdVersionOf(MINOR)}\nAPI version: 3.${MINOR}\n`),
 };
 
 const save: UtlCommand = {

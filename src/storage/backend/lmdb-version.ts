@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { getAsset, isSea } from "node:sea";
 import { BackendFailed } from "./errors.ts";
 
 const VERSION = "3.5.9";
@@ -11,7 +12,9 @@ let installed: string | undefined;
 function installedVersion(): string {
   const require = createRequire(import.meta.url);
   // The package exports only dist/index.cjs, and its `version` is that of the C library.
-  const manifest = readFileSync(join(require.resolve("lmdb"), "../../package.json"), "utf8");
+  const manifest = isSea()
+    ? getAsset("lmdb/package.json", "utf8")
+    : readFileSync(join(require.resolve("lmdb"), "../../package.json"), "utf8");
   return (JSON.parse(manifest) as { version: string }).version;
 }
 

@@ -14,7 +14,6 @@ const { crc32 } = require("node:zlib");
 
 const COMPILED = `${__dirname}/compiled`;
 const CHECKSUM_BYTES = 4;
-const modules = new Map();
 
 function compiledPathOf(name) {
   return `${COMPILED}/${name}.${process.version}-${process.arch}`;
@@ -26,11 +25,11 @@ function checksumOf(source, code) {
 }
 
 /** Undefined if the compiled code is missing, damaged or made from another source. */
-function readCompiled(name, source) {
+function readCompiled(read, name, source) {
   if (process.env.NODE_DISABLE_COMPILE_CACHE === "1") return undefined;
   let file;
   try {
-    file = readFileSync(compiledPathOf(name));
+    file = read(compiledPathOf(name));
   } catch {
     // Whatever hides the file, the source does the same job.
     return undefined;
@@ -40,9 +39,9 @@ function readCompiled(name, source) {
   return isIntact ? code : undefined;
 }
 
-function compile(name) {
-  const source = readFileSync(`${__dirname}/${name}`);
-  const code = readCompiled(name, source);
+function compile(read, name) {
+  const source = read(`${__dirname}/${name}`);
+  const code = readCompiled(read, name, source);
   const filename = pathToFileURL(`${__dirname}/${name}`).href;
   // V8 ignores code that was compiled with other flags.
   const script = new Script(source.toString(), { filename, cachedData: code });
@@ -53,24 +52,29 @@ function compile(name) {
   return script.runInThisContext();
 }
 
-/** `require` for the bundled files, in which "./" names another one. */
-function load(id) {
-  if (!id.startsWith("./")) return require(id);
-  let module = modules.get(id);
-  if (module === undefined) {
-    const name = id.slice(2);
-    const run = compile(name);
-    module = { exports: {}, require: load };
-    modules.set(id, module);
-    try {
-      run(module.exports, load, module, `${__dirname}/${name}`, __dirname);
-    } catch (error) {
-      modules.delete(id);
-      throw error;
+/** Makes the `require` of the bundled files, in which "./" names another one. */
+function loaderOf(read, requireOther) {
+  const modules = new Map();
+  return function load(id) {
+    if (!id.startsWith("./")) return requireOther(id);
+    let module = modules.get(id);
+    if (module === undefined) {
+      const name = id.slice(2);
+      const run = compile(read, name);
+      module = { exports: {}, require: load };
+      modules.set(id, module);
+      try {
+        run(module.exports, load, module, `${__dirname}/${name}`, __dirname);
+      } catch (error) {
+        modules.delete(id);
+        throw error;
+      }
     }
-  }
-  return module.exports;
+    return module.exports;
+  };
 }
+
+const load = loaderOf(readFileSync, require);
 load.resolve = require.resolve;
 
-module.exports = { CHECKSUM_BYTES, COMPILED, checksumOf, compiledPathOf, load };
+module.exports = { CHECKSUM_BYTES, COMPILED, checksumOf, compiledPathOf, load, loaderOf };

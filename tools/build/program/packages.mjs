@@ -16,10 +16,13 @@ const NAMES = [
   "@node-rs/crc32",
 ];
 
+/** Opens the function that each file of the program holds. */
+export const FUNCTION_START = "(function (exports, require, module, __filename, __dirname) {";
+
+export const fileOf = (name) => `package-${name.replace(/^@.*\//, "")}.code.js`;
+
 /** The file for each package. */
-export const PACKAGES = new Map(
-  NAMES.map((name) => [name, `package-${name.replace(/^@.*\//, "")}.code.js`]),
-);
+export const PACKAGES = new Map(NAMES.map((name) => [name, fileOf(name)]));
 
 /** An optional addon for MessagePack, which the store does not use. */
 const withoutMessagePackAddon = {
@@ -38,9 +41,14 @@ function noticeOf(root) {
   return [`===== ${name} ${version} (${license}) =====`, ...texts].join("\n\n");
 }
 
-/** `functionStart` opens the function that each file holds. */
-export async function bundlePackages(directory, functionStart) {
-  const roots = new Set();
+/** The licenses of the packages that the files at `paths` belong to. */
+export function noticesOf(paths) {
+  const roots = paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  return `${[...new Set(roots)].map(noticeOf).sort().join("\n\n")}\n`;
+}
+
+export async function bundlePackages(directory) {
+  const inputs = [];
   for (const [name, file] of PACKAGES) {
     // A package finds its addon from where it is installed.
     const relocation =
@@ -55,7 +63,7 @@ export async function bundlePackages(directory, functionStart) {
       target: "node24",
       external: ["*.node", "*.wasi.cjs", "@node-rs/crc32-*", "bun:ffi"],
       plugins: [withoutMessagePackAddon],
-      banner: { js: functionStart + relocation },
+      banner: { js: FUNCTION_START + relocation },
       footer: { js: "})" },
       // Also drops the comments that name each module's path on the build machine.
       minifyWhitespace: true,
@@ -63,11 +71,7 @@ export async function bundlePackages(directory, functionStart) {
       logLevel: "error",
       metafile: true,
     });
-    for (const path of Object.keys(metafile.inputs)) {
-      const [root] = /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path) ?? [];
-      if (root !== undefined) roots.add(root);
-    }
+    inputs.push(...Object.keys(metafile.inputs));
   }
-  const notices = [...roots].map(noticeOf).sort();
-  writeFileSync(join(directory, "LICENSES.txt"), `${notices.join("\n\n")}\n`);
+  writeFileSync(join(directory, "LICENSES.txt"), noticesOf(inputs));
 }

@@ -1,0 +1,17 @@
+/** The versions of etcd that the server and the tools can respond as. */
+import { getAsset, isSea } from "node:sea";
+
+/** Newest patch release of each minor version whose behaviour was compared. */
+const PATCH_OF: Readonly<Record<number, number>> = { 4: 23, 5: 26, 6: 11, 7: 1, 8: 0 };
+
+/** A single executable is built for one version, because installers check for the exact one. */
+const PACKAGED = isSea() ? getAsset("etcd-version", "utf8") : undefined;
+
+export const MINOR_VERSIONS: readonly number[] = Object.keys(PATCH_OF).map(Number);
+export const MINOR_VERSION_DEFAULT: number = Number(PACKAGED?.split(".")[1] ?? 7);
+
+/** The full etcd version for a minor version, such as "3.7.1" for 7. */
+export function etcdVersionOf(minor: number): string {
+  if (PACKAGED !== undefined && minor === MINOR_VERSION_DEFAULT) return PACKAGED;
+  return `3.${minor}.${PATCH_OF[minor] ?? 0}`;
+}
