@@ -180,9 +180,19 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "snapshot save",
+    // A unique prefix up to 0.6.0.
+    aliases: ["snapshot s"],
     summary: "Saves a snapshot of a member's store to a file",
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,
   },
+  ...["snapshot restore", "snapshot status"].map(
+    (name): Entry => ({
+      group: "Cluster",
+      name,
+      summary: `Same as etcdutl ${name}`,
+      load: async () => (await import("./commands/offline.ts")).offlineCommand(name),
+    }),
+  ),
   {
     group: "Cluster",
     name: "move-leader",

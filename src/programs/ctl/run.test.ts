@@ -140,10 +140,10 @@ test("runCtl: a certificate without a key, or a missing TLS file, exits with cod
   assert.deepEqual([code, stderr], [128, "Error: open /no/such: no such file or directory\n"]);
 });
 
-test("runCtl: points to etcdutl for the commands that moved there in 3.6 (CT-31)", async () => {
+test("runCtl: runs the commands that moved to etcdutl in 3.6, and points there for migrate (CT-31)", async () => {
   const { code, stdout, stderr } = await run(["snapshot", "restore", "a.db", "--data-dir", "x"]);
   assert.deepEqual([code, stdout], [1, ""]);
-  assert.match(stderr, /"snapshot restore" works on files.*\(holdfast utl snapshot restore\)/);
+  assert.match(stderr, /^Deprecated: Use `etcdutl snapshot restore`.*a\.db: no such file/s);
   assert.match((await run(["migrate", "--data-dir=x"])).stderr, /holdfast utl migrate/);
 });
 

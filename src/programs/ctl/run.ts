@@ -68,16 +68,12 @@ async function run(given: readonly string[], io: CliIo): Promise<void> {
 /** Commands that exist only in the v2 API, and so select it. */
 const V2_ONLY = new Set(["cluster-health"]);
 
-/** Commands that etcdctl had up to 3.5 and that belong to etcdutl since. */
-const MOVED = ["snapshot restore", "snapshot status", "migrate"];
-
 /** Like etcdctl, an unknown subcommand prints its group's help. Anything else throws. */
 function helpForUnknown(error: UnknownCommandError): string {
-  const moved = MOVED.find((name) => error.args.slice(0, 2).join(" ").startsWith(name));
-  if (moved !== undefined) {
+  if (error.args[0] === "migrate") {
     throw new CliError(
-      `"${moved}" works on files, not on servers: run it with etcdutl ` +
-        `(holdfast utl ${moved}) and the same arguments`,
+      '"migrate" works on files, not on servers: run it with etcdutl ' +
+        "(holdfast utl migrate) and the same arguments",
     );
   }
   const help = groupHelp(CTL, error.args[0] ?? "");

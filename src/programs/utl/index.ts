@@ -1,1 +1,1 @@
-export { runUtl } from "./registry.ts";
+export { loadUtlCommand, runUtl } from "./registry.ts";

@@ -2,6 +2,7 @@
  * `holdfast utl`, also called etcdutl: works on snapshots, backups and the files of a stopped
  * member. Each command is loaded when it is called.
  */
+import { assert } from "#base";
 import {
   badArgs,
   CliError,
@@ -120,6 +121,13 @@ export function runUtl(words: readonly string[], io: CliOutput): Promise<number>
     words,
     io,
   );
+}
+
+/** For `ctl`, which has some of these commands too. */
+export function loadUtlCommand(name: string): Promise<UtlCommand> {
+  const entry = COMMANDS.find((one) => one.name === name);
+  assert(entry !== undefined, "utl has the command");
+  return explainingFileErrors(entry).load();
 }
 
 function explainingFileErrors(entry: UtlEntry): UtlEntry {

@@ -2,7 +2,7 @@
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
-import { CliExit, Exit, formatDuration, Progress } from "#cli";
+import { CliExit, Exit, formatDuration, pathFlag, Progress } from "#cli";
 
 const DRAW_MS = 200;
 
@@ -15,8 +15,13 @@ export const defrag: Command = {
     { line: "etcdctl defrag --cluster", says: "defragment every member" },
     { line: "etcdctl --endpoints=10.10.1.10:2379 defrag", says: "defragment one member" },
   ],
-  flags: [CLUSTER_FLAG],
+  flags: [CLUSTER_FLAG, pathFlag("data-dir", "", "same as etcdutl defrag --data-dir")],
   run: async (context, _, flags) => {
+    const directory = flags.text("data-dir");
+    if (directory !== "") {
+      const { runUtl } = await import("#utl");
+      throw new CliExit(await runUtl(["defrag", `--data-dir=${directory}`], context.io));
+    }
     let hasFailed = false;
     for (const endpoint of await endpointsOf(context, flags)) {
       hasFailed = !(await defragment(context, endpoint)) || hasFailed;

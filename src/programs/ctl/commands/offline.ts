@@ -1,0 +1,22 @@
+/**
+ * The commands that etcdctl had up to 3.5, and that belong to etcdutl since. They work with every
+ * --compat, because recovery scripts call them after they have deleted the data directory.
+ */
+import { loadUtlCommand } from "#utl";
+import type { Command } from "../command.ts";
+
+export async function offlineCommand(name: string): Promise<Command> {
+  const command = await loadUtlCommand(name);
+  return {
+    ...command,
+    examples: command.examples.map(({ line, says }) => ({
+      line: line.replace("etcdutl", "etcdctl"),
+      says,
+    })),
+    run: (context, args, flags) => {
+      context.settle();
+      context.err(`Deprecated: Use \`etcdutl ${name}\` instead.\n\n`);
+      return command.run(context, args, flags);
+    },
+  };
+}
