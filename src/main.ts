@@ -49,9 +49,8 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
   },
 };
 
-nameProcess();
-
 const program = new Map<string | undefined, Program>(Object.entries(PROGRAMS)).get(process.argv[2]);
+nameProcess(program === undefined ? process.argv.slice(2) : undefined);
 const running =
   program === undefined ? server(process.argv.slice(2), false) : program(process.argv.slice(3));
 
