@@ -124,3 +124,11 @@ test("launcher: a missing build is an error, and a stale build is a warning", (t
   assert.equal(missing.status, 1);
   assert.match(missing.err, /^holdfast: .*main\.js is missing; run npm run build in .*$/);
 });
+
+test("launcher: copied out of its installation → says to link it, or what to copy", (t) => {
+  const copy = join(installed(t), "node_modules", ".bin", "etcd");
+  copyFileSync(LAUNCHER, copy);
+  const { status, err } = call(copy, ["--version"]);
+  assert.equal(status, 1);
+  assert.match(err, /etcd is a copy of the launcher.* symbolic link.* etcd-v\*\.tar\.gz/);
+});
