@@ -24,6 +24,9 @@ import { StreamWriter } from "./stream-writer.ts";
 import { UrlPicker } from "./url-picker.ts";
 import { takesCompressedStores, takesStores } from "./versions.ts";
 
+/** etcd's words. Start scripts wait for them, to learn that the cluster still has this member. */
+const ESTABLISHED = "established TCP streaming connection with remote peer";
+
 /** The callbacks that the transport gives to each of its peers. */
 export interface PeerEvents {
   readonly schedule: (writer: StreamWriter) => void;
@@ -103,7 +106,7 @@ export class Peer {
     const events = {
       onUp: (reader: StreamReader) => {
         this.#wasUp = true;
-        this.#context.logger.info("opened a stream from a peer", this.#fields(reader.kind));
+        this.#context.logger.info(ESTABLISHED, this.#fields(reader.kind));
         this.#changed();
       },
       onDown: (reader: StreamReader, reason: string) => {

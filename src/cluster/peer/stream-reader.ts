@@ -27,7 +27,7 @@ import {
 } from "./limits.ts";
 import { skewError } from "./release.ts";
 import type { UrlPicker } from "./url-picker.ts";
-import { HEADER, supportsStreams } from "./versions.ts";
+import { HEADER, parseId, supportsStreams } from "./versions.ts";
 
 export interface StreamReaderEvents {
   onUp(reader: StreamReader): void;
@@ -54,6 +54,7 @@ export interface StreamReaderOptions {
 /** The peer responded to a dial, but no stream was established. */
 class Refusal extends Error {
   readonly isRemoval: boolean;
+  isOfOtherCluster = false;
 
   constructor(message: string, isRemoval = false) {
     super(message);
@@ -147,7 +148,10 @@ export class StreamReader {
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
-      throw new Refusal(statusText(status, text), status === 410);
+      const refusal = new Refusal(statusText(status, text), status === 410);
+      const clusterId = parseId(headers[HEADER.clusterId]);
+      refusal.isOfOtherCluster = status === 412 && ![0n, handler.clusterId].includes(clusterId);
+      throw refusal;
     }
     const mismatch = supportsStreams(headers, serverVersion)
       ? skewError(holdfastVersion, headers)
@@ -213,6 +217,9 @@ export class StreamReader {
         "stream-type": this.kind,
         url,
         error: reason,
+        // Start scripts look for exactly this error.
+        ...(error instanceof Refusal &&
+          error.isOfOtherCluster && { error: "cluster ID mismatch", response: reason }),
       });
     }
     if (error instanceof Refusal && error.isRemoval) {

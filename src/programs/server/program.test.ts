@@ -296,13 +296,13 @@ test("program: a failed start prints one line, in plain text if the log does not
   assert.equal(await logged.exit(), 1);
   assert.match(
     logged.output,
-    /^\{"level":"error",.*"error":"cannot create data directory .*"\}\n$/,
+    /^\{"level":"fatal",.*"error":"cannot create data directory .*"\}\n$/,
   );
   const file = join(directory, "log");
   const apart = new Program(t, [...bad, "--log-outputs", file]);
   assert.equal(await apart.exit(), 1);
   assert.match(apart.output, /^holdfast: cannot create data directory .*\n$/);
-  assert.match(readFileSync(file, "utf8"), /^\{"level":"error",.*\}\n$/);
+  assert.match(readFileSync(file, "utf8"), /^\{"level":"fatal",.*\}\n$/);
   const shown = join(directory, "shown");
   const command = ["script", "-qec", `${process.execPath} ${MAIN} ${bad.join(" ")}`, shown];
   if (spawnSync("script", ["--version"]).status !== 0) return;
@@ -310,7 +310,7 @@ test("program: a failed start prints one line, in plain text if the log does not
   assert.equal(await terminal.exit(), 1);
   assert.match(
     terminal.output,
-    /^\{"level":"error",.*"error":"cannot create data directory .*"\}\r\n$/,
+    /^\{"level":"fatal",.*"error":"cannot create data directory .*"\}\r\n$/,
   );
 });
 

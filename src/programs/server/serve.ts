@@ -166,8 +166,8 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
 async function giveUp(logger: HostLogger, what: string, error: unknown): Promise<never> {
   const reason = errorText(error);
   const isExpected = error instanceof Error && EXPECTED.has(error.name);
-  logger.error(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
-  const isShown = logger.isOnStderr && logger.isEnabled("error");
+  logger.fatal(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
+  const isShown = logger.isOnStderr && logger.isEnabled("fatal");
   await logger.end();
   if (!isShown) print(STDERR, `holdfast: ${reason.replaceAll("\n", " ")}\n`);
   endProcess(1);

@@ -195,7 +195,7 @@ describe("backups in a bucket", {
     });
     await client.kv.put("key", "3");
     assert.equal((await server.stop()).code, 0);
-    assert.equal(server.tail(5).match(/"level":"(error|warn)"/g)?.length, 1);
+    assert.equal(server.tail(5).match(/"level":"(fatal|error|warn)"/g)?.length, 1);
     assert.match(server.tail(5), /"warn".*stopping without archiving the last WAL entries/);
   });
 

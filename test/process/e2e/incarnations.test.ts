@@ -153,7 +153,7 @@ test("a wiped member: rejoins twice with its original flags, but not after it wa
     assert.notEqual(await m3.id(), before);
     assert.deepEqual(await keysOf(m3), ["old"]);
     await m3.server.says(/m3: its data directory was empty; it is rejoining/);
-    assert.doesNotMatch(m3.server.log, /"level":"error"/);
+    assert.doesNotMatch(m3.server.log, /"level":"(error|fatal)"/);
   }
   const id = await m3.id();
   await m3.stop();

@@ -24,6 +24,8 @@ export interface LogOptions {
 }
 
 export interface HostLogger extends Logger {
+  /** Logs why the process is about to exit. */
+  fatal(message: string, fields?: LogFields): void;
   /**
    * Opens the files among the outputs, and rejects if one cannot be opened. Resolves with those
    * whose file system does not respond. Their lines wait for it.
@@ -148,6 +150,10 @@ class PinoLogger implements HostLogger {
 
   error(message: string, fields?: LogFields): void {
     if (this.isEnabled("error")) this.#pino.error({ msg: message, ...fields });
+  }
+
+  fatal(message: string, fields?: LogFields): void {
+    if (this.isEnabled("fatal")) this.#pino.fatal({ msg: message, ...fields });
   }
 
   isEnabled(level: LogLevel): boolean {
