@@ -1,4 +1,5 @@
 /** Binds the client and metrics ports early in the start. Connections wait in a ClientListener. */
+import { GrpcServer } from "#grpc";
 import {
   ClientCertificates,
   ConnectionGate,
@@ -7,6 +8,7 @@ import {
   listen,
   type ListenOptions,
   systemClock,
+  systemTimers,
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
@@ -14,6 +16,7 @@ import type { HttpHandler, HttpResponse, Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
+import { grpcLimitsOf } from "./grpc-limits.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
 import { OldClients } from "./old-clients.ts";
 import { loadTls } from "./tls-files.ts";
@@ -86,12 +89,35 @@ export async function bindClientPorts(
     listeners.push(...bound);
     return bound.map((listener) => listener.url);
   };
+  const httpServers: GrpcServer[] = [];
+  /** For a port without gRPC, which speaks HTTP/2 all the same. */
+  const httpOnly = (http: HttpHandler): Pick<ListenOptions, "http" | "onConnection"> => {
+    let server: GrpcServer | undefined;
+    return {
+      http,
+      onConnection: (connection) => {
+        if (server === undefined) {
+          server = new GrpcServer({
+            methods: new Map(),
+            clock: systemClock,
+            timers: systemTimers,
+            logger,
+            limits: grpcLimitsOf(config),
+            onHttpRequest: http,
+          });
+          httpServers.push(server);
+        }
+        server.serve(connection);
+      },
+    };
+  };
   const stopAccepting = async (): Promise<void> => {
     await Promise.all(listeners.splice(0).map((listener) => listener.close()));
   };
   const close = async (): Promise<void> => {
     closeTls();
     await stopAccepting();
+    for (const server of httpServers) server.close();
     await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();
     metricsGate.destroyAll();
@@ -100,9 +126,9 @@ export async function bindClientPorts(
     const { onConnection, http } = clientListener;
     const beside = listenClientHttpUrls.length > 0 ? onlyReports(http) : http;
     const clientUrls = await bind(listenClientUrls, { onConnection, http: beside });
-    await bind(listenClientHttpUrls, { http });
+    await bind(listenClientHttpUrls, httpOnly(http));
     const metricsUrls = await bind(listenMetricsUrls, {
-      http: metricsListener.http,
+      ...httpOnly(metricsListener.http),
       gate: metricsGate,
       // A scraper on an http URL is no client that has to move.
       transition: next && { secret: next.listening },
