@@ -9,6 +9,10 @@ import { MemberStats, StoreStats, type V2Counts } from "./stats.ts";
 import type { Forward, V2Options } from "./types.ts";
 import { V2Writer } from "./writer.ts";
 
+const NO_V2_USERS =
+  "the v2 API has no users or roles of its own in Holdfast; those of the v3 API apply to it, so " +
+  "use `etcdctl user`, `role` and `auth` with ETCDCTL_API=3";
+
 export interface V2Api {
   /** Undefined if the path is not one of the v2 API's, or the API is not served. */
   handle(request: HttpRequest, forward?: Forward): Promise<HttpResponse> | undefined;
@@ -38,6 +42,9 @@ export function openV2Api(options: V2Options): V2Api {
       if (isAtOrBelow(path, KEYS_PATH)) return keys.handle(request, forward);
       if (isAtOrBelow(path, MEMBERS_PATH)) return members(member, access, request);
       if (path === "/v2/machines") return Promise.resolve(machines(member, request));
+      if (isAtOrBelow(path, "/v2/auth/users") || isAtOrBelow(path, "/v2/auth/roles")) {
+        return Promise.resolve(jsonResponse(404, { message: NO_V2_USERS }));
+      }
       const page = pages.get(path);
       return page && Promise.resolve(request.method === "GET" ? page() : methodNotAllowed(["GET"]));
     },

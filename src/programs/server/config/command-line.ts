@@ -8,7 +8,11 @@ import { minorVersionOf } from "./versions.ts";
 /** Values by flag name, as text; checked against the flag's kind. */
 export type Settings = Map<string, string>;
 
-const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
+/** etcd's subcommands that Holdfast lacks, and what to do instead. */
+const ETCD_VERBS: ReadonlyMap<string, string> = new Map([
+  ["gateway", "use a TCP load balancer, or give the clients every member's URL"],
+  ["grpc-proxy", "run etcd's own in front of Holdfast, or serve watches from a --replica"],
+]);
 
 /** Subcommand names reserved for future versions. */
 const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
@@ -39,7 +43,7 @@ export function readCommandLine(parts: readonly string[]): CommandLine {
   const [rest] = args;
   if (rest !== undefined) {
     if (ETCD_VERBS.has(rest)) {
-      throw new ConfigError(`'etcd ${rest}' is not available in this version of Holdfast`);
+      throw new ConfigError(`'etcd ${rest}' is not available in Holdfast; ${ETCD_VERBS.get(rest)}`);
     }
     if (VERBS.has(rest)) {
       throw new ConfigError(
