@@ -183,7 +183,7 @@ class DevCluster {
     const pids = this.#members.map(({ name, pid }) => `${name} ${pid}`).join(", ");
     this.#screen.say(
       `ready; pids: ${pids}\n\n  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${this.#plan.endpoints}\n` +
-        "  etcdctl put greeting hello\n" +
+        "  holdfast ctl put greeting hello\n" +
         (this.#sites === undefined ? "" : "  holdfast health\n") +
         (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
         `\n  console: ${this.#consoleUrl}\n`,
