@@ -128,7 +128,7 @@ export const FLAGS: readonly Flag[] = [
       kind: "bool",
       agreement: "none",
       default: "false",
-      help: "A flag of etcd 0.4.",
+      help: name.startsWith("test.") ? "A flag of Go's tests." : "A flag of etcd 0.4.",
       ignored: "etcd ignores it too",
     }),
   ),

@@ -1,6 +1,7 @@
 /** Flag values as Go's flag package reads them. Each reader returns undefined for invalid text. */
 import { parseBool, parseDuration, parseGoDuration } from "#cli";
 import { type Flag, isOwn } from "./flag-table.ts";
+import { IGNORED_BY_ETCD } from "./flags/legacy.ts";
 import type { FlagValues } from "./flags/spec.ts";
 
 export type FlagValue = FlagValues[keyof FlagValues];
@@ -11,7 +12,7 @@ export function readValue(flag: Flag, text: string): FlagValue | undefined {
     case "string":
       return text;
     case "bool":
-      return readBool(text);
+      return readBool(text) ?? (IGNORED_BY_ETCD.includes(flag.name) ? true : undefined);
     case "int":
     case "uint": {
       const value = readInteger(flag.countsDays ? text.replace(/d$/, "") : text);

@@ -7,6 +7,7 @@ import { type BackupSettings, windowMaxMs } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
 import { readBackupRetention } from "./backup-retention.ts";
+import { isBootstrapped } from "./bootstrap-checks.ts";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -43,15 +44,15 @@ const KEEPALIVE_TIME_MS_MIN = 1_000;
 export function resolveConfig(given: Settings): Resolved {
   const warnings: string[] = [];
   const parsed = withSecretDefaults(parseFlags(given, warnings));
-  const { flags, isSet } = parsed;
+  const { flags } = parsed;
   const memory = memoryOf(flags, warnings);
   const config: ServerConfig = {
     flags,
     name: flags.name,
-    dataDirectory: (isSet("data-dir") && flags["data-dir"]) || `${flags.name}.etcd`,
+    dataDirectory: dataDirectoryOf(parsed),
     walDirectory: flags["wal-dir"] || undefined,
     ...urlsOf(parsed),
-    ...bootstrapOf(parsed),
+    ...bootstrapOf(parsed, warnings),
     ...tlsOf(flags),
     keepalive: keepaliveOf(flags),
     retention: retentionOf(flags, warnings),
@@ -95,10 +96,26 @@ function urlsOf({ flags, isSet }: ParsedFlags) {
   };
 }
 
-function bootstrapOf({
-  flags,
-  isSet,
-}: ParsedFlags): Pick<ServerConfig, "initialCluster" | "initialClusterState" | "clusterToken"> {
+function dataDirectoryOf({ flags, isSet }: ParsedFlags): string {
+  return (isSet("data-dir") && flags["data-dir"]) || `${flags.name}.etcd`;
+}
+
+/** As in etcd, a malformed list stops only a member that has no data. */
+function listedMembers(parsed: ParsedFlags, warnings: string[]): ServerConfig["initialCluster"] {
+  try {
+    return readInitialCluster(parsed.flags["initial-cluster"]);
+  } catch (error) {
+    if (!(error instanceof ConfigError) || !isBootstrapped(dataDirectoryOf(parsed))) throw error;
+    warnings.push(`${error.message}; it is ignored, because the member has data`);
+    return [];
+  }
+}
+
+function bootstrapOf(
+  parsed: ParsedFlags,
+  warnings: string[],
+): Pick<ServerConfig, "initialCluster" | "initialClusterState" | "clusterToken"> {
+  const { flags, isSet } = parsed;
   const state = flags["initial-cluster-state"] || "new";
   if (state !== "new" && state !== "existing") {
     throw new ConfigError(
@@ -120,7 +137,7 @@ function bootstrapOf({
   return {
     initialCluster: isAlone
       ? [{ name: flags.name, peerUrls: flags["initial-advertise-peer-urls"] }]
-      : readInitialCluster(text),
+      : listedMembers(parsed, warnings),
     initialClusterState: state,
     clusterToken: flags["discovery-token"] || flags["initial-cluster-token"],
   };
@@ -197,9 +214,9 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
   if (isSet("backup-encrypt-to") && flags["backup-encrypt-to"].length === 0) {
     warnings.push("--backup-encrypt-to is empty, so backups are not encrypted");
   }
-  const isBucket = isS3Url(flags["backup-location"]);
-  const retention = readBackupRetention(flags["backup-retention"], isBucket);
   if (flags["backup-location"] !== "") {
+    const isBucket = isS3Url(flags["backup-location"]);
+    const retention = readBackupRetention(flags["backup-retention"], isBucket);
     const maxMs = windowMaxMs(flags["backup-period"], flags["backup-log-period"]);
     const { retentionMs } = retention;
     if (isSet("backup-retention") && Number.isFinite(retentionMs) && retentionMs > maxMs) {

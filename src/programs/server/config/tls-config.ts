@@ -83,12 +83,19 @@ function checkSecretSide(flags: Flags, prefix: Prefix): void {
   );
 }
 
+/** Whether no client port has TLS. etcd then starts whatever is wrong with the certificate. */
+export function isClientTlsUnused(flags: Flags): boolean {
+  const names = ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"] as const;
+  return flags["cluster-secret-file"] === "" && !names.some((name) => flags[name].some(isTlsUrl));
+}
+
 function keyPairOf(
   flags: Flags,
   prefix: Prefix | "peer-client-",
 ): { certFile: string; keyFile: string } | undefined {
   const [certFile, keyFile] = [flags[`${prefix}cert-file`], flags[`${prefix}key-file`]];
   if ((certFile === "") !== (keyFile === "")) {
+    if (prefix === "" && isClientTlsUnused(flags)) return undefined;
     throw new ConfigError(
       `--${prefix}cert-file and --${prefix}key-file must both be present, or neither`,
     );
@@ -103,13 +110,14 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
   const dialling = isPeer ? keyPairOf(flags, "peer-client-") : undefined;
   const allowedCommonNames = isPeer ? flags["peer-cert-allowed-cn"] : [];
   const allowedHostnames = flags[`${side}-cert-allowed-hostname`];
-  if (allowedCommonNames.length > 0 && allowedHostnames.length > 0) {
+  const isAuto = flags[`${prefix}auto-tls`];
+  const hasTls = serving !== undefined || isAuto;
+  if (hasTls && allowedCommonNames.length > 0 && allowedHostnames.length > 0) {
     throw new ConfigError(
       `--peer-cert-allowed-cn (${allowedCommonNames.join(",")}) and ` +
         `--peer-cert-allowed-hostname (${allowedHostnames.join(",")}) are mutually exclusive`,
     );
   }
-  const isAuto = flags[`${prefix}auto-tls`];
   const protocol = {
     cipherSuites: flags["cipher-suites"],
     minVersion: flags["tls-min-version"],
@@ -163,6 +171,9 @@ export function checkTls(config: ServerConfig, warnings: string[]): void {
       "--client-cert-auth=false: the client port asks for no certificate, so " +
         "--cluster-secret-file does not protect it; remove the flag, or enable authentication",
     );
+  }
+  if (clientTls.files === undefined && (config.flags["cert-file"] || config.flags["key-file"])) {
+    warnings.push("--cert-file or --key-file alone has no effect; TLS needs both, and https URLs");
   }
   checkSide("", clientUrls, config, warnings);
   checkSide("peer-", listenPeerUrls, config, warnings);

@@ -1,10 +1,18 @@
 /** Loads the certificates of the client side or the peer side, and watches their expiry. */
 import { pathsOf } from "#datadir";
-import { keepSelfSigned, parseListenUrl, systemClock, systemTimers, TlsMaterial } from "#host";
+import {
+  HostError,
+  keepSelfSigned,
+  parseListenUrl,
+  systemClock,
+  systemTimers,
+  TlsMaterial,
+} from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { Logger } from "#io";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { isClientTlsUnused } from "../config/tls-config.ts";
 
 const HOUR_MS = 3_600_000;
 const WARNING_PERIOD_MS = 24 * HOUR_MS;
@@ -39,7 +47,12 @@ export async function loadTls(
   secret: ClusterSecret | undefined,
 ): Promise<{ pair: TlsPair | undefined; next: TlsPair | undefined; close: () => void }> {
   const { movesFrom, usesSecret } = config[`${side}Tls`];
-  const pair = await loadPair(config, side, logger, secret);
+  const pair = await loadPair(config, side, logger, secret).catch((error: unknown) => {
+    const isUnused = side === "client" && isClientTlsUnused(config.flags);
+    if (!isUnused || !(error instanceof HostError)) throw error;
+    logger.warn("ignoring the client TLS files, since no URL is https", { error: error.message });
+    return undefined;
+  });
   let next: TlsPair | undefined;
   if (movesFrom !== undefined && secret !== undefined) {
     next = usesSecret ? pair : await tlsOfSecret(config, side, logger, secret);

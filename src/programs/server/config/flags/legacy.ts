@@ -131,7 +131,7 @@ export const GATE_BY_EXPERIMENTAL: Readonly<Record<string, string>> = {
   "experimental-set-member-localaddr": "SetMemberLocalAddr",
 };
 
-/** Flags of etcd 0.4, which every later etcd accepts and ignores. */
+/** Flags of etcd 0.4 and of Go's tests, which every later etcd accepts and ignores. */
 export const IGNORED_BY_ETCD: readonly string[] = [
   "cluster-active-size",
   "cluster-remove-delay",
@@ -146,4 +146,6 @@ export const IGNORED_BY_ETCD: readonly string[] = [
   "snapshot",
   "v",
   "vv",
+  "test.coverprofile",
+  "test.outputdir",
 ];
