@@ -248,6 +248,12 @@ export const CLUSTER_COMMANDS_V2: readonly Entry[] = [
   },
   {
     group: "Cluster",
+    name: "backup",
+    summary: "Copies a member's store into a new data directory",
+    load: async () => (await import("./v2/backup.ts")).backup,
+  },
+  {
+    group: "Cluster",
     name: "member list",
     summary: "Lists the members and the leader",
     load: async () => (await memberV2()).memberListV2,

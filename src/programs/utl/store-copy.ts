@@ -1,0 +1,46 @@
+/** Copies the store of a member that may be running, for `ctl backup`. */
+import { open, readdir } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { newestSequence, storeFileOf } from "#backend";
+import { closing } from "#base";
+import { CliError } from "#cli";
+import { findDataDirectory } from "#datadir";
+import { hostDisk } from "#host";
+import { withScratch } from "./scratch.ts";
+import { copyStoreFile } from "./store-file.ts";
+
+/** Covers LMDB's two meta pages at any page size. Every commit rewrites one of them. */
+const HEAD_BYTES = 128 * 1024;
+const ATTEMPTS_MAX = 10;
+
+function headOf(path: string): Promise<Buffer> {
+  return closing(open(path), async (file) => (await file.read(Buffer.alloc(HEAD_BYTES))).buffer);
+}
+
+/**
+ * Calls `use` with a temporary copy of the store's last commit, made beside the path `beside`. LMDB
+ * overwrites no page of that commit before the next one, so a copy between two commits is whole.
+ */
+export async function withStoreCopy<T>(
+  dataDirectory: string,
+  beside: string,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  const { store } = await findDataDirectory(hostDisk, dataDirectory);
+  const parent = dirname(resolve(beside));
+  await hostDisk.makeDirectory(parent, 0o700);
+  const place = { parent, name: "backup", remedy: "choose another --backup-dir" };
+  return await withScratch(place, async (scratch) => {
+    const copy = join(scratch, "store.mdb");
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+      const path = storeFileOf(store, newestSequence(await readdir(store)) ?? 1);
+      const head = await headOf(path);
+      await copyStoreFile(path, copy);
+      if (head.equals(await headOf(path))) return await use(copy);
+    }
+    throw new CliError(
+      `the store in ${dataDirectory} changes faster than it can be copied; stop the member, ` +
+        "or use `etcdctl snapshot save`, which includes the v2 keys",
+    );
+  });
+}
