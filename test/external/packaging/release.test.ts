@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import {
   existsSync,
   globSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -18,6 +19,7 @@ import { must, rootFileSystem, skipWithout } from "./root-file-system.ts";
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
   version: string;
 };
+const ETCD = "etcd-v3.7.1-linux";
 const ARM64_LIBRARIES = "/usr/aarch64-linux-gnu";
 
 /** Uses every native addon: the file lock, LMDB, CRC-32C, bcrypt, and koffi to notify systemd. */
@@ -41,7 +43,7 @@ serve
 etcdctl get greeting
 kill $!; wait $!
 etcdutl snapshot status snapshot.db >/dev/null
-holdfast --version`;
+etcd --version`;
 
 /** Runs `prepare`, then the SERVE script prefixed by `enter`, in new network and PID namespaces. */
 async function assertServes(tree: string, arch: string, prepare = "", enter = ""): Promise<void> {
@@ -88,6 +90,7 @@ describe("release", { skip: skipWithout({ debootstrap: "debootstrap", ip: "iprou
       ...["x64", "arm64"].map((arch) => `holdfast-${version}-linux-${arch}.tar.gz`),
       ...["x64", "arm64"].map((arch) => `holdfast-${version}-linux-${arch}.cdx.json`),
       ...["amd64", "arm64"].map((arch) => `holdfast_${version}_${arch}.deb`),
+      ...["amd64", "arm64"].map((arch) => `${ETCD}-${arch}.tar.gz`),
     ];
     assert.deepEqual(names.sort(), expected.sort());
   });
@@ -129,27 +132,49 @@ describe("release", { skip: skipWithout({ debootstrap: "debootstrap", ip: "iprou
     assert.ok(stdout.includes(`Deserializing from ${codeBytes} bytes took`), stdout);
   });
 
-  test("release: the x64 archive, read-only in an empty root file system → serves an unprivileged user", async () => {
-    const prepare = `mkdir root
+  /** Unpacks only the three programs of the archive with etcd's layout, into bin/ of the result. */
+  function executables(arch: string): string {
+    const tree = join(temporaryDirectory("executables"), "tree");
+    mkdirSync(join(tree, "bin"), { recursive: true });
+    const files = ["etcd", "etcdctl", "etcdutl"].map((name) => `${ETCD}-${arch}/${name}`);
+    const archive = join(release, `${ETCD}-${arch}.tar.gz`);
+    must("tar", "-xzf", archive, "--strip-components=1", "-C", join(tree, "bin"), ...files);
+    return tree;
+  }
+
+  test("release: each x64 archive, read-only in an empty root file system → serves an unprivileged user", async () => {
+    for (const tree of [trees.x64, executables("amd64")]) {
+      const prepare = `mkdir root
       mount --bind -o ro ${rootFileSystem("minimal")} root
-      mount --bind -o ro ${trees.x64} root/opt
+      mount --bind -o ro ${tree} root/opt
       mount -t tmpfs none root/tmp; mount -t proc none root/proc; mount --bind /dev root/dev
       test ! -e root/usr/bin/node`;
-    await assertServes("/opt", "amd64", prepare, "chroot --userspec=65534:65534 root env -C /tmp");
+      await assertServes(
+        "/opt",
+        "amd64",
+        prepare,
+        "chroot --userspec=65534:65534 root env -C /tmp",
+      );
+    }
   });
 
-  test("release: the arm64 archive under qemu-user → serves", {
+  test("release: each arm64 archive under qemu-user → serves", {
     skip:
       skipWithout({ "qemu-aarch64-static": "qemu-user-static" }) ||
       (!existsSync(`${ARM64_LIBRARIES}/lib/libstdc++.so.6`) &&
         "needs Debian's libstdc++6-arm64-cross"),
   }, async () => {
     // A wrapper, because binfmt_misc would change the whole machine.
-    const node = join(trees.arm64, "runtime/bin/node");
-    renameSync(node, `${node}.arm64`);
-    const wrapper = `#!/bin/sh\nexec qemu-aarch64-static -L ${ARM64_LIBRARIES} "$0.arm64" "$@"\n`;
-    writeFileSync(node, wrapper, { mode: 0o755 });
-    await assertServes(trees.arm64, "arm64");
+    const qemu = `qemu-aarch64-static -L ${ARM64_LIBRARIES}`;
+    // Without these, `etcd` would execute itself again, and leave the emulator.
+    const settings = "MALLOC_ARENA_MAX=1 UV_THREADPOOL_SIZE=16";
+    const wrapper = `#!/bin/sh\nexec env ${settings} ${qemu} "$0.arm64" "$@"\n`;
+    const single = executables("arm64");
+    for (const path of [join(trees.arm64, "runtime/bin/node"), ...globSync(`${single}/bin/*`)]) {
+      renameSync(path, `${path}.arm64`);
+      writeFileSync(path, wrapper, { mode: 0o755 });
+    }
+    for (const tree of [single, trees.arm64]) await assertServes(tree, "arm64");
   });
 
   test("release: the Debian package's completion → verbs, commands and flags in each shell", {

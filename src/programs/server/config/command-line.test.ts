@@ -56,7 +56,8 @@ test("readCommandLine: invalid syntax is rejected with Go's messages", () => {
     'invalid value "-1" for flag -max-wals: parse error; expected a whole number, 0 or more',
   );
   assert.match(refused("--auto-tls", "true"), /^config: 'true' is not a valid flag/);
-  assert.match(refused("gateway", "start"), /^config: 'etcd gateway' is not available/);
+  assert.match(refused("gateway", "start"), /^config: 'etcd gateway' is not available.* balancer/);
+  assert.match(refused("grpc-proxy", "start"), /is not available.* run etcd's own in front/);
   assert.match(refused("restore", "x"), /^config: 'holdfast restore' is not available/);
   assert.match(refused("extra"), /^config: 'extra' is not a valid flag/);
 });
