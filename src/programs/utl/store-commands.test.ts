@@ -14,11 +14,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { snapshotOfView, openLmdbBackend } from "#backend";
-import { openDataDirectory } from "#datadir";
+import { snapshotOfView, openLmdbBackend, storeFileOf } from "#backend";
+import { openDataDirectory, pathsOf } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { openStore } from "#mvcc";
 import { runUtl } from "./registry.ts";
+import { withStoreCopy } from "./store-copy.ts";
 
 async function utl(...args: string[]) {
   let stdout = "";
@@ -240,4 +241,25 @@ test("utl snapshot restore: invalid use of --from and its options is refused", a
     assert.equal(answer.code, code, answer.stderr);
     assert.match(answer.stderr, message);
   }
+});
+
+test("withStoreCopy: a store in use → copied between commits, or refused", async (t) => {
+  const { data } = await makeStore(t);
+  const lock = await lockDirectory(data);
+  t.after(() => lock.release());
+  const store = storeFileOf(pathsOf(data).store, 1);
+  const parent = join(data, "..", "backups");
+  const copy = () => withStoreCopy(data, join(parent, "new"), async (path) => readFileSync(path));
+  assert.ok((await copy()).equals(readFileSync(store)));
+  // Changes the meta page in every iteration of the event loop.
+  let commits = 0;
+  const commit = (): void => {
+    commits += 1;
+    writeFileSync(store, String(commits), { flag: "r+" });
+    next = setImmediate(commit);
+  };
+  let next = setImmediate(commit);
+  const refused = copy().finally(() => clearImmediate(next));
+  await assert.rejects(refused, /changes faster than it can be copied/);
+  assert.deepEqual(readdirSync(parent), []);
 });
