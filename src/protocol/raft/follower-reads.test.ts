@@ -11,7 +11,7 @@ import {
 import { ConfChangeTransition } from "./conf-change.ts";
 
 const { APP, APP_RESP, HEARTBEAT, READ_INDEX, READ_INDEX_RESP } = MessageType;
-const { ADD_LEARNER_NODE, ADD_NODE, REMOVE_NODE } = ConfChangeType;
+const { ADD_LEARNER, ADD_NODE, REMOVE_NODE } = ConfChangeType;
 
 function led(ids: readonly bigint[], learners: bigint[] = []): SmallCluster {
   const cluster = new SmallCluster(ids, {}, learners);
@@ -143,6 +143,6 @@ test("follower read: while a membership change is pending → a round", () => {
 
 test("follower read: in a joint configuration → a round", () => {
   const cluster = led([...TRIO, 4n]);
-  change(cluster, ADD_LEARNER_NODE, 4n, ConfChangeTransition.JOINT_EXPLICIT);
+  change(cluster, ADD_LEARNER, 4n, ConfChangeTransition.JOINT_EXPLICIT);
   assert.equal(handling(cluster), "starts a round");
 });

@@ -12,8 +12,11 @@ async function setUp(t: TestContext, settings = {}) {
   t.after(() => cluster.abandon());
   const send = cluster.network.send.bind(cluster.network);
   const sent: { message: Message; repeat: () => void }[] = [];
+  // The network drops what a dead process sends, so a repeat leaves from the current one.
+  const endpoints = new Map();
   cluster.network.send = (from, message) => {
-    sent.push({ message, repeat: () => send(from, message) });
+    endpoints.set(from.host, from);
+    sent.push({ message, repeat: () => send(endpoints.get(from.host), message) });
     send(from, message);
   };
   await cluster.startAll();

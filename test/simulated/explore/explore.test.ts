@@ -12,7 +12,7 @@ const DEPTHS: Readonly<Record<string, readonly [number, number]>> = {
   joint: [9, 13],
   writes: [9, 13],
   mixed: [6, 8],
-  reads: [10, 1_000],
+  reads: [13, 1_000],
   "reads-repeated": [7, 11],
   "reads-crashes": [12, 1_000],
   "reads-changes": [8, 13],

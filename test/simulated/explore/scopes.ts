@@ -77,10 +77,13 @@ const READS: readonly Scope[] = [
     name: "reads-five",
     options: { ...DEPOSED, voters: [1n, 2n, 3n, 4n, 5n], partition: [1n, 2n] },
   },
+  /** Until member 2 applies the leader's removal, it accepts that leader's responses. */
   {
     name: "reads-removed-leader",
     options: {
       ...DEPOSED,
+      separateApplies: true,
+      partition: [1n, 2n],
       voters: [1n, 2n, 3n, 4n],
       prelude: [...READING.prelude, { kind: "change", change: changeOf(REMOVE_NODE, 1n) }],
     },
