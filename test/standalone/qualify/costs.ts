@@ -2,7 +2,6 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import { ROOT } from "../../support/harness/process.ts";
 import { RELEASES } from "../../support/harness/release.ts";
 
@@ -31,7 +30,7 @@ function build(commit: string): string {
   return join(root, "bin", "holdfast");
 }
 
-const previous = Object.entries(RELEASES).findLast(([version]) => version !== HOLDFAST_VERSION);
+const previous = Object.entries(RELEASES).at(-1);
 if (previous === undefined)
   throw new Error("test/support/harness/release.ts lists no earlier release");
 const programs = [build(previous[1]), join(ROOT, "bin", "holdfast")];

@@ -12,6 +12,7 @@ export const RELEASES = {
   "0.3.0": "93e09de3",
   "0.4.0": "927305d6",
   "0.5.0": "ee65f2ab",
+  "0.6.0": "c7a289e5",
 } as const;
 export type Release = keyof typeof RELEASES;
 
