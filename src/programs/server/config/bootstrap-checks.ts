@@ -2,7 +2,7 @@
  * Checks of the bootstrap flags, with etcd's messages. They apply only to a member that has no WAL
  * yet.
  */
-import { existsSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import { pathsOf } from "#datadir";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -21,13 +21,26 @@ export function isBootstrapped(dataDirectory: string): boolean {
 }
 
 /**
+ * Whether the start takes its members from the flags. That also holds after a first start that
+ * failed, which leaves a format file and an empty store behind, but no WAL.
+ */
+export function needsInitialCluster(
+  config: Pick<ServerConfig, "dataDirectory" | "walDirectory">,
+): boolean {
+  const paths = pathsOf(config.dataDirectory, config.walDirectory);
+  const { peers, etcdStore, journal, oldRecovery, rejoin } = paths;
+  if ([peers, etcdStore, journal, oldRecovery, rejoin].some((path) => existsSync(path)))
+    return false;
+  return globSync("*.wal", { cwd: paths.wal }).length === 0;
+}
+
+/**
  * Refuses discovery flags that a first start cannot use: each member would form its own cluster.
  * Later starts ignore them, as etcd's do. Throws ConfigError.
  */
 export function refuseDiscoveryService(config: ServerConfig, isAgent = false): void {
   const problem = discoveryProblemOf(config, isAgent);
-  if (problem !== undefined && !isBootstrapped(config.dataDirectory))
-    throw new ConfigError(problem);
+  if (problem !== undefined && needsInitialCluster(config)) throw new ConfigError(problem);
 }
 
 function discoveryProblemOf(config: ServerConfig, isAgent: boolean): string | undefined {

@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import dns from "node:dns/promises";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { pathsOf } from "#datadir";
 import type { Logger } from "#io";
 import { refuseDiscoveryService } from "./bootstrap-checks.ts";
 import type { ServerConfig } from "./config.ts";
@@ -133,4 +134,15 @@ test("discovery service: at the first start → refused; on a member with data �
     mkdirSync(join(directory, "token", "member", name), { recursive: true });
   }
   assert.doesNotThrow(() => refuseDiscoveryService(config));
+});
+
+test("SRV discovery: a first start that failed before it had a WAL → the next one asks again", async () => {
+  const { root, wal, format } = pathsOf(join(directory, "failed"));
+  const count = async () =>
+    (await discover("http://localhost:1", { "data-dir": root })).initialCluster.length;
+  mkdirSync(wal, { recursive: true });
+  writeFileSync(format, "");
+  assert.equal(await count(), 3);
+  writeFileSync(join(wal, "0000000000000000-0000000000000000.wal"), "");
+  assert.equal(await count(), 1);
 });

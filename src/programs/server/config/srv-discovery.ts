@@ -3,7 +3,7 @@ import dns from "node:dns/promises";
 import { errorText } from "#base";
 import { lookupSrv } from "#host";
 import type { Logger } from "#io";
-import { isBootstrapped } from "./bootstrap-checks.ts";
+import { needsInitialCluster } from "./bootstrap-checks.ts";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
 import { readInitialCluster } from "./initial-cluster.ts";
@@ -23,7 +23,7 @@ export async function withDiscoveredCluster(
 ): Promise<ServerConfig> {
   const { name, flags } = config;
   const domain = flags["discovery-srv"];
-  if (domain === "" || isBootstrapped(config.dataDirectory)) return config;
+  if (domain === "" || !needsInitialCluster(config)) return config;
 
   const failures: string[] = [];
   const urls = await peerUrlsIn(domain, flags["discovery-srv-name"], failures);

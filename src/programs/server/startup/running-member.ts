@@ -8,7 +8,7 @@ import { openOnRequest } from "#disaster/request";
 import { hostDisk, lockMemberDirectories } from "#host";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
-import { isBootstrapped, refuseDiscoveryService } from "../config/bootstrap-checks.ts";
+import { needsInitialCluster, refuseDiscoveryService } from "../config/bootstrap-checks.ts";
 import { withDiscoveredCluster } from "../config/srv-discovery.ts";
 import { memberHost } from "../recovery/member-host.ts";
 import type { RecoveryMonitor } from "../recovery/monitor.ts";
@@ -27,7 +27,7 @@ export class MemberRemoved extends Error {
 
 /** Asks the discovery service or DNS for the members, if the flags of a first start say so. */
 async function withInitialCluster(config: ServerConfig, logger: Logger): Promise<ServerConfig> {
-  if (config.flags["discovery-endpoints"].length === 0 || isBootstrapped(config.dataDirectory)) {
+  if (config.flags["discovery-endpoints"].length === 0 || !needsInitialCluster(config)) {
     return await withDiscoveredCluster(config, logger);
   }
   refuseDiscoveryService(config);

@@ -269,10 +269,8 @@ async function refuseClone(
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {
   const { config, isAgent } = starting;
   const isFresh = !isBootstrapped(config.dataDirectory);
-  if (isFresh) {
-    refuseDiscoveryService(config, isAgent);
-    await checkInitialCluster(config, systemResolve);
-  }
+  refuseDiscoveryService(config, isAgent);
+  if (isFresh) await checkInitialCluster(config, systemResolve);
   await makeMemberDirectories(config);
   const lock = isAgent ? undefined : await lockMemberDirectories(config);
   parts.atClose("last", () => lock?.release());
