@@ -27,10 +27,10 @@ test("discovery: no place, also after losing the race for the last → the clust
   assert.throws(() => step("1", row("b"), row("a")), /cluster is full/);
 });
 
-test("discovery: a bad size, name or URL → the error names the key", () => {
+test("discovery: a bad size, name or URL → the error names it", () => {
   assert.throws(() => step(undefined), /size key not found.*\/_etcd\/registry\/t\/_config\/size/);
   for (const size of ["", "0", "-1", "3\n", "three"])
     assert.throws(() => step(size), /size key is bad/);
-  assert.throws(() => step("3", row("b", "a")), /its own --name, or delete k\/b/);
+  assert.throws(() => step("3", row("b", "a")), /as a=http:\/\/b:2380.*its own --name/);
   assert.throws(() => step("3", { key: "k/b", value: "b=b" }), /invalid peer URL in k\/b/);
 });

@@ -5,6 +5,9 @@ import { FlagError, parseInitialCluster } from "#cli";
 import type { BootstrapMember } from "#recovery";
 import { ConfigError } from "./config-error.ts";
 
+/** Deleting a key would not do: an etcd member that waits never forgets a registration. */
+const START_OVER = "restart all members with a new token";
+
 /** A member's key, and its value in the syntax of --initial-cluster. */
 export interface Registration {
   readonly key: string;
@@ -47,7 +50,7 @@ export function nextDiscoveryStep(registry: Registry, own: Registration): Discov
   if (namesake !== undefined) {
     throw new ConfigError(
       `discovery: another member has registered as ${namesake.value}; give each member its own ` +
-        `--name, or delete ${namesake.key} from the discovery service if it is outdated`,
+        `--name; if that registration is outdated, ${START_OVER}`,
     );
   }
   if (!first.some(({ key, value }) => key === own.key && value === own.value)) {
@@ -74,9 +77,6 @@ function membersOf({ key, value }: Registration): BootstrapMember[] {
     return parseInitialCluster(value);
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
-    throw new ConfigError(
-      `discovery: invalid peer URL in ${key}: ${error.message}; delete that key from the ` +
-        "discovery service",
-    );
+    throw new ConfigError(`discovery: invalid peer URL in ${key}: ${error.message}; ${START_OVER}`);
   }
 }
