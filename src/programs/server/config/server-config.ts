@@ -139,7 +139,9 @@ function bootstrapOf(
       ? [{ name: flags.name, peerUrls: flags["initial-advertise-peer-urls"] }]
       : listedMembers(parsed, warnings),
     initialClusterState: state,
-    clusterToken: flags["discovery-token"] || flags["initial-cluster-token"],
+    clusterToken:
+      (flags["discovery-endpoints"][0] && flags["discovery-token"]) ||
+      flags["initial-cluster-token"],
   };
 }
 
