@@ -319,12 +319,12 @@ export function holdfastCommand(root?: string): { program: string; args: string[
 }
 
 /**
- * The memory settings of bin/holdfast on two cores, which `holdfastCommand` bypasses. A test that
+ * The memory settings of bin/holdfast, which `holdfastCommand` bypasses. A test that
  * measures memory needs them: V8's young generation alone would grow to 128 MiB.
  */
 export const LAUNCHER_ENV = {
   MALLOC_ARENA_MAX: "1",
-  NODE_OPTIONS: "--max-semi-space-size=8 --v8-pool-size=1",
+  NODE_OPTIONS: "--max-semi-space-size=8",
 };
 
 /** The path of main.ts in a copy of the sources. Releases up to 0.2.0 have it in src/server/. */
