@@ -176,7 +176,7 @@ export class Serving implements MemberServing {
     raft.isCutOff = waits["cut off"] && stall === "cut off";
     // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
-    // A read makes the leader send heartbeats, which would keep a silent one from being replaced.
+    // A read can make the leader send heartbeats, which keep a silent one from being replaced.
     const isInDoubt = this.#isLate && !waits["cut off"];
     if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
   }
