@@ -71,6 +71,7 @@ export interface LocalOptions {
   /** Writes reach the disk in steps of their own, so that a crash may lose them. */
   readonly separateWrites: boolean;
   readonly preVote: boolean;
+  readonly commitInVotes: boolean;
   /** Limit on the entry bytes in one MsgApp, which always carries at least one entry. */
   readonly appendBytesMax: number;
   /** The initial disk contents, by member index. A missing one is empty. */
@@ -180,6 +181,7 @@ class Run {
       readEpoch: 1n,
       asyncStorageWrites: true,
       preVote: this.#options.preVote,
+      commitInVotes: this.#options.commitInVotes,
     });
   }
 

@@ -22,6 +22,7 @@ const NOTHING = {
   beatsMax: 0,
   separateWrites: false,
   preVote: false,
+  commitInVotes: false,
   appendBytesMax: 1_000,
   disks: [],
 };
@@ -66,6 +67,7 @@ const READS: readonly Scope[] = [
     name: "reads-changes",
     options: {
       ...READING,
+      commitInVotes: true,
       voters: [1n, 2n],
       learners: [3n],
       changes: [changeOf(ADD_NODE, 3n), changeOf(REMOVE_NODE, 1n)],
