@@ -1,4 +1,4 @@
-export { type Choice, CHOICE, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
+export { CHOICE, type Choice, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
 export { copyText } from "./copies.ts";
 export {
   checkDisaster,
@@ -48,6 +48,7 @@ export {
 export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
 export { succeedOneCluster } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
+export { areFlagsForeign, runsMember } from "./start/clones.ts";
 export {
   decideStart,
   type DiskFacts,

@@ -7,6 +7,7 @@ import { errorText } from "#base";
 import { type EtcdState, formatId } from "#datadir";
 import { type HttpClient, SILENT_LOGGER } from "#io";
 import { fetchCluster } from "#peer";
+import { areFlagsForeign } from "#recovery";
 import { checkBackupFlags } from "../config/backup-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -15,7 +16,6 @@ import { bindClientPorts } from "../listeners/client-ports.ts";
 import { openPeerClient } from "../listeners/peer-ports.ts";
 import { loadTls, openClusterSecret } from "../listeners/tls-files.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
-import { areFlagsForeign } from "../startup/foreign-data.ts";
 import { requireLogs, requireWitness, requireWritable } from "../process/writable-paths.ts";
 
 export const PEER_RESPONSE_MS_MAX = 2_000;

@@ -7,6 +7,7 @@
 import { DataDirectoryError, formatId, type KnownPeers } from "#datadir";
 import { fetchCluster, fetchIdentity } from "#peer";
 import type { HttpClient } from "#io";
+import { runsMember } from "#recovery";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;
@@ -31,13 +32,8 @@ export async function refuseRunningMember(
   const options = { http, timeoutMs: ANSWER_MS_MAX };
   const runsAt = async (url: string): Promise<boolean> => {
     const there = await fetchIdentity(options, url).catch(() => undefined);
-    if (there?.memberId && there.memberId !== own.id) return false;
-    // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
-    if (known.incarnation !== undefined && there?.incarnation !== undefined)
-      return known.incarnation === there.incarnation;
-    // Without it, equal IDs say little about a single member, which has no peers to mislead.
-    if (known.members.length < 2) return false;
-    if (there?.memberId) return true;
+    const isRunning = runsMember(known, there);
+    if (isRunning !== undefined) return isRunning;
     // etcd names only its cluster.
     const cluster = await fetchCluster(options, [url]).catch(() => undefined);
     return cluster?.clusterId === known.clusterId;

@@ -7,7 +7,7 @@ import { DataDirectoryError, formatId } from "#datadir";
 import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
 import type { PeerMember } from "#peer-api";
-import { isAt } from "#recovery";
+import { areFlagsForeign, isAt } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 import { leadsHere } from "./early-callers.ts";
 
@@ -45,14 +45,4 @@ export async function refuseForeignMember(
       "none of these. If the member has moved, run `member update` with its new peer URL, or name " +
       "one of the others in --initial-cluster. To run a copy of that cluster, restore a snapshot of it",
   );
-}
-
-/** Whether the flags describe a cluster of several members, none of which is among `members`. */
-export function areFlagsForeign(
-  { initialCluster, advertisePeerUrls }: Flags,
-  members: readonly PeerMember[],
-): boolean {
-  const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
-  const areSeveral = members.length > 1 && initialCluster.length > 1;
-  return areSeveral && !members.some((row) => isAt(row, configured));
 }

@@ -1,0 +1,33 @@
+/** Recognizes a copy of a member's data at its start, before it sends a Raft message. Pure. */
+import type { KnownPeers } from "#datadir";
+import type { PeerMember } from "#peer-api";
+import { isAt } from "../hosts.ts";
+
+interface Flags {
+  readonly initialCluster: readonly Pick<PeerMember, "peerUrls">[];
+  readonly advertisePeerUrls: readonly string[];
+}
+
+/** Whether the process at a member's peer URL runs it. Undefined if it names no member, as etcd. */
+export function runsMember(
+  known: KnownPeers,
+  there: { readonly memberId: bigint; readonly incarnation: string | undefined } | undefined,
+): boolean | undefined {
+  if (there?.memberId && there.memberId !== known.id) return false;
+  // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
+  if (known.incarnation !== undefined && there?.incarnation !== undefined)
+    return known.incarnation === there.incarnation;
+  // Without it, equal IDs say little about a single member, which has no peers to mislead.
+  if (known.members.length < 2) return false;
+  return there?.memberId ? true : undefined;
+}
+
+/** Whether the flags describe a cluster of several members, none of which is among `members`. */
+export function areFlagsForeign(
+  { initialCluster, advertisePeerUrls }: Flags,
+  members: readonly PeerMember[],
+): boolean {
+  const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
+  const areSeveral = members.length > 1 && initialCluster.length > 1;
+  return areSeveral && !members.some((row) => isAt(row, configured));
+}
