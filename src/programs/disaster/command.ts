@@ -5,7 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { printableLines, shellLine, userLines } from "#base";
+import { assert, printableLines, shellLine, userLines } from "#base";
 import {
   CliExit,
   type CliOutput,
@@ -20,10 +20,9 @@ import {
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
 import { DirectoryInUse, type DirectoryLock, explainFileError, hostDisk } from "#host";
-import { isWithout, permitByConsent } from "#lineage";
 import { compareHashes } from "./compare-hashes.ts";
 import { readBackups } from "./read-backups.ts";
-import { recover } from "./recover.ts";
+import { isRecovered, readRecovered, recoverByConsent } from "./recover.ts";
 import { rejoinText, restartAgentText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { withRequestedSocket } from "./socket-request.ts";
@@ -267,7 +266,7 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
     const paths = pathsOf(place.directory, place.walDirectory);
     if ((await finishInterrupted({ disk: hostDisk, paths })) !== "recovery") continue;
     io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
-    return printRecovered(await readSurvivor(place), io);
+    return printRecovered(await readRecovered(place), io);
   }
   const survivors: Survivor[] = [];
   for (const place of wanted) {
@@ -283,16 +282,9 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   const { chosen, leftOut } = verdict;
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
-  const { shown } = leftOut;
-  const permit = permitByConsent(chosen.holdings.logged, shown);
-  await recover(chosen, { ...leftOut, disk: hostDisk, permit, onStep: progressPrinter(io) });
-  const isForked = shown.some((other) => isWithout(other, chosen.holdings.logged));
-  return printRecovered(await readSurvivor(chosen), io, isForked);
-}
-
-function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
-  if (!isIntact(survivor) || survivor.store.mark === undefined) return false;
-  return survivor.log.lastIndex === survivor.store.applied.index;
+  const onStep = progressPrinter(io);
+  const { recovered, text } = await recoverByConsent(chosen, { ...leftOut, onStep });
+  return printRecovered(recovered, io, text);
 }
 
 function refuse(
@@ -305,19 +297,18 @@ function refuse(
   return Exit.REFUSED;
 }
 
-function printRecovered(survivor: Survivor, io: DisasterIo, isForked = false): number {
-  const own = survivor.members[0];
-  if (!isRecovered(survivor) || own === undefined) {
-    throw new Error(
-      `the recovered data in ${survivor.directory} failed verification (` +
-        `${survivor.faults.join("; ")}): the disk may be failing. The previous data is kept in before-disaster-*`,
-    );
-  }
+function printRecovered(
+  survivor: IntactSurvivor,
+  io: DisasterIo,
+  text = recoveredText(survivor),
+): number {
+  const [own] = survivor.members;
+  assert(own !== undefined, "a recovered cluster has a member");
   const { members: former = [], replicas = [] } = survivor.store.mark?.before ?? {};
   const steps = existsSync(pathsOf(survivor.directory).agentState)
     ? restartAgentText(own)
     : rejoinText({ ...survivor, own, former, replicas });
-  io.stdout(`${recoveredText(survivor, isForked)}\n${steps}`);
+  io.stdout(`${text}\n${steps}`);
   return Exit.SUCCESS;
 }
 

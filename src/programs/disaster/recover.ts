@@ -43,8 +43,15 @@ import {
   writeAncestors,
   writeWhole,
 } from "#datadir";
-import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
-import { type Permit, withDecision, writeLineage } from "#lineage";
+import {
+  giveOwner,
+  hostDisk,
+  isMountPoint,
+  systemClock,
+  systemDigests,
+  systemEntropy,
+} from "#host";
+import { isWithout, type Permit, permitByConsent, withDecision, writeLineage } from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
 import type { DisasterPlan } from "#recovery";
@@ -52,8 +59,9 @@ import { createWal, readWal, SEGMENT_BYTES } from "#wal";
 import { encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
-import { pause, type Place } from "./survivor.ts";
-import type { IntactSurvivor } from "./verdict.ts";
+import { recoveredText } from "./report.ts";
+import { pause, type Place, readSurvivor, type Survivor } from "./survivor.ts";
+import { type IntactSurvivor, isIntact } from "./verdict.ts";
 
 /**
  * The revision bump, as etcd's documentation advises. No cluster writes this much while one member
@@ -80,6 +88,33 @@ export interface RecoverOptions {
   readonly zones?: readonly string[];
   /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
+}
+
+/** Recovers with an operator's consent to give up `shown`. `text` is the summary. */
+export async function recoverByConsent(
+  survivor: IntactSurvivor,
+  { shown, ...options }: Omit<RecoverOptions, "disk" | "permit"> & Pick<DisasterPlan, "shown">,
+): Promise<{ recovered: IntactSurvivor; text: string }> {
+  const { logged } = survivor.holdings;
+  await recover(survivor, { ...options, disk: hostDisk, permit: permitByConsent(logged, shown) });
+  const recovered = await readRecovered(survivor);
+  const isForked = shown.some((other) => isWithout(other, logged));
+  return { recovered, text: recoveredText(recovered, isForked) };
+}
+
+/** Whether it was recovered, and has not been started since. */
+export function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
+  if (!isIntact(survivor) || survivor.store.mark === undefined) return false;
+  return survivor.log.lastIndex === survivor.store.applied.index;
+}
+
+export async function readRecovered(place: Place): Promise<IntactSurvivor> {
+  const survivor = await readSurvivor(place);
+  if (isRecovered(survivor) && survivor.members.length > 0) return survivor;
+  throw new Error(
+    `the recovered data in ${survivor.directory} failed verification (` +
+      `${survivor.faults.join("; ")}): the disk may be failing. The previous data is kept in before-disaster-*`,
+  );
 }
 
 /** The caller must hold the directory lock, and must have held it since inspecting `survivor`. */

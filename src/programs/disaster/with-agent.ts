@@ -1,12 +1,9 @@
 /** Both sides of `holdfast disaster` on a running host: the command, and the agent or member. */
-import { hostDisk } from "#host";
-import { isWithout, permitByConsent } from "#lineage";
 import type { DisasterPlan } from "#recovery";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
-import { recover } from "./recover.ts";
-import { recoveredText } from "./report.ts";
+import { recoverByConsent } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
-import { isIntact, assessSurvivors } from "./verdict.ts";
+import { assessSurvivors } from "./verdict.ts";
 
 const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
 const HALF_DONE =
@@ -71,10 +68,5 @@ export async function recoverStopped(
   if (chosen === undefined) {
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }
-  const permit = permitByConsent(chosen.holdings.logged, plan.shown);
-  await recover(chosen, { ...plan, disk: hostDisk, permit, zones, onStep: () => undefined });
-  const recovered = await readSurvivor(place);
-  const isForked = plan.shown.some((other) => isWithout(other, chosen.holdings.logged));
-  if (isIntact(recovered)) return recoveredText(recovered, isForked);
-  throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);
+  return (await recoverByConsent(chosen, { ...plan, zones, onStep: () => undefined })).text;
 }
