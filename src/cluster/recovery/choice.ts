@@ -5,7 +5,7 @@ import type { DisasterPlan } from "./disaster-check.ts";
 import { isUnreplaced } from "./disaster-sides.ts";
 import { CLUSTER_REF, type HostFacts, type Hosts } from "./facts.ts";
 import { areRelated, withoutForks } from "./forks.ts";
-import { isSameCluster } from "./hosts.ts";
+import { isSameCluster, isStopping } from "./hosts.ts";
 
 /** After a choice, the other side gets this many election timeouts to stop. */
 const STOP_TIMEOUTS = 10;
@@ -23,11 +23,7 @@ export function isOtherSideRunning([self, ...others]: Hosts): boolean {
   const side = withoutForks(self, others);
   return others.some((other) => {
     const isOwn = side.includes(other) && isSameCluster(other.cluster, self.cluster);
-    // While its member stops, a host reports no lineage, so its side is unknown.
-    const mayWrite =
-      other.member === undefined
-        ? other.omitsLineage === true
-        : !isOwn && other.member.isFenced !== true;
+    const mayWrite = other.member ? !isOwn && other.member.isFenced !== true : isStopping(other);
     return mayWrite && areRelated(self, other) && !isUnreplaced(other, self);
   });
 }

@@ -96,3 +96,10 @@ test("checkDisaster: backups of a later restore have no lineage → names them b
   assert.match(checkDisaster([self], 0, [{ ...backup, files }]).text, /2-a reach revision 900/);
   assert.doesNotMatch(checkDisaster([self], 0, [backup]).text, /2-a/);
 });
+
+test("checkDisaster: a host of the other side is still stopping → the command waits, and asks again", () => {
+  const held = stopped(voter("c", LATE));
+  const stopping = stopped(voter("b", LATE), { lineage: undefined, omitsLineage: true });
+  assert.equal(checkDisaster([LEADER, held], 0).plan?.isContested, false);
+  assert.equal(checkDisaster([LEADER, held, stopping], 0).plan?.isContested, true);
+});

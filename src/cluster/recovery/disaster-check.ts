@@ -17,6 +17,7 @@ import { areRivals, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./fo
 import {
   isLeader,
   isSameCluster,
+  isStopping,
   isTakenForCopy,
   namesOf,
   succeeds,
@@ -55,7 +56,7 @@ export interface DisasterPlan {
   /** The highest revision on any host of the cluster and in any backup. */
   readonly revisionSeen: number;
   readonly isCopy: boolean;
-  /** Another side has a leader, and may take more writes before it stops. */
+  /** Another side may have more writes than shown: it has a leader, or is still stopping. */
   readonly isContested: boolean;
 }
 
@@ -102,7 +103,9 @@ export function checkDisaster(
     replaces: sides.replaces,
     revisionSeen: highestRevision(related, saved),
     isCopy,
-    isContested: rivals.some(({ member }) => member?.leader !== undefined),
+    isContested:
+      rivals.some(({ member }) => member?.leader !== undefined) ||
+      (isKept && related.some(isStopping)),
   };
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),

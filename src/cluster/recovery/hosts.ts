@@ -13,6 +13,11 @@ export function isLeader({ member }: HostFacts): boolean {
   return member !== undefined && member.leader === member.id;
 }
 
+/** While its member stops, a host reports no lineage, so its side and its writes are unknown. */
+export function isStopping({ member, omitsLineage }: HostFacts): boolean {
+  return member === undefined && omitsLineage === true;
+}
+
 /** The leader's host. If several claim to lead, the one with the highest term. */
 export function leaderAmong<Host extends HostFacts>(hosts: readonly Host[]): Host | undefined {
   const term = ({ member }: HostFacts): number => member?.term ?? 0;
