@@ -103,3 +103,9 @@ test("checkDisaster: a host of the other side is still stopping → the command 
   assert.equal(checkDisaster([LEADER, held], 0).plan?.isContested, false);
   assert.equal(checkDisaster([LEADER, held, stopping], 0).plan?.isContested, true);
 });
+
+test("checkDisaster: a host has only just stopped for this successor → its whole log is shown", () => {
+  const other = stopped(voter("a", EARLY), { logged: LATE });
+  const { plan } = checkDisaster([successor("c", chosenOver(EARLY)), other], 0);
+  assert.deepEqual(plan?.shown, [LATE]);
+});

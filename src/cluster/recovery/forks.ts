@@ -1,7 +1,7 @@
 /** Compares the data of hosts by their reports. Pure. */
 import { areForked, coverage, type Holdings, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
-import { isAt, isLeader, isSameCluster, lists, sharesUrl, voterRows } from "./hosts.ts";
+import { isAt, isLeader, isSameCluster, lists, sharesUrl, succeeds, voterRows } from "./hosts.ts";
 
 /** The fields of a report that `holdingsIn` reads. */
 export function lineageFields(
@@ -95,8 +95,11 @@ export function areRivals(a: HostFacts, b: HostFacts): boolean {
 
 /** Whether `other` has writes that `host`, which has a leader, lacks and will never get by Raft. */
 export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
-  if (coverage(host.lineage, stakeOf(other)) !== "lacks" || !areRelated(host, other)) return false;
   const { cluster, member, lineage } = other;
+  // A host stops for its successor a moment before it reports that it was replaced.
+  const isReplaced = member === undefined && succeeds(host, cluster);
+  const stake = isReplaced ? holdingsIn(other).logged : stakeOf(other);
+  if (coverage(host.lineage, stake) !== "lacks" || !areRelated(host, other)) return false;
   if (member === undefined || member.hasLostData === true) return true;
   return (
     !isSameCluster(cluster, host.cluster) ||
