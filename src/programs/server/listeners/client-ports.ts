@@ -12,7 +12,7 @@ import {
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
-import type { HttpHandler, HttpResponse, Listener, Logger } from "#io";
+import type { Connection, HttpHandler, HttpResponse, Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
@@ -89,35 +89,15 @@ export async function bindClientPorts(
     listeners.push(...bound);
     return bound.map((listener) => listener.url);
   };
-  const httpServers: GrpcServer[] = [];
-  /** For a port without gRPC, which speaks HTTP/2 all the same. */
-  const httpOnly = (http: HttpHandler): Pick<ListenOptions, "http" | "onConnection"> => {
-    let server: GrpcServer | undefined;
-    return {
-      http,
-      onConnection: (connection) => {
-        if (server === undefined) {
-          server = new GrpcServer({
-            methods: new Map(),
-            clock: systemClock,
-            timers: systemTimers,
-            logger,
-            limits: grpcLimitsOf(config),
-            onHttpRequest: http,
-          });
-          httpServers.push(server);
-        }
-        server.serve(connection);
-      },
-    };
-  };
+  const httpPort = httpOnly(clientListener.http, config, logger);
+  const metricsPort = httpOnly(metricsListener.http, config, logger);
   const stopAccepting = async (): Promise<void> => {
     await Promise.all(listeners.splice(0).map((listener) => listener.close()));
   };
   const close = async (): Promise<void> => {
     closeTls();
     await stopAccepting();
-    for (const server of httpServers) server.close();
+    for (const port of [httpPort, metricsPort]) port.close();
     await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();
     metricsGate.destroyAll();
@@ -126,9 +106,9 @@ export async function bindClientPorts(
     const { onConnection, http } = clientListener;
     const beside = listenClientHttpUrls.length > 0 ? onlyReports(http) : http;
     const clientUrls = await bind(listenClientUrls, { onConnection, http: beside });
-    await bind(listenClientHttpUrls, httpOnly(http));
+    await bind(listenClientHttpUrls, httpPort.handlers);
     const metricsUrls = await bind(listenMetricsUrls, {
-      ...httpOnly(metricsListener.http),
+      ...metricsPort.handlers,
       gate: metricsGate,
       // A scraper on an http URL is no client that has to move.
       transition: next && { secret: next.listening },
@@ -139,6 +119,27 @@ export async function bindClientPorts(
     await close();
     throw error;
   }
+}
+
+/** For a port without gRPC, which speaks HTTP/2 all the same. */
+function httpOnly(
+  http: HttpHandler,
+  config: ServerConfig,
+  logger: Logger,
+): { handlers: Pick<ListenOptions, "http" | "onConnection">; close: () => void } {
+  let server: GrpcServer | undefined;
+  const onConnection = (connection: Connection): void => {
+    server ??= new GrpcServer({
+      methods: new Map(),
+      clock: systemClock,
+      timers: systemTimers,
+      logger,
+      limits: grpcLimitsOf(config),
+      onHttpRequest: http,
+    });
+    server.serve(connection);
+  };
+  return { handlers: { http, onConnection }, close: () => server?.close() };
 }
 
 /**
