@@ -80,7 +80,7 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
     await poll("a trace arrives", () => paths.some((path) => path.endsWith("TraceService/Export")));
   });
 
-  test("executables: nobody, a read-only root, and data on noexec → serve and restore", {
+  test("executables: nobody, a read-only root, and data on noexec → serve, and restore as their version", {
     skip: process.getuid?.() !== 0 && "needs root",
   }, async () => {
     const prepare = `ip link set lo up
@@ -90,17 +90,18 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
       mount -t tmpfs -o noexec none root/mnt
       chroot --userspec=65534:65534 root env -i -C /mnt PATH=/opt /bin/sh -ec "$0"`;
     const script = `export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
-      etcd --data-dir first &
+      etcd --data-dir first --compat 3.4 &
       etcdctl user add alice:secret
       etcdctl snapshot save snapshot.db >&2
       kill $!; wait $!
       renamed snapshot restore snapshot.db --data-dir second
       etcd --data-dir second &
-      etcdctl user list`;
+      etcdctl user list
+      etcdctl endpoint status`;
     const flags = ["--net", "--pid", "--fork", "--kill-child", "--mount"];
     const words = [...flags, "sh", "-ec", `mkdir root; ${prepare}`, script];
     const { stdout, stderr } = await run("unshare", words, { cwd: temporaryDirectory("root") });
-    assert.equal(stdout, "User alice created\nalice\n", stderr);
+    assert.match(stdout, /^User alice created\nalice\n.*, 3\.5\.99, /, stdout + stderr);
     assert.doesNotMatch(stderr, /cannot load|Warning:/);
   });
 });

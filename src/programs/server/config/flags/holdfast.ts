@@ -1,4 +1,5 @@
 /** Flags that etcd does not have, and those that control the program itself. */
+import { COMPAT_DEFAULT } from "#host/etcd-version";
 import { PRIORITY_DEFAULT } from "#base";
 import type { FlagSpecs } from "./spec.ts";
 
@@ -113,6 +114,7 @@ export const HOLDFAST_FLAGS = {
   },
   compat: {
     kind: "string",
+    default: COMPAT_DEFAULT,
     agreement: "value",
     help: "etcd version to report and to behave as: 3.4 to 3.8. By default 3.7, or that of an imported data directory or a newer cluster that it joins.",
   },
