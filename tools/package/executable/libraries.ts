@@ -48,6 +48,8 @@ export async function bundleLibraries(
       bundle: true,
       platform: "node",
       target: "node24",
+      // Without esbuild's own condition "module": an installed tree lacks the copies for bundlers.
+      conditions: [],
       external: ["addon:*", "bun:ffi"],
       plugins: [resolver(name, names)],
       banner: { js: FUNCTION_START },
