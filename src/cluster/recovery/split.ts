@@ -95,8 +95,16 @@ function isCopyOf(a: HostFacts, b: HostFacts): boolean {
 
 /** As when `holdfast disaster` ran on two survivors that were cut off from each other. */
 export function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
-  const { predecessors = [] } = a.member?.record ?? {};
-  return !isSameCluster(a.cluster, b.cluster) && predecessors.some((lost) => succeeds(b, lost));
+  if (isSameCluster(a.cluster, b.cluster) || isRecoveredFrom(a, b) || isRecoveredFrom(b, a))
+    return false;
+  return a.member?.record?.predecessors.some((lost) => succeeds(b, lost)) === true;
+}
+
+/** Whether `host` was recovered while it was stopped, from data of the cluster of `other`. */
+function isRecoveredFrom(host: HostFacts, other: HostFacts): boolean {
+  return (
+    host.member?.record?.unsettled?.some((lost) => isSameCluster(lost, other.cluster)) === true
+  );
 }
 
 /** Whether `a` has removed the leader `b` and most of its voters, as --force-new-cluster does. */
@@ -126,7 +134,7 @@ function rankOf(side: Side, other: Side): number[] {
   const { member, lineage } = own;
   const isChosen =
     succeeds(own, theirs.cluster) ||
-    member?.record?.unsettled?.some((lost) => isSameCluster(lost, theirs.cluster)) === true ||
+    isRecoveredFrom(own, theirs) ||
     overrules(lineage, theirs.lineage) ||
     hasRemoved(own, theirs);
   // A side that still lists a host of the other has the voters from before the split.

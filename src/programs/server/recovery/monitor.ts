@@ -111,7 +111,8 @@ export class RecoveryMonitor {
     const own = stored?.incarnation === incarnation ? stored : undefined;
     // No agent will say whether a recovery was that of a copy. But nobody polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
-    const record = { predecessors, copiedFrom: own?.copiedFrom, formerUrls: own?.formerUrls };
+    const { unsettled, copiedFrom, formerUrls } = own ?? {};
+    const record = { predecessors, unsettled, copiedFrom, formerUrls };
     const { isPublished } = running.core.lifecycle;
     const member = memberFacts(running, { isPublished, record, others: this.#seen.others });
     // A member without a store knows its peers only from its start.

@@ -82,3 +82,13 @@ test("PeerFacts: the former cluster runs and never calls → it is left alone, a
   assert.deepEqual((await facts.poll(recovered("a"), SELF.peerUrls, true)).others, []);
   assert.deepEqual(asked, ["http://b:2380 -"]);
 });
+
+test("PeerFacts: a host that a recovered cluster has removed is recovered in turn → neither counts the other", async () => {
+  for (const names of ["ab", "ba"]) {
+    const [parent, child] = Array.from(names, (name) => recovered(name));
+    const chain = [...parent.member.record.predecessors, parent.cluster];
+    Object.assign(child.member.record, { predecessors: chain, unsettled: chain });
+    const [a, b] = names === "ab" ? [parent, child] : [child, parent];
+    assert.deepEqual((await setUp(b).facts.poll(a, SELF.peerUrls, true)).others, []);
+  }
+});
