@@ -191,11 +191,14 @@ export class RecoveryMonitor {
   }
 
   async #poll(): Promise<void> {
-    const { peers, config } = this.#options;
+    const { peers } = this.#options;
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
-    this.#seen = await peers.poll(this.report(), config.advertisePeerUrls, this.#isUrgent());
+    const wasRecovered = this.report().member?.record?.formerUrls !== undefined;
+    const ownUrls = wasRecovered ? await this.peerUrls() : [];
+    if (this.#isClosed) return;
+    this.#seen = await peers.poll(this.report(), ownUrls, this.#isUrgent());
     if (this.#isClosed) return;
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);

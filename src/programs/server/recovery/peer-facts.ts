@@ -70,7 +70,7 @@ export class PeerFacts {
     this.local?.wake();
   }
 
-  /** Never rejects. `ownUrls` are the flags'. `servers` run etcd, an agent or an old release. */
+  /** Never rejects. `ownUrls` lead here. `servers` run etcd, an agent or an old release. */
   async poll(
     self: HostFacts,
     ownUrls: readonly string[],
