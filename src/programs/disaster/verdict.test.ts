@@ -214,3 +214,10 @@ test("assessSurvivors: a quarantined survivor counts as lost, with a warning", (
   const { warnings } = assessSurvivors(given.map(survivor), undefined);
   assert.match(warnings.join(), /m1 was quarantined and counts as lost: it ack/);
 });
+
+test("assessSurvivors: no lineages, and a rolled-back store is ahead of a longer log's → that log", () => {
+  const rolledBack = survivor({ id: 2n, index: 100, quarantine: "rolled back" });
+  const ahead = { ...rolledBack, store: { ...rolledBack.store, revision: 60 } };
+  const { chosen } = assessSurvivors([ahead, survivor({ id: 1n, index: 110 })], undefined);
+  assert.equal(chosen?.log.memberId, 1n);
+});

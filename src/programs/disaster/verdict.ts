@@ -6,7 +6,7 @@
  */
 import type { MemberRecord } from "#apply";
 import { formatId } from "#datadir";
-import { standing } from "#lineage";
+import { coverage, standing } from "#lineage";
 import { quorumSize } from "#quorum";
 import {
   highestRevision,
@@ -135,9 +135,14 @@ function leftOutBy(
 
 export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor | undefined {
   const ranked = among.toSorted(byProgress);
-  const isBehind = (one: Survivor): boolean =>
-    among.some((other) => isAhead(factsOf(other), factsOf(one)));
-  return ranked.find((one) => !isBehind(one)) ?? ranked[0];
+  return ranked.find((one) => !among.some((other) => isBehind(one, other))) ?? ranked[0];
+}
+
+function isBehind(one: Survivor, other: Survivor): boolean {
+  if (standing(one.holdings, other.holdings) === "behind") return true;
+  // Without lineages only the logs count: a stopped member's store may lack its last writes.
+  if (coverage(one.holdings.logged, other.holdings.logged) === "unknown") return false;
+  return isAhead(factsOf(other), factsOf(one));
 }
 
 /** Omits those that have forked from `chosen`, or that Raft would wrongly elect in its place. */
