@@ -20,7 +20,8 @@ export function reasonToDelay(
   const rows = earlier.flatMap(({ id, members }) => members.filter((row) => row.id === id));
   return (
     `this member was restored while the cluster on ${namesOf(rows)} runs and lists its address; ` +
-    "it starts once those have stopped; to join them instead, stop it, move its data and WAL " +
-    "directories aside, and start it again"
+    "it starts once those have stopped, so stop and restore them too; or, if they still have a " +
+    "leader and you want their data, stop this member, move its data and WAL directories aside, " +
+    "and start it again"
   );
 }
