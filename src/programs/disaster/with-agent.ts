@@ -28,7 +28,13 @@ export async function recoverThroughAgent(
   if (check.offer?.isContested !== true) return true;
   // The other side has stopped now. The first answer does not cover its writes until then.
   const rest = await askAgent(directory, "check");
-  if (rest?.offer?.kind !== "keep") return true;
+  if (rest === undefined) {
+    throw new Error(
+      "the recovery is done, but the agent or member stopped responding before the other side's " +
+        "last writes were checked; run this command again if `holdfast health` asks for it",
+    );
+  }
+  if (rest.offer?.kind !== "keep") return true;
   dialog.stdout("\nThe other side took more writes before it stopped.\n");
   return confirm(directory, rest, dialog, HALF_DONE);
 }
