@@ -2,6 +2,7 @@
  * How `holdfast disaster` talks to a running agent or member: one JSON line each way, on a unix
  * socket in the data directory. Whoever can open it could also recover the files directly.
  */
+import { randomInt } from "node:crypto";
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
@@ -45,7 +46,8 @@ export async function serveAgentSocket(
     // The command of an earlier release gives no ID.
     const [verb, id = offered?.id] = request.split(" ");
     if (verb !== "recover") {
-      offered = { id: (offered?.id ?? 0) + 1, plan };
+      // Random, because a waiting command may hold an offer of an earlier socket or process.
+      offered = { id: randomInt(2 ** 47), plan };
       return {
         ...reply,
         offer: { id: offered.id, kind: plan.kind, isContested: plan.isContested },
