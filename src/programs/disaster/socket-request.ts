@@ -44,7 +44,7 @@ export function openOnRequest(
   // A member that was killed leaves these behind.
   for (const path of [socketRequest, agentSocket]) rmSync(path, { force: true });
   const watcher = watch(directory, { persistent: false }, (_, name) => {
-    if (name === entryName("socketRequest")) schedule();
+    if (name === null || name === entryName("socketRequest")) schedule();
   }).on("error", onError);
   return {
     close: () => {
