@@ -7,7 +7,7 @@ import { type BackupSettings, windowMaxMs } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
 import { readBackupRetention } from "./backup-retention.ts";
-import { isBootstrapped } from "./bootstrap-checks.ts";
+import { needsInitialCluster } from "./bootstrap-checks.ts";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -105,9 +105,14 @@ function listedMembers(parsed: ParsedFlags, warnings: string[]): ServerConfig["i
   try {
     return readInitialCluster(parsed.flags["initial-cluster"]);
   } catch (error) {
-    if (!(error instanceof ConfigError) || !isBootstrapped(dataDirectoryOf(parsed))) throw error;
+    const place = {
+      dataDirectory: dataDirectoryOf(parsed),
+      walDirectory: parsed.flags["wal-dir"] || undefined,
+    };
+    if (!(error instanceof ConfigError) || needsInitialCluster(place)) throw error;
     warnings.push(`${error.message}; it is ignored, because the member has data`);
-    return [];
+    // The check for a copy at other addresses still needs the number of members.
+    return parsed.flags["initial-cluster"].split(",").map((name) => ({ name, peerUrls: [] }));
   }
 }
 

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
@@ -7,7 +9,7 @@ import { openHttpClient } from "#host";
 import { resolveConfig } from "../config/server-config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
-import { refuseForeignMember } from "./foreign-data.ts";
+import { areFlagsForeign, refuseForeignMember } from "./foreign-data.ts";
 
 const [OLD_A, OLD_B, NEW_A, NEW_B] = [1, 2, 3, 4].map((port) => `http://127.0.0.1:${port}`) as [
   string,
@@ -62,4 +64,14 @@ test("refuseForeignMember: a member that has moved, or has outdated flags → it
   t.after(() => ports.close());
   recordEarlyCallers(ports);
   await start(t, [...ports.urls, OLD_B], [NEW_A, NEW_B]);
+});
+
+test("areFlagsForeign: a copy at other addresses, with a malformed --initial-cluster → true", (t) => {
+  const directory = mkdtempSync(`${tmpdir()}/holdfast-foreign-`);
+  t.after(() => rmSync(directory, { recursive: true }));
+  mkdirSync(`${directory}/member/snap/db`, { recursive: true });
+  const flags = { "data-dir": directory, "initial-cluster": `a=${NEW_A},b=typo` };
+  const { config } = resolveConfig(new Map(Object.entries(flags)));
+  const members = [OLD_A, OLD_B].map((url) => ({ peerUrls: [url] }));
+  assert.equal(areFlagsForeign(config, members), true);
 });
