@@ -1,4 +1,5 @@
 /** `backup` of the v2 API, which installers run before they restart etcd 3.5. */
+import { randomUUID } from "node:crypto";
 import { CliExit, pathFlag, switchFlag } from "#cli";
 import { runUtl } from "#utl";
 import { withStoreCopy } from "#utl/store-copy";
@@ -27,6 +28,8 @@ export const backup: Command = {
     const target = flags.text("backup-dir");
     const restore = ["snapshot", "restore", "--skip-hash-check", `--data-dir=${target}`];
     restore.push(`--wal-dir=${flags.text("backup-wal-dir")}`);
+    // As in etcd, each backup gets IDs of its own.
+    restore.push(`--initial-cluster-token=${randomUUID()}`);
     throw new CliExit(
       await withStoreCopy(flags.text("data-dir"), target, (copy) => runUtl([...restore, copy], io)),
     );
