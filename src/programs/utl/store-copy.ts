@@ -1,5 +1,5 @@
 /** Copies the store of a member that may be running, for `ctl backup`. */
-import { open, readdir } from "node:fs/promises";
+import { type FileHandle, open, readdir } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { newestSequence, storeFileOf } from "#backend";
 import { closing } from "#base";
@@ -12,9 +12,29 @@ import { copyStoreFile } from "./store-file.ts";
 /** Covers LMDB's two meta pages at any page size. Every commit rewrites one of them. */
 const HEAD_BYTES = 128 * 1024;
 const ATTEMPTS_MAX = 10;
+const BLOCK_BYTES = 1024 * 1024;
 
 function headOf(path: string): Promise<Buffer> {
   return closing(open(path), async (file) => (await file.read(Buffer.alloc(HEAD_BYTES))).buffer);
+}
+
+/** Writes only the blocks that differ. From the page cache, that is faster than a new copy. */
+export function updateCopy(path: string, copy: string): Promise<void> {
+  return closing(open(path), (from) => closing(open(copy, "r+"), (to) => copyChanges(from, to)));
+}
+
+async function copyChanges(from: FileHandle, to: FileHandle): Promise<void> {
+  const [wanted, found] = [Buffer.alloc(BLOCK_BYTES), Buffer.alloc(BLOCK_BYTES)];
+  for (let position = 0; ; ) {
+    const [source, target] = await Promise.all([
+      from.read(wanted, { position }),
+      to.read(found, { position }),
+    ]);
+    if (source.bytesRead === 0) return await to.truncate(position);
+    const block = wanted.subarray(0, source.bytesRead);
+    const isSame = block.equals(found.subarray(0, target.bytesRead));
+    position += isSame ? block.length : (await to.write(block, { position })).bytesWritten;
+  }
 }
 
 /**
@@ -35,7 +55,7 @@ export async function withStoreCopy<T>(
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const path = storeFileOf(store, newestSequence(await readdir(store)) ?? 1);
       const head = await headOf(path);
-      await copyStoreFile(path, copy);
+      await (attempt === 0 ? copyStoreFile(path, copy) : updateCopy(path, copy));
       if (head.equals(await headOf(path))) return await use(copy);
     }
     throw new CliError(
