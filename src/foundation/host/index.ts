@@ -25,7 +25,7 @@ export { handleHangup } from "./logging/hangup.ts";
 export { FileCheck } from "./files/file-check.ts";
 export { reachFileSystem, reportingHang } from "./files/hung-paths.ts";
 export { LineWriter } from "./logging/line-writer.ts";
-export { listen, type ListenOptions } from "./http/listen.ts";
+export { HEADERS_TIMEOUT_MS, listen, type ListenOptions } from "./http/listen.ts";
 export { boundHost, parseListenUrl } from "./net/listen-url.ts";
 export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./logging/log.ts";
 export { LogFile } from "./logging/log-file.ts";

@@ -17,6 +17,8 @@ export interface GrpcLimits {
   readonly httpBodyBytesMax: number;
   /** Reading from a socket is paused while more than this is buffered for writing to it. */
   readonly socketBytesPause: number;
+  /** A server closes a connection that has no stream and is silent this long. Default: never. */
+  readonly idleMsMax?: number;
   readonly http2: Http2Limits;
 }
 

@@ -201,6 +201,9 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     http2.tick(nowMs);
     this.#driver.tick(nowMs);
     if (http2.isClosed) return;
+    const { idleMsMax = Number.POSITIVE_INFINITY } = this.limits;
+    const isIdle = http2.streamCount === 0 && nowMs - http2.receivedMs > idleMsMax;
+    if (isIdle && !http2.isGoingAway) return this.drain();
     if (nowMs >= this.#deadlineNextMs) this.#sweep(nowMs);
     switch (this.#keepalive.tick(nowMs, http2.receivedMs)) {
       case "ping":

@@ -419,3 +419,17 @@ test("GrpcServer: plain HTTP without a handler gets 415", () => {
   // 0x08: a literal with the name of index 8, ":status"; then Huffman coded "415".
   assert.equal(frame?.payload[0], 0x08);
 });
+
+test("GrpcServer: idleMsMax → closes a silent connection, but not one with an open call", () => {
+  const world = new World({ "/a.Echo/Say": kept().method }, { limits: { idleMsMax: 5_000 } });
+  const [idle, busy] = [world.client(), world.client()];
+  world.begin(busy, "/a.Echo/Say", "x");
+  const closedAfter = (ms: number): boolean[] => {
+    world.settle();
+    world.time.advance(ms);
+    world.settle();
+    return [idle.isClosed, busy.isClosed];
+  };
+  assert.deepEqual(closedAfter(4_000), [false, false]);
+  assert.deepEqual(closedAfter(2_000), [true, false]);
+});

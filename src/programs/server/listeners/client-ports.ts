@@ -1,6 +1,7 @@
 /** Binds the client and metrics ports early in the start. Connections wait in a ClientListener. */
 import { GrpcServer } from "#grpc";
 import {
+  HEADERS_TIMEOUT_MS,
   ClientCertificates,
   ConnectionGate,
   connectionsMaxOf,
@@ -134,7 +135,9 @@ function httpOnly(
       clock: systemClock,
       timers: systemTimers,
       logger,
-      limits: grpcLimitsOf(config),
+      limits: { ...grpcLimitsOf(config), idleMsMax: HEADERS_TIMEOUT_MS },
+      // These clients know nothing of gRPC's limits on pings.
+      keepalive: { permitWithoutStream: true, minTimeMs: 0 },
       onHttpRequest: http,
     });
     server.serve(connection);
