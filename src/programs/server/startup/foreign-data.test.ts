@@ -9,7 +9,8 @@ import { openHttpClient } from "#host";
 import { resolveConfig } from "../config/server-config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
-import { areFlagsForeign, refuseForeignMember } from "./foreign-data.ts";
+import { areFlagsForeign } from "#recovery";
+import { refuseForeignMember } from "./foreign-data.ts";
 
 const [OLD_A, OLD_B, NEW_A, NEW_B] = [1, 2, 3, 4].map((port) => `http://127.0.0.1:${port}`) as [
   string,
