@@ -129,7 +129,9 @@ export class Agent {
       await this.#poll();
       // A host that remembers no peers polls again, to reach those that the first reports named.
       if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
-      await this.#act();
+      // A large store opens slowly, and its member is fenced only on reports that are still valid.
+      const polling = timers.every(settings.electionTimeoutMs / 2, () => void this.#poll());
+      await this.#act().finally(() => polling.cancel());
     });
     if (!this.#isClosed)
       this.#timer = timers.every(settings.electionTimeoutMs / 2, () => this.#tick());

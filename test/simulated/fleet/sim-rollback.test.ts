@@ -1,6 +1,7 @@
 /** The findings after the rollback of a majority, each cleared by the command that it prints. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sleep } from "#io";
 import { prove } from "../../support/fixtures/proof.ts";
 import { SimulatedCluster } from "../cluster/harness.ts";
 import { observe } from "../cluster/observer.ts";
@@ -73,3 +74,13 @@ for (const code of Object.keys(CAUSES) as (keyof typeof CAUSES)[]) {
     cluster.abandon();
   });
 }
+
+test("agent: its member opens slowly → it still has the others' reports when that may serve", async () => {
+  const { cluster, intact } = await rolledBack();
+  const start = intact.node.start.bind(intact.node);
+  intact.node.start = (options) => sleep(cluster.time, 10_000).then(() => start(options));
+  intact.start();
+  await cluster.until(() => intact.agent.report().member !== undefined, "the member's start");
+  assert.deepEqual(intact.agent.neighborNames.sort(), ["h2", "h3"]);
+  cluster.abandon();
+});
