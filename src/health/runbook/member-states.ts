@@ -11,6 +11,15 @@ export interface IncarnationSide {
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
+  // `holdfast health` of 0.6.0 chooses its advice by the next four.
+  /** These members have never stored a key, lease, user or role. */
+  readonly isEmpty?: boolean;
+  /** Those of these members that the other side's member list lacks, as after a recovery. */
+  readonly unlisted?: readonly string[];
+  /** One of these voters is a learner in the other side's list, as a recovered replica is. */
+  readonly wasLearner?: boolean;
+  /** All these members are learners, so they cannot elect a leader. */
+  readonly hasNoVoter?: boolean;
   /** The incarnation that this one was recovered or restored from. */
   readonly parent?: string | undefined;
   /** How many of its writes the other side lacks, if one side was made from the other. */

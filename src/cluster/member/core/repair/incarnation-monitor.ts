@@ -278,6 +278,7 @@ export class IncarnationMonitor {
       members: here.map((row) => row.name),
       keys: store.keyCount,
       revision: store.currentRevision,
+      isEmpty: !machine.holdsData,
       parent: this.#options.parent(),
     };
     // Peers with another cluster token are unrelated, unless they were restored from this cluster.
@@ -285,14 +286,23 @@ export class IncarnationMonitor {
       isRelated(this.#options, one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);
     return [...groups].map(([other, reports]) => ({
-      ours: { ...ours, ...this.#writesOf("ours", reports) },
+      ours: {
+        ...ours,
+        ...this.#writesOf("ours", reports),
+        ...listing(here, bestReport(reports)?.members ?? here),
+      },
       theirs: {
         incarnation: other,
         members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
+        isEmpty: !reports.some(holdsData),
         parent: bestReport(reports)?.parent,
         ...this.#writesOf("theirs", reports),
+        ...listing(
+          reports.flatMap((one) => ownRow(one) ?? []),
+          members,
+        ),
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),
       isBlocking:
@@ -314,6 +324,21 @@ export class IncarnationMonitor {
   close(): void {
     this.#isDone = true;
   }
+}
+
+/** How the other side's member `list` has one side's `rows`, by their peer URLs. */
+function listing(
+  rows: readonly PeerMember[],
+  list: readonly PeerMember[],
+): Pick<IncarnationSide, "unlisted" | "wasLearner" | "hasNoVoter"> {
+  const listed = ({ peerUrls }: PeerMember): PeerMember | undefined =>
+    list.find((row) => row.peerUrls.some((url) => peerUrls.includes(url)));
+  const missing = rows.filter((row) => listed(row) === undefined);
+  return {
+    unlisted: [...new Set(missing.map(({ id, name }) => name || formatId(id)))],
+    hasNoVoter: rows.length > 0 && rows.every(({ isLearner }) => isLearner),
+    wasLearner: rows.some((row) => !row.isLearner && listed(row)?.isLearner === true),
+  };
 }
 
 function ownRow({ id, members }: PeerReport): PeerMember | undefined {
