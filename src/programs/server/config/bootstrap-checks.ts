@@ -2,7 +2,7 @@
  * Checks of the bootstrap flags, with etcd's messages. They apply only to a member that has no WAL
  * yet.
  */
-import { existsSync, globSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { pathsOf } from "#datadir";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -31,7 +31,12 @@ export function needsInitialCluster(
   const { peers, etcdStore, journal, oldRecovery, rejoin } = paths;
   if ([peers, etcdStore, journal, oldRecovery, rejoin].some((path) => existsSync(path)))
     return false;
-  return globSync("*.wal", { cwd: paths.wal }).length === 0;
+  try {
+    return !readdirSync(paths.wal).some((name) => name.endsWith(".wal"));
+  } catch (error) {
+    // Any other error ends the start, with its remedy, when the WAL is opened.
+    return (error as NodeJS.ErrnoException).code === "ENOENT";
+  }
 }
 
 /**
