@@ -34,3 +34,8 @@ test("discovery: a bad size, name or URL → the error names it", () => {
   assert.throws(() => step("3", row("b", "a")), /as a=http:\/\/b:2380.*its own --name/);
   assert.throws(() => step("3", { key: "k/b", value: "b=b" }), /invalid peer URL in k\/b/);
 });
+
+test("discovery: another member overwrites the registration → the shared peer URL is named", () => {
+  const registry = { token: "t", size: "3", registrations: [row("a", "twin")] };
+  assert.throws(() => nextDiscoveryStep(registry, row("a"), true), /same peer URL \(twin=/);
+});

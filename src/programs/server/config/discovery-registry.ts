@@ -33,7 +33,11 @@ export function registryKeys(token: string): { size: string; members: string } {
 }
 
 /** The first registrations form the cluster. Throws ConfigError if `own` cannot be among them. */
-export function nextDiscoveryStep(registry: Registry, own: Registration): DiscoveryStep {
+export function nextDiscoveryStep(
+  registry: Registry,
+  own: Registration,
+  hasRegistered = false,
+): DiscoveryStep {
   const size = sizeOf(registry);
   // etcd skips such values, and all members must count alike.
   const first = registry.registrations.filter(({ value }) => value.includes("=")).slice(0, size);
@@ -42,7 +46,8 @@ export function nextDiscoveryStep(registry: Registry, own: Registration): Discov
     throw new ConfigError(
       `discovery: cluster is full: token ${registry.token} has size ${size}, and lists ` +
         `${first.map(({ value }) => value).join(",")}; to join that cluster, run "member add" and ` +
-        "start with the flags that it prints; for a new cluster, use a new token",
+        "replace the --discovery-* flags with those that it prints; for a new cluster, use a " +
+        "new token",
     );
   }
   const [name] = membersOf(own).map((member) => member.name);
@@ -53,9 +58,14 @@ export function nextDiscoveryStep(registry: Registry, own: Registration): Discov
         `--name; if that registration is outdated, ${START_OVER}`,
     );
   }
-  if (!first.some(({ key, value }) => key === own.key && value === own.value)) {
-    return { kind: "register" };
+  const stored = first.find(({ key }) => key === own.key)?.value;
+  if (hasRegistered && stored !== undefined && stored !== own.value) {
+    throw new ConfigError(
+      `discovery: another member has the same peer URL (${stored}); give each member its own ` +
+        `--initial-advertise-peer-urls, and ${START_OVER}`,
+    );
   }
+  if (stored !== own.value) return { kind: "register" };
   if (first.length < size) return { kind: "wait", found: first.length, size };
   return {
     kind: "bootstrap",

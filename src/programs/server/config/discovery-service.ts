@@ -62,8 +62,8 @@ async function registerAndWait(
   own: Registration,
   logger: Logger,
 ): Promise<BootstrapMember[]> {
-  for (let reported = 0; ; ) {
-    const step = nextDiscoveryStep(await readRegistry(client, token), own);
+  for (let reported = 0, hasRegistered = false; ; hasRegistered = true) {
+    const step = nextDiscoveryStep(await readRegistry(client, token), own, hasRegistered);
     if (step.kind === "bootstrap") {
       logger.info("discovery joined cluster successfully", {
         cluster: showInitialCluster(step.members),
