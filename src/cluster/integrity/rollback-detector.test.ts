@@ -176,3 +176,15 @@ test("RollbackDetector: strict, and a second voter restarts before it has any da
     [false, true],
   );
 });
+
+for (const isQuarantined of [false, true]) {
+  test(`RollbackDetector: a handshake response ${isQuarantined ? "from quarantine omits" : "has"} the watermarks of third members`, async () => {
+    const [one, two] = pair().members.values();
+    const acknowledged = { term: 1, votedTerm: 1, ackTerm: 1, match: 40, stable: 40 };
+    one.watermarks.merge({ ...acknowledged, id: 3n, epoch: 1, nonce: 1, base: 0 });
+    if (isQuarantined) one.silence();
+    two.start();
+    await new Promise(setImmediate);
+    assert.deepEqual([two.missing, two.watermarks.of(3n).match], [[], isQuarantined ? 0 : 40]);
+  });
+}

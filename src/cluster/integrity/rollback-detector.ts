@@ -346,9 +346,10 @@ export class RollbackDetector {
     const { id, bootEpoch, view } = this.#options;
     const { isLeader, isLeaderOnDisk, term, committed, applied } = view();
     if (isLeader) this.watermarks.committed(term, committed);
-    const watermarks = this.watermarks
-      .all()
-      .filter((watermark) => watermark.id !== to && watermark.id !== id);
+    // A quarantined member may hold the discarded side of a fork. A new member would pass its
+    // watermarks on to the chosen side, which would then take itself for rolled back.
+    const shared = this.#isQuarantined ? [] : this.watermarks.all();
+    const watermarks = shared.filter((watermark) => watermark.id !== to && watermark.id !== id);
     const own = { ...this.watermarks.of(id), ...bootEpoch };
     // A leader reports its own durable term, vote and applied index, for peers to remember.
     watermarks.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
