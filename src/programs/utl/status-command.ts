@@ -1,6 +1,7 @@
 /** `snapshot status`: what is in a snapshot file (UT-02). */
 import { closing, humanBytes } from "#base";
 import { hostDisk, systemDigests } from "#host";
+import { MINOR_VERSION_DEFAULT } from "#host/etcd-version";
 import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
 import { badArgs, CliError, type CliOutput } from "#cli";
 import { type Field, printerOf } from "./print.ts";
@@ -33,7 +34,9 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
     // Opened first, so that a file that is not a snapshot is reported as such.
     await BboltFile.open(file);
     await verifySnapshotFile(file, systemDigests.sha256());
-    io.stdout(print(fieldsOf(await snapshotStatus(file))));
+    const isBefore36 = MINOR_VERSION_DEFAULT < 6;
+    const fields = fieldsOf(await snapshotStatus(file, isBefore36));
+    io.stdout(print(fields.filter(({ key }) => !isBefore36 || key !== "version")));
   });
 }
 

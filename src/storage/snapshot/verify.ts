@@ -92,10 +92,15 @@ export interface SnapshotStatus {
   readonly version: string;
 }
 
-export async function snapshotStatus(file: ReadableFile): Promise<SnapshotStatus> {
+/** With `countsRows`, `totalKey` is the number of rows in all buckets, as up to etcd 3.5. */
+export async function snapshotStatus(
+  file: ReadableFile,
+  countsRows = false,
+): Promise<SnapshotStatus> {
   const db = await BboltFile.open(file);
   const hash = new DbHash({ leavesLocalOut: false });
   const liveKeys = new Set<string>();
+  let rowCount = 0;
   let revision = 0;
   let version = "";
   for (const name of db.bucketNames) {
@@ -106,13 +111,20 @@ export async function snapshotStatus(file: ReadableFile): Promise<SnapshotStatus
         if (name === "key") countKey(liveKeys, key, value);
         if (name === "meta" && key.latin1Slice() === "storageVersion") version = value.toString();
       }
+      rowCount += rows.length;
       const newest = rows.at(-1)?.key;
       if (name === "key" && newest !== undefined && newest.length >= 8) {
         revision = Number(newest.readBigUInt64BE(0));
       }
     }
   }
-  return { hash: hash.value, revision, totalKey: liveKeys.size, totalSize: db.sizeBytes, version };
+  return {
+    hash: hash.value,
+    revision,
+    totalKey: countsRows ? rowCount : liveKeys.size,
+    totalSize: db.sizeBytes,
+    version,
+  };
 }
 
 /** Length of a revision in bucket `key`. A tombstone has one more byte. */

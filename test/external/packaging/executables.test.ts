@@ -93,6 +93,8 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
       etcd --data-dir first --compat 3.4 &
       etcdctl user add alice:secret
       etcdctl snapshot save snapshot.db >&2
+      # Up to 3.5, it has four columns and counts all rows, although this store has no key.
+      renamed snapshot status snapshot.db | grep -Eq '^[^,]+, 0, [1-9][0-9]*, [^,]+$' || exit 1
       kill $!; wait $!
       renamed snapshot restore snapshot.db --data-dir second
       etcd --data-dir second &
