@@ -94,7 +94,7 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
       etcdctl user add alice:secret
       etcdctl snapshot save snapshot.db >&2
       # Up to 3.5, it has four columns and counts all rows, although this store has no key.
-      renamed snapshot status snapshot.db | grep -Eq '^[^,]+, 0, [1-9][0-9]*, [^,]+$' || exit 1
+      renamed snapshot status snapshot.db | /bin/grep -Eq '^[^,]+, 0, [1-9][0-9]*, [^,]+$' || exit 1
       kill $!; wait $!
       renamed snapshot restore snapshot.db --data-dir second
       etcd --data-dir second &
