@@ -51,9 +51,9 @@ test("flag table: a flag that looks like a path is declared as one", () => {
       (/-(file|dir|path)$/.test(name) || /^(Path|Directory|File)\b/.test(help)) &&
       (path ?? ignored ?? unsupported) === undefined,
   );
-  // It is read once, and only by a host without data.
+  // These are read once, and only by a host without data.
   assert.deepEqual(
     undeclared.map(({ name }) => name),
-    ["initial-restore-identity"],
+    ["discovery-cert", "discovery-key", "discovery-cacert", "initial-restore-identity"],
   );
 });

@@ -52,6 +52,10 @@ export async function awaitPaths(
   };
   await reach(neededPaths(config));
   if (isBootstrapped(config.dataDirectory)) return;
+  const discovery = (["discovery-cacert", "discovery-cert", "discovery-key"] as const)
+    .map((flag) => ({ flag, path: config.flags[flag] }))
+    .filter(({ path }) => path !== "");
+  await reach(discovery);
   // Only reported: a member that joins a running cluster never reads these.
   const restore = (["initial-restore-from", "initial-restore-identity"] as const)
     .map((flag) => ({ flag, path: config.flags[flag] }))

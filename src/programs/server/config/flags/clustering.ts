@@ -116,19 +116,16 @@ export const CLUSTERING_FLAGS = {
   "discovery-cert": {
     kind: "string",
     agreement: "none",
-    path: "input",
     help: "Path of the client certificate for the discovery service.",
   },
   "discovery-key": {
     kind: "string",
     agreement: "none",
-    path: "input",
     help: "Path of the client key for the discovery service.",
   },
   "discovery-cacert": {
     kind: "string",
     agreement: "none",
-    path: "input",
     help: "Path of the CA bundle that verifies the discovery service's certificate.",
   },
   "discovery-user": {
