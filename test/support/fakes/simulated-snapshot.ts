@@ -17,12 +17,13 @@ export function sendSimulatedSnapshot(
   message: Message,
   source: SnapshotSource,
 ): void {
-  const inFlight = { bytes: marshal(encodeRaftMessage, message), to: message.to, source };
   const host = network.hostOf(from.peers.get(message.to) ?? []);
   const number = network.nextNumber();
+  const arrived = (): void => network.tell("delivered", from.host, host, { number, message });
+  const inFlight = { bytes: marshal(encodeRaftMessage, message), to: message.to, source, arrived };
   network.tell("sent", from.host, host, { number, message });
   void send(network, from, inFlight).then((isFailure) => {
-    network.tell(isFailure ? "lost" : "delivered", from.host, host, { number, message });
+    if (isFailure) network.tell("lost", from.host, host, { number, message });
     from.process.enter(() => {
       source.close();
       if (from.isListening) from.handler.snapshotSent(message.to, isFailure);
@@ -34,6 +35,8 @@ interface InFlight {
   readonly to: bigint;
   readonly bytes: Buffer;
   readonly source: SnapshotSource;
+  /** The receiver has it whole, even if the sender does not live to see the response. */
+  readonly arrived: () => void;
 }
 
 /** Resolves to true if the transfer failed. */
@@ -68,6 +71,7 @@ async function attemptOnce(
       if (peer.clusterId !== from.handler.clusterId) throw new Error("another cluster's");
       if (!peer.admits(callerOf(from))) throw new Error("incarnation mismatch");
       await peer.receiveSnapshot(transfer);
+      inFlight.arrived();
     });
     if (transfer.isBroken) return "broken";
     return outcome instanceof Error ? "refused" : "taken";
