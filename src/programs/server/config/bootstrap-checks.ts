@@ -14,12 +14,6 @@ type Wanted = Pick<
   "name" | "advertisePeerUrls" | "initialCluster" | "initialClusterState"
 >;
 
-/** Whether the directory holds a member: Holdfast's, etcd's, or one being renamed or rejoining. */
-export function isBootstrapped(dataDirectory: string): boolean {
-  const { format, etcdStore, journal, oldRecovery, rejoin } = pathsOf(dataDirectory);
-  return [format, etcdStore, journal, oldRecovery, rejoin].some((path) => existsSync(path));
-}
-
 /**
  * Whether the start takes its members from the flags. That also holds after a first start that
  * failed, which leaves a format file and an empty store behind, but no WAL.

@@ -6,7 +6,7 @@
  */
 import { reachFileSystem, reportingHang } from "#host";
 import { isS3Url } from "#s3/location";
-import { isBootstrapped } from "../config/bootstrap-checks.ts";
+import { needsInitialCluster } from "../config/bootstrap-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { FLAGS, type FlagName } from "../config/flag-table.ts";
 
@@ -51,7 +51,7 @@ export async function awaitPaths(
     }
   };
   await reach(neededPaths(config));
-  if (isBootstrapped(config.dataDirectory)) return;
+  if (!needsInitialCluster(config)) return;
   const discovery = (["discovery-cacert", "discovery-cert", "discovery-key"] as const)
     .map((flag) => ({ flag, path: config.flags[flag] }))
     .filter(({ path }) => path !== "");

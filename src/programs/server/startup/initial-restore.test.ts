@@ -139,3 +139,10 @@ test("restoreInitially: a member that crashed after moving its data aside → re
   assert.deepEqual(await start(data, location), []);
   assert.deepEqual(readdirSync(data), ["rejoin.json"]);
 });
+
+test("restoreInitially: after a first start that failed → an error, and not an empty cluster", async (t) => {
+  const root = temporary(t);
+  await backUp(`${root}/backups`);
+  await openDataDirectory(hostDisk, `${root}/data`);
+  await assert.rejects(start(`${root}/data`, `${root}/backups`), /files of an earlier start/);
+});

@@ -20,6 +20,7 @@ import { closing, errorText, ignoring } from "#base";
 import {
   discardRestore,
   isRestoreUnfinished,
+  pathsOf,
   type RestoredMember,
   type RestoreOptions,
   restoreSnapshot,
@@ -29,7 +30,7 @@ import type { Logger } from "#io";
 import { SnapshotCorrupt } from "#snapshot";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { isBootstrapped } from "../config/bootstrap-checks.ts";
+import { needsInitialCluster } from "../config/bootstrap-checks.ts";
 import { backupAccess } from "../config/backup-access.ts";
 import { systemResolve } from "../config/same-urls.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
@@ -42,8 +43,7 @@ export class RestoreFailed extends BackupRefused {}
 /** Whether the member has no data, and its flags ask it to create a cluster. */
 export async function isRestoreDue(config: ServerConfig): Promise<boolean> {
   if (config.initialClusterState === "existing") return false;
-  const { dataDirectory } = config;
-  return !isBootstrapped(dataDirectory) || isRestoreUnfinished(hostDisk, dataDirectory);
+  return needsInitialCluster(config) || isRestoreUnfinished(hostDisk, config.dataDirectory);
 }
 
 /** A member that has lost only its own disk must rejoin: a restore would make a second cluster. */
@@ -157,6 +157,11 @@ async function restoreWith(
   if (isUnfinished) {
     logger.info("restarting an interrupted restore", { directory: dataDirectory });
     await discardRestore(place);
+  } else if (await hostDisk.exists(pathsOf(dataDirectory).format)) {
+    throw new ConfigError(
+      `cannot use --initial-restore-from: ${dataDirectory} has files of an earlier start, but no ` +
+        "WAL; check --wal-dir, or move the directory's contents aside to restore into it",
+    );
   }
   const restored = await restore({
     ...place,

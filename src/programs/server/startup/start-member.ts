@@ -25,7 +25,7 @@ import type { StartMode } from "#recovery";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,
-  isBootstrapped,
+  needsInitialCluster,
   refuseDiscoveryService,
 } from "../config/bootstrap-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -268,7 +268,7 @@ async function refuseClone(
 
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {
   const { config, isAgent } = starting;
-  const isFresh = !isBootstrapped(config.dataDirectory);
+  const isFresh = needsInitialCluster(config);
   refuseDiscoveryService(config, isAgent);
   if (isFresh) await checkInitialCluster(config, systemResolve);
   await makeMemberDirectories(config);
