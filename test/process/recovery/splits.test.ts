@@ -150,3 +150,27 @@ inBothModes(
     await scene.whole(["/common"]);
   },
 );
+
+inBothModes(
+  "restore of all hosts: it is repeated on one host while the others are down → their writes survive, and its data is kept aside",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    const file = await scene.snapshot(h1);
+    const restore = async (...hosts: Host[]): Promise<void> => {
+      await scene.kill(h1, h2, h3);
+      scene.wipe(...hosts);
+      for (const host of hosts) scene.restore(host, file, [h1, h2, h3]);
+      scene.start(...hosts);
+    };
+    await restore(h1, h2, h3);
+    await scene.put(h1, "/later");
+    await scene.whole(["/common", "/later"]);
+    await restore(h3);
+    await h3.server.says("recovered");
+    await scene.assertRefuses(h3);
+    scene.start(h1, h2);
+    await scene.whole(["/common", "/later"]);
+    assert.deepEqual(scene.aside(), ["h3"]);
+  },
+);
