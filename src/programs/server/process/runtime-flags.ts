@@ -6,11 +6,7 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
  * cost. With V8's threshold of 3 000 calls, TurboFan used a quarter of a new member's CPU time. A
  * saturated member is slower in its first minute, and as fast afterwards.
  */
-const COMPILE_LESS = [
-  "--invocation-count-for-turbofan=30000",
-  // Four compiler threads would take the CPU from the main thread.
-  "--concurrent-turbofan-max-threads=1",
-];
+const COMPILE_LESS = ["--invocation-count-for-turbofan=30000"];
 
 const EXTERNAL_IN_LIMIT = "external-memory-accounted-in-global-limit";
 /** Above this fraction of V8's heap limit, external memory stops counting toward that limit. */
