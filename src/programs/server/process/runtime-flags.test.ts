@@ -18,7 +18,7 @@ test("enableWorkerHeapLimits: a worker's resourceLimits override --max-semi-spac
       eval: true, resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 } });`;
   const limitWith = (...flags: string[]): number =>
     Number(spawnSync(process.execPath, [...flags, "-e", code]).stdout);
-  assert.equal(limitWith("--max-semi-space-size=8") / limitWith(), 1);
+  assert.equal(limitWith("--max-semi-space-size=8", "--min-semi-space-size=4") / limitWith(), 1);
 });
 
 const skip = !process.versions.node.startsWith("24.") && "only Node.js 24 has the flag";

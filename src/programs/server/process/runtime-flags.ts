@@ -62,4 +62,5 @@ function watchExternalMemory(): void {
  */
 export function enableWorkerHeapLimits(): void {
   setFlagsFromString("--max-semi-space-size=0");
+  setFlagsFromString("--min-semi-space-size=0");
 }
