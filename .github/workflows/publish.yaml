@@ -1,4 +1,4 @@
-# See docs/releasing.md. Only the job "build" runs the project's dependencies outside a container
+# See docs/internals/releasing.md. Only the job "build" runs the project's dependencies outside a container
 # build, and it can write nothing.
 name: Publish
 on:

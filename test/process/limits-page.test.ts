@@ -81,8 +81,8 @@ test("limits page: requests → the values in the code", () => {
     "Pending linearizable reads": [READS_WAITING_MAX, READS_SHED],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
     "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
-    "[Quotas](operating/quotas.md)": [QUOTAS_MAX, NAME_BYTES_MAX],
-    "[Replicas](operating/replicas.md)": [REPLICAS_MAX],
+    "[Quotas](operating/access.md#quotas)": [QUOTAS_MAX, NAME_BYTES_MAX],
+    "[Replicas](operating/sites.md#scale-reads-and-watches)": [REPLICAS_MAX],
     "Store size": [QUOTA_BYTES_DEFAULT],
   });
 });

@@ -1,4 +1,4 @@
-# The manual is docs/operating/kubernetes.md, and docs/operating/subchart.md for a parent chart.
+# The manual is docs/operating/kubernetes.md, also for use in a parent chart.
 
 # The prefix of all names. The default is the release's name, followed by "-holdfast" unless it
 # contains "holdfast". A parent chart that includes this one twice must set it for each alias.
@@ -71,7 +71,7 @@ backup:
   claimName: ""
   # s3://BUCKET/PREFIX, in place of a claim.
   bucket: ""
-  # A secret with the bucket's AWS_* variables (docs/operating/backup-s3.md).
+  # A secret with the bucket's AWS_* variables (docs/operating/backup.md).
   credentialsSecret: ""
   # age recipients (age1...) to encrypt the backups to.
   encryptTo: []
@@ -123,7 +123,7 @@ resources:
     cpu: "1"
     memory: 1Gi
   # The member sizes its buffers from this limit, which also holds the page cache. At least 256Mi,
-  # and no less than requests.memory. See docs/operating/large-stores.md.
+  # and no less than requests.memory. See docs/operating/capacity.md.
   limits:
     memory: 4Gi
 

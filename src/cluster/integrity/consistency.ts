@@ -6,7 +6,7 @@
  * is sent the leader's store. A leader in the minority stops serving and transfers leadership.
  * Without a majority digest, a cluster-wide alarm stops writes until all voters agree again.
  *
- * See docs/design/integrity.md.
+ * See docs/internals/integrity.md.
  */
 import { quorumSize } from "#quorum";
 import { MessageType, readEntryDigest, type StateDigest } from "#wire";

@@ -1,6 +1,6 @@
 /**
  * Detects that this member's disk was rolled back, and restricts its part in Raft until that is
- * ruled out (docs/design/integrity.md).
+ * ruled out (docs/internals/integrity.md).
  *
  * Every member keeps watermarks of its peers (watermarks.ts). In a handshake, each side sends its
  * watermark of the other, which checks its own disk against it. A member ignores a peer's appends,

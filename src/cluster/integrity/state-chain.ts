@@ -11,7 +11,7 @@
  * It detects faults, not tampering. Rows enter by their CRC-32C, which catches every burst error of
  * up to 32 bits, and misses other differences once in four billion.
  *
- * See docs/design/integrity.md.
+ * See docs/internals/integrity.md.
  */
 import { assert } from "#base";
 import type { StateDigest } from "#wire";

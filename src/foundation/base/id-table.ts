@@ -4,7 +4,7 @@
  * A Map retains garbage here. V8 reallocates its table after as many deletions as its capacity, and
  * each old table points to the next. Once one is in the old generation, all later tables and their
  * values survive until the next major GC. Under load that was two thirds of all promoted memory
- * (docs/design/runtime.md). This table keeps no reference to a deleted value. To find similar
+ * (docs/internals/runtime.md). This table keeps no reference to a deleted value. To find similar
  * cases, use the sampling heap profiler with `includeObjectsCollectedByMajorGC` alone.
  *
  * Open addressing with linear probing and backward-shift deletion (Knuth, 6.4, algorithm R).

@@ -10,7 +10,7 @@ export interface Digests {
   sha256(): Digest;
   /**
    * AES-128-GMAC (NIST SP 800-38D) with a zero key and nonce: 16 bytes that detect corruption but
-   * not tampering, in a third of the time of SHA-256 (docs/design/replication.md).
+   * not tampering, in a third of the time of SHA-256 (docs/internals/replication.md).
    */
   gmac(): Digest;
 }

@@ -1,4 +1,4 @@
-/** Times syncs, and tells the wait for the disk from that for a CPU (docs/design/health.md). */
+/** Times syncs, and tells the wait for the disk from that for a CPU (docs/internals/health.md). */
 import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";
 

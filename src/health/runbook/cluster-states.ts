@@ -40,7 +40,7 @@ export const CLUSTER_STATES = {
       return warning(problem, risk, `${spread} (docs/operating/sites.md)`);
     }
     const command = ctlLine("fleet voter-zones", [facts.voterZone]);
-    const action = `with two sites, keep all votes in one: run \`${command}\` (docs/operating/two-sites.md)`;
+    const action = `with two sites, keep all votes in one: run \`${command}\` (docs/operating/sites.md#two-sites)`;
     return withCommands(warning(problem, risk, action), command);
   },
   "no-zone-tolerance": related(

@@ -79,7 +79,7 @@ export function flagsAt(place: Place | undefined): string {
 /** How to go on after a majority is lost for good. */
 export function recovery(place: Place | undefined): string {
   if (place?.runner === "kubeadm") {
-    return "restore a snapshot (docs/operating/kubeadm-restore.md)";
+    return "restore a snapshot (docs/operating/kubeadm.md#restore-a-kubeadm-cluster)";
   }
   if (place?.runner === "pod" && place.isFleet) {
     return "recover with `holdfast disaster` in a surviving pod (docs/operating/kubernetes.md)";

@@ -86,7 +86,7 @@ function withoutMember({ host, note }: Absent, make: typeof error, risk: string)
 function lastResort({ replicas = [] }: Outage): string {
   return replicas.length === 0
     ? "see docs/operating/quorum-loss.md"
-    : `recover from the replicas on ${list(replicas)} (docs/operating/two-sites.md)`;
+    : `recover from the replicas on ${list(replicas)} (docs/operating/sites.md#two-sites)`;
 }
 
 const OUTAGE: Relations = {

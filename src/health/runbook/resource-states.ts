@@ -13,7 +13,7 @@ import {
   warning,
 } from "./row.ts";
 
-const SIZING_PAGE = "docs/operating/large-stores.md";
+const SIZING_PAGE = "docs/operating/capacity.md#large-stores";
 
 function fasterDisk(place: Place | undefined): string {
   return place?.runner === "pod" || place?.runner === "kubeadm"

@@ -67,5 +67,5 @@ export function raiseQuota({ place }: Facts): string {
 export function enlargeDisk(place: Place | undefined): string {
   return place?.runner === "pod"
     ? "enlarge its volume (storage.expandedSize in the chart's values)"
-    : "free space or enlarge the disk (docs/operating/disk-space.md)";
+    : "free space or enlarge the disk (docs/operating/capacity.md#full-disk)";
 }

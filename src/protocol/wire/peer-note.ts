@@ -1,6 +1,6 @@
 /**
  * Boot epochs and watermarks, which members exchange to detect disk rollbacks. They travel in an
- * extension field of raftpb.Message that etcd ignores (docs/design/integrity.md).
+ * extension field of raftpb.Message that etcd ignores (docs/internals/integrity.md).
  *
  * Each start of a member has a higher epoch than the last, and a random nonce. A watermark is the
  * term, vote and log position that a member is known to have persisted. If it restarts with less on

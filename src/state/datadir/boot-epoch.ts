@@ -1,5 +1,5 @@
 /**
- * <data>/member/epoch (docs/design/integrity.md): the boot epoch (a count of starts), the recent
+ * <data>/member/epoch (docs/internals/integrity.md): the boot epoch (a count of starts), the recent
  * starts, and why the member is quarantined, if it is. Checksummed JSON (sealed-file.ts).
  */
 import { parseJsonObject } from "#base";

@@ -190,6 +190,6 @@ export function pathOf({ paths }: DataPlace, path: JournalPath): string {
 export function stuck({ root }: DataDirectory, what: string, reason: string): DataDirectoryError {
   return new DataDirectoryError(
     `cannot finish the interrupted ${what} of ${root}: ${reason}; nothing was deleted, see ` +
-      '"Interrupted renames" in docs/design/storage.md',
+      '"Interrupted renames" in docs/internals/storage.md',
   );
 }

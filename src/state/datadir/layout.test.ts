@@ -175,7 +175,7 @@ test("layout: the files of the real lock and store are declared", async (t) => {
 });
 
 test("layout: the manual lists exactly the declared entries, and what happens to each", () => {
-  const page = readFileSync(new URL("../../../docs/design/storage.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/internals/storage.md", import.meta.url), "utf8");
   const rows = page.slice(0, page.indexOf("\n### ")).match(/^\| `.*/gm) ?? [];
   const listed = rows.flatMap((row) => {
     const [, names = "", , ...fates] = row.split("|").map((cell) => cell.trim());

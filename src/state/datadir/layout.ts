@@ -1,5 +1,5 @@
 /**
- * Every entry of a data or WAL directory. docs/design/storage.md says what each holds.
+ * Every entry of a data or WAL directory. docs/internals/storage.md says what each holds.
  *
  * A path is relative to the data directory, unless it begins with `<wal>`, the WAL directory, or
  * `<any>`, any directory in either. `*` stands for a part of a name. A directory ends in `/`, and

@@ -1,5 +1,5 @@
 /**
- * Persists each peer's highest known term and acknowledged index (docs/design/integrity.md) in
+ * Persists each peer's highest known term and acknowledged index (docs/internals/integrity.md) in
  * <data>/member/floors. The file holds two copies ("slots"), each with length and CRC-32C, which
  * are overwritten in place in turn: a crash or bad byte destroys at most one, a full disk neither.
  */

@@ -30,7 +30,7 @@ const FILE_NAME = /^index-(\d+)\.ckpt$/;
 const BLOCK_HEADER_BYTES = 8;
 /**
  * Each block is synced separately, so a WAL write on the same disk waits for at most one block
- * (docs/design/replication.md).
+ * (docs/internals/replication.md).
  */
 const BLOCK_BYTES = 256 * 1024;
 /** Revisions encoded between yields. Few, because a put waits for four event-loop turns. */

@@ -4,7 +4,7 @@
  * A key written once costs one slot, which holds its bytes, and one tree entry. Older revisions are
  * in a shared history. The index holds no values.
  *
- * See docs/design/storage.md.
+ * See docs/internals/storage.md.
  */
 import { assert, type Key } from "#base";
 import { DroppedRevisions } from "./dropped-revisions.ts";

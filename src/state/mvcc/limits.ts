@@ -37,7 +37,7 @@ export const CHECKPOINT_PACE = 20;
 export const CHECKPOINT_SPACE_SHARE = 0.5;
 /**
  * Before a shutdown or transfer, save the key index if new records exceed this share of the keys:
- * replaying a record takes as long as saving ten keys (docs/design/replication.md).
+ * replaying a record takes as long as saving ten keys (docs/internals/replication.md).
  */
 export const CHECKPOINT_LAST_SHARE = 0.1;
 

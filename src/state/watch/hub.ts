@@ -3,7 +3,7 @@
  *
  * Every watch has a cursor into the history, and is either synced (fed new changes by `LiveQueue`)
  * or behind (fed from history by `Laggards`). The cursor alone decides when it switches; see
- * docs/design/watch-and-lease.md.
+ * docs/internals/watch-and-lease.md.
  */
 import { assert } from "#base";
 import type { RevisionChanges } from "#mvcc";

@@ -1,5 +1,5 @@
 /**
- * Compressed rows of table `key` (docs/design/storage.md), and how they are read.
+ * Compressed rows of table `key` (docs/internals/storage.md), and how they are read.
  *
  * Format: 0 | dictionary ID u8 | size of the value u32 LE | XOR of the size's bytes | zstd frame |
  *   checksum. The checksum is that of the uncompressed row, so it also covers the dictionary and

@@ -4,7 +4,7 @@
  * Layout: the store is `<directory>/data-NNNNNN.mdb` with the highest number, which grows with each
  *   defragmentation. Each value is followed by its checksum (record-checksum.ts). The file `in-use`
  *   counts unclean exits (use-mark.ts).
- * See docs/design/storage.md.
+ * See docs/internals/storage.md.
  */
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The backend uses private interfaces of one release of lmdb-js (docs/design/runtime.md). */
+/** The backend uses private interfaces of one release of lmdb-js (docs/internals/runtime.md). */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";

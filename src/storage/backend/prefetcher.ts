@@ -1,6 +1,6 @@
 /**
  * Keeps the main thread from waiting for the disk when it reads table `key` of one store file
- * (docs/design/storage.md).
+ * (docs/internals/storage.md).
  *
  * A cached record is read fastest straight from LMDB. So records are prefetched only while the
  * store is *cold*: from the first read that misses the page cache until many in a row have hit it.

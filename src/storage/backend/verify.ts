@@ -1,4 +1,4 @@
-/** Checks table `key` for corruption, one slice at a time (docs/design/integrity.md). */
+/** Checks table `key` for corruption, one slice at a time (docs/internals/integrity.md). */
 import type { Decompressor } from "./compressed-record.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
 import { DiskPageFile, readHead } from "./page-file.ts";

@@ -304,7 +304,7 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
   });
 
   test("the manual's IAM policy → every operation works, under its prefix only", async (t) => {
-    const page = readFileSync(`${ROOT}/docs/operating/backup-s3.md`, "utf8");
+    const page = readFileSync(`${ROOT}/docs/operating/backup.md`, "utf8");
     const [policy = ""] = /(?<=```json\n)[^`]*"Statement"[^`]*/.exec(page) ?? [];
     const ours = policy.replaceAll("my-backups", bucket).replace("/prod/", "/allowed/");
     const env = { ...server.env, ...(await server.credentialsFor(JSON.parse(ours) as object)) };

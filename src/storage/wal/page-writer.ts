@@ -1,6 +1,6 @@
 /**
  * Appends records to a segment in whole pages with O_DIRECT. They are not read again soon, and
- * going through the page cache is slower (docs/design/storage.md).
+ * going through the page cache is slower (docs/internals/storage.md).
  *
  * Each write rewrites the partly filled last page and pads its own last page with zeros. The page
  * cache would write the same pages, so this adds no new way for a crash to tear data.

@@ -7,7 +7,7 @@
  *
  * Segments are created at full size, and zeros are written a few MB ahead of the tail in the
  * background. A durable write to allocated blocks changes no file system metadata, which can halve
- * its latency (docs/design/storage.md). The next segment is created in advance.
+ * its latency (docs/internals/storage.md). The next segment is created in advance.
  *
  * Invariant: at most one batch is being written, and batches reach the disk in call order.
  * Errors: the first failed write is final. That batch and every later call reject with WalFailed.
@@ -90,7 +90,7 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is preallocated when this many bytes remain in the active one. */
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const PREALLOCATE_BYTES = 4 * 1024 * 1024;
-/** Skip preallocation after a batch above this size: the disk is busy (docs/design/storage.md). */
+/** Skip preallocation after a batch above this size: the disk is busy (docs/internals/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {

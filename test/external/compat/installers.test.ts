@@ -1,4 +1,4 @@
-/** What installers and start scripts rely on (docs/operating/installers.md). etcd passes too. */
+/** What installers and start scripts rely on (docs/operating/install.md). etcd passes too. */
 import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -142,7 +142,7 @@ function isRequest(entry: Entry): boolean {
 
 function bodyOf(entry: Entry): string | undefined {
   if (!isRequest(entry)) return undefined;
-  // A Holdfast leader appends a state digest, which etcd ignores (docs/design/integrity.md).
+  // A Holdfast leader appends a state digest, which etcd ignores (docs/internals/integrity.md).
   const digestBytes = readEntryDigest(entry.data) === undefined ? 0 : ENTRY_DIGEST_BYTES;
   const fields = fieldsOf(entry.data.subarray(0, entry.data.length - digestBytes)) as Field[];
   const body = fields.filter(({ field }) => field !== HEADER_FIELD);

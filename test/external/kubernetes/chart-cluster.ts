@@ -1,4 +1,4 @@
-/** A cluster for the chart's long tests, created as docs/operating/kubeadm-external.md says. */
+/** A cluster for the chart's long tests, created as docs/operating/kubeadm.md says. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { hostNetwork } from "../../support/harness/hosts.ts";
@@ -14,7 +14,7 @@ const DIAGNOSIS = `set +e
   kubectl --request-timeout=10s get pods,pvc,events --all-namespaces`;
 
 function page(heading: string): string {
-  return commandsUnder("docs/operating/kubeadm-external.md", heading);
+  return commandsUnder("docs/operating/kubeadm.md", heading);
 }
 
 /** `step` runs a subtest that builds on the ones before it. */
@@ -37,7 +37,10 @@ export async function startKubernetes(t: TestContext) {
     await prepareNode(node);
     await node.sh(page("Issue the API server's certificate"));
     await node.sh(page("Create the cluster"));
-    assert.match(await node.sh(page("Check it")), /^ok.*\/namespaces\/kube-system$/ms);
+    assert.match(
+      await node.sh(page("Check the external store")),
+      /^ok.*\/namespaces\/kube-system$/ms,
+    );
     await admitPods(node, 20);
   });
   return { fleet, node, step };

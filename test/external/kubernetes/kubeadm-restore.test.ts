@@ -1,4 +1,4 @@
-/** Runs the commands of docs/operating/kubeadm-restore.md in directories that stand for nodes. */
+/** Runs the commands of docs/operating/kubeadm.md in directories that stand for nodes. */
 import assert from "node:assert/strict";
 import { copyFileSync, globSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { commandsUnder } from "../../support/harness/pages.ts";
 import { holdfastCommand, run, start, temporaryDirectory } from "../../support/harness/process.ts";
 
-const PAGE = "docs/operating/kubeadm-restore.md";
+const PAGE = "docs/operating/kubeadm.md";
 const { program, args } = holdfastCommand();
 
 /** A node with old data, whose manifest lists only itself, as kubeadm writes it for the first. */
@@ -34,7 +34,7 @@ function follow(root: string, ...headings: string[]) {
   return run("bash", ["-c", script]);
 }
 
-test("kubeadm-restore.md: the nodes become one cluster, and keep their old data", async (t) => {
+test("kubeadm.md, restore: the nodes become one cluster, and keep their old data", async (t) => {
   const server = await start("holdfast");
   t.after(() => server.dispose());
   const snapshot = join(temporaryDirectory("kubeadm-restore"), "snap.db");
@@ -62,7 +62,7 @@ test("kubeadm-restore.md: the nodes become one cluster, and keep their old data"
   assert.equal(clusters.size, 1);
 });
 
-test("kubeadm-restore.md: a restore that fails leaves the member's data in place", async () => {
+test("kubeadm.md, restore: a restore that fails leaves the member's data in place", async () => {
   const root = nodeNumber(1);
   writeFileSync(join(root, "snap.db"), "not a snapshot");
   const { code, stderr } = await follow(root, "Stop the members", "Restore the data");

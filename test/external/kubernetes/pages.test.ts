@@ -1,5 +1,5 @@
 /**
- * The commands of docs/operating/kubeadm-external.md create a cluster on a fleet, and those of
+ * The commands of docs/operating/kubeadm.md create a cluster on a fleet, and those of
  * docs/operating/kubernetes.md and docs/start/kubernetes.md then run the chart in it. Each step
  * builds on the last. Long suite only.
  */

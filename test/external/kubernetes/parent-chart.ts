@@ -1,13 +1,13 @@
-/** The parent chart of docs/operating/subchart.md, and the charts of earlier releases. */
+/** The parent chart of docs/operating/kubernetes.md, and the charts of earlier releases. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CHART } from "../../../tools/generate/chart.ts";
-import { parsePage } from "../../support/harness/pages.ts";
+import { parsePage, sectionOf } from "../../support/harness/pages.ts";
 import { ROOT, temporaryDirectory } from "../../support/harness/process.ts";
 import { type Release, RELEASES } from "../../support/harness/release.ts";
 
-export const SUBCHART_PAGE = "docs/operating/subchart.md";
+export const SUBCHART_PAGE = "docs/operating/kubernetes.md";
 
 function indented(text: string, spaces: number): string {
   return text.trimEnd().replaceAll(/^/gm, " ".repeat(spaces));
@@ -57,7 +57,8 @@ ${indented(env, 10)}
 
 /** Writes the chart into `directory`/shop, beside a link to this checkout, and returns its path. */
 export function writeParentChart(directory: string): string {
-  const { blocks } = parsePage(SUBCHART_PAGE, readFileSync(join(ROOT, SUBCHART_PAGE), "utf8"));
+  const section = sectionOf(SUBCHART_PAGE, "Embed the Helm chart in another chart");
+  const { blocks } = parsePage(SUBCHART_PAGE, section);
   const [dependencies = "", values = "", env = "", tls = ""] = blocks
     .filter(({ language }) => language === "yaml")
     .map(({ code }) => code);

@@ -1,17 +1,14 @@
 /** The commands of the installation guide, for tests that follow it literally. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { parsePage } from "../../support/harness/pages.ts";
+import { parsePage, sectionOf } from "../../support/harness/pages.ts";
 import { ROOT, run, temporaryDirectory } from "../../support/harness/process.ts";
 
 export const START_PAGE = "docs/start/servers.md";
 
-/** The code blocks between a heading and the next one. */
+/** The shell commands between a heading and the next one. */
 export function commandsOf(heading: string, page = "docs/operating/install.md"): string[] {
-  const sections = readFileSync(join(ROOT, page), "utf8").split(/^#{2,} /m);
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-  const { blocks } = parsePage(page, section);
+  const [section = ""] = sectionOf(page, heading).split(/^#{2,} /m);
+  const blocks = parsePage(page, section).blocks.filter(({ language }) => language === "sh");
   assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`);
   return blocks.map(({ code }) => code);
 }

@@ -1,4 +1,4 @@
-/** docs/operating/tls-transition.md, on real processes and under load. Long suite only. */
+/** docs/operating/tls.md, on real processes and under load. Long suite only. */
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -6,7 +6,7 @@ import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
 import { Fleet, type Host, withRole } from "./harness.ts";
 
-const PAGE = "docs/operating/two-sites.md";
+const PAGE = "docs/operating/sites.md";
 const PATIENCE_MS = 180_000;
 
 export async function startTwoSites(t: TestContext, size: number) {

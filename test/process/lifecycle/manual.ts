@@ -1,8 +1,6 @@
 /** The operator's commands, as the pages in docs/operating/ print them. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { parsePage } from "../../support/harness/pages.ts";
-import { ROOT } from "../../support/harness/process.ts";
+import { parsePage, sectionOf } from "../../support/harness/pages.ts";
 
 /** What the operator types in place of a page's examples. */
 type Replacements = Readonly<Record<string, string>>;
@@ -19,10 +17,10 @@ function replaced(text: string, replacements: Replacements): string {
 function commandsOf(section: string): string[] {
   const [page = "", heading = ""] = section.split(": ");
   // A block in a numbered list is indented.
-  const text = readFileSync(`${ROOT}/docs/operating/${page}`, "utf8").replaceAll(/^ +/gm, "");
-  const found = text.split(/^## |^# /m).find((part) => part.startsWith(`${heading}\n`)) ?? "";
-  return parsePage(page, found)
-    .blocks.map(({ code }) => code)
+  const text = sectionOf(`docs/operating/${page}`, heading).replaceAll(/^ +/gm, "");
+  return parsePage(page, text)
+    .blocks.filter(({ language }) => language === "sh")
+    .map(({ code }) => code)
     .join("")
     .replaceAll(/ *\\\n */g, " ")
     .replaceAll(/ +# .*/g, "")

@@ -72,7 +72,7 @@ async function turnOn(site: Site, features: string[]): Promise<void> {
 const replicasFor = ({ members }: Setup): number => Math.min(members, 3);
 
 export const voterZones = (zone: string): string =>
-  command("two-sites.md: Switch over", "voter-zones", { west: zone });
+  command("sites.md: Switch over", "voter-zones", { west: zone });
 
 /** Adds replicas on new hosts, or removes the last ones. */
 export async function setReplicas(site: Site, count: number): Promise<void> {
@@ -84,7 +84,7 @@ export async function setReplicas(site: Site, count: number): Promise<void> {
 export async function joinAsReplica(site: Site, host: number): Promise<void> {
   if (has(site, "fleet")) return await site.start([host]);
   const own = { r1: `h${host}`, "http://10.0.0.4:2380": site.url(host, 2380) };
-  await site.retry(command("replicas.md: Add a replica", "member add", own), NOT_YET);
+  await site.retry(command("sites.md: Add a replica", "member add", own), NOT_YET);
   await site.start([host], EXISTING);
 }
 
@@ -96,7 +96,7 @@ async function removeReplica(site: Site, host: number): Promise<void> {
 
 async function goBackToOneSite(site: Site): Promise<void> {
   await setReplicas(site, 0);
-  if (has(site, "fleet")) await site.sh(command("two-sites.md: Go back to one site", "--clear"));
+  if (has(site, "fleet")) await site.sh(command("sites.md: Go back to one site", "--clear"));
 }
 
 export async function addStandby(site: Site): Promise<number> {

@@ -324,7 +324,7 @@ export class Site extends Shell implements Setup {
       return await this.sh(`ca issue ${name} ${seconds ?? ""} && cat trusted.pem >${name}/ca.pem`);
     }
     const own = { "client app": `client ${name}`, "cluster.secret": "secret", "app-tls": name };
-    const issue = command("cluster-secret.md: Clients", "pki client", own);
+    const issue = command("tls.md: Clients", "pki client", own);
     return await this.sh(`${issue}${validFor} && cat trusted.pem >>${name}/ca.pem`);
   }
 

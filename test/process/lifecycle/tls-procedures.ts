@@ -12,7 +12,7 @@ export async function revoke(site: Site, host: number): Promise<void> {
   const files = `ETCDCTL_CERT=${name}/cert.pem ETCDCTL_KEY=${name}/key.pem`;
   await site.sh(`${files} ${site.endpoints([host])} holdfast ctl get /probe`);
   const own = { "cluster.secret": "secret", "app-tls": name };
-  const bySecret = command("cluster-secret.md: Clients", "pki revoke", own);
+  const bySecret = command("tls.md: Clients", "pki revoke", own);
   await site.sh(has(site, "secret") ? bySecret : `ca revoke ${name}`);
   site.revoked.push(name);
 }

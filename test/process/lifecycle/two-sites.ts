@@ -1,4 +1,4 @@
-/** The procedures of two-sites.md: the switchover, and the recovery from the loss of a site. */
+/** The procedures for two sites: the switchover, and the recovery from the loss of a site. */
 import { readFileSync } from "node:fs";
 import type { Prng } from "#base";
 import type { Mishap } from "./checks.ts";
@@ -197,7 +197,7 @@ async function recoverFleet(site: Site, host = site.hosts[0]!): Promise<void> {
   const said = await site.until(`${dryRun} | grep -E 'last heard the leader| newer data'`);
   const [, newer] = /h(\d+) ha(?:s|ve) newer data/.exec(said) ?? [];
   if (newer !== undefined) return await recoverFleet(site, Number(newer));
-  await recoverByAgent(site, host, "two-sites.md: Recover from the loss of the voters' site");
+  await recoverByAgent(site, host, "sites.md: Recover from the loss of the voters' site");
 }
 
 /** Recovers the most advanced replica, which it returns, and makes the others voters. */

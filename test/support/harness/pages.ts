@@ -52,11 +52,25 @@ export function anchorsOf(page: Page): string[] {
   );
 }
 
-/** The shell commands under a second-level heading of a page, as one script. */
+/** The text under a heading, with its subsections. The page must have that heading once. */
+export function sectionOf(path: string, heading: string): string {
+  const text = readFileSync(join(ROOT, path), "utf8");
+  // A shell comment is no heading.
+  const masked = text.replace(CODE_BLOCK, (block) => " ".repeat(block.length));
+  const headings = [...masked.matchAll(/^(#+) (.*)\n/gm)];
+  const found = headings.filter(([, , title]) => title === heading);
+  if (found.length !== 1) throw new Error(`${path} has ${found.length} headings "${heading}"`);
+  const [start] = found;
+  const end = headings.find(
+    (next) => next.index > start.index && next[1].length <= start[1].length,
+  );
+  return text.slice(start.index + start[0].length, end?.index);
+}
+
+/** The shell commands under a heading of a page, as one script. */
 export function commandsUnder(path: string, heading: string): string {
-  const sections = readFileSync(join(ROOT, path), "utf8").split(/^## /m);
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-  const blocks = parsePage(path, section).blocks.filter(({ language }) => language === "sh");
-  if (blocks.length === 0) throw new Error(`${path} has no commands under "${heading}"`);
-  return blocks.map(({ code }) => code).join("");
+  const { blocks } = parsePage(path, sectionOf(path, heading));
+  const commands = blocks.filter(({ language }) => language === "sh");
+  if (commands.length === 0) throw new Error(`${path} has no commands under "${heading}"`);
+  return commands.map(({ code }) => code).join("");
 }

@@ -1,6 +1,6 @@
 /**
  * Compiles the bundled program for the Node.js that runs this file, so that no start has to. It
- * ships as dist/program/compile.js. The build and the installers run it (docs/design/runtime.md).
+ * ships as dist/program/compile.js. The build and the installers run it (docs/internals/runtime.md).
  */
 "use strict";
 const { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = require("node:fs");

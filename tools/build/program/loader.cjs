@@ -1,6 +1,6 @@
 /**
  * Loads the files of the bundled program with V8's compiled code for them, if the installation has
- * it (compile.cjs). It ships as dist/program/loader.js, and never writes (docs/design/runtime.md).
+ * it (compile.cjs). It ships as dist/program/loader.js, and never writes (docs/internals/runtime.md).
  *
  * Node.js's own compile cache is per user and processor, is written by the process that uses it,
  * and leaves every function to be compiled at its first call. A startup snapshot cannot hold

@@ -1,4 +1,4 @@
-/** Builds the files of the archive with etcd's layout (docs/design/runtime.md). */
+/** Builds the files of the archive with etcd's layout (docs/internals/runtime.md). */
 import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";

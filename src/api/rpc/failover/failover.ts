@@ -1,4 +1,4 @@
-/** Gathers the facts for `routeOf`, and carries out its decision (docs/design/failover.md). */
+/** Gathers the facts for `routeOf`, and carries out its decision (docs/internals/failover.md). */
 import { parseBasicAuth } from "#auth";
 import { assert } from "#base";
 import { errors } from "#errors";

@@ -61,7 +61,7 @@ function send(url: string, given: HttpGetOptions): Promise<HttpPage> {
   const isTls = page.protocol === "https:";
   return new Promise((resolve, reject) => {
     const options = { ...http, agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
-    // Importing node:http would also load Node's fetch implementation (docs/design/runtime.md).
+    // Importing node:http would also load Node's fetch implementation (docs/internals/runtime.md).
     const { request } = process.getBuiltinModule(isTls ? "node:https" : "node:http");
     const call = request(page, options);
     const fail = (error: Error & { code?: string }): void => {

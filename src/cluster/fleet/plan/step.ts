@@ -17,7 +17,7 @@ export interface Step {
   readonly isQuiet?: true;
 }
 
-/** The rules that can block the planner. docs/reference/fleet.md explains each. */
+/** The rules that can block the planner. docs/operating/fleet.md explains each. */
 export type Rule =
   | "bootstrap"
   | "quorum"

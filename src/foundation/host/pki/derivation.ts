@@ -1,6 +1,6 @@
 /**
  * Derives the keys of the two CAs from a cluster secret. Every host, of every release, must get the
- * same keys, so nothing here may ever change (docs/design/cluster-secret.md).
+ * same keys, so nothing here may ever change (docs/internals/cluster-secret.md).
  */
 import { createECDH, createPrivateKey, hkdfSync, type KeyObject } from "node:crypto";
 

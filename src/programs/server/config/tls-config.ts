@@ -154,7 +154,7 @@ export function checkTls(config: ServerConfig, warnings: string[]): void {
   if (peerTls.usesSecret && peerTls.movesFrom === undefined && exposed !== undefined) {
     throw new ConfigError(
       `the peer URL ${exposed} would not use --cluster-secret-file; change the peer URL flags to ` +
-        "https, or add --tls-transition to move a running cluster (docs/operating/tls-transition.md)",
+        "https, or add --tls-transition to move a running cluster (docs/operating/tls.md)",
     );
   }
   if (config.flags["tls-san"].length > 0 && !clientTls.usesSecret && !clientTls.movesFrom) {

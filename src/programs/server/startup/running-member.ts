@@ -1,6 +1,6 @@
 /**
  * Keeps a member without an agent running. It starts again in the same process when it gets a new
- * ID: after a disk rollback, a recovery, or the choice of another side (docs/design/integrity.md).
+ * ID: after a disk rollback, a recovery, or the choice of another side (docs/internals/integrity.md).
  */
 import { assert, errorText, toError } from "#base";
 import { markForced, pathsOf } from "#datadir";

@@ -7,7 +7,7 @@ import type { TriedOptions } from "#server/migration";
 import type { Migrated, Trial } from "./trial.ts";
 
 const MIB = 2 ** 20;
-/** The sizing rule of docs/operating/large-stores.md. */
+/** The sizing rule of docs/operating/capacity.md. */
 const BASE_MEMORY_BYTES = 192 * MIB;
 const MEMORY_PER_INDEX_BYTE = 2.5;
 const MEMORY_STEP_BYTES = 256 * MIB;

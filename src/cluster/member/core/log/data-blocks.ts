@@ -1,7 +1,7 @@
 /**
  * Reused memory for the data of cached log entries, which are released in the order of their
  * arrival. A cached entry outlives V8's young generation, so its own buffer could be freed only by
- * a major GC, and a small entry's buffer is mostly other, dead data (docs/design/runtime.md).
+ * a major GC, and a small entry's buffer is mostly other, dead data (docs/internals/runtime.md).
  */
 import { assert } from "#base";
 

@@ -75,7 +75,7 @@ const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
 /**
  * Followers further behind are served from the OS page cache. A larger cache would keep entries
  * alive long enough to be promoted to V8's old generation, where they are costlier to collect
- * (docs/design/runtime.md).
+ * (docs/internals/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
 /**

@@ -1,4 +1,4 @@
-/** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
+/** Integrity and repair metrics, which etcd does not have (docs/internals/integrity.md). */
 import { eventKindName } from "#base";
 import { type Consistency, diskReserveOf, type EventLog } from "#integrity";
 import { counter, gauge, type MetricSource } from "#prometheus";

@@ -233,7 +233,7 @@ test("ApplyQueue: skipQueued completes queued batches without applying them", ()
 });
 
 // Regression: a member exited on its removal, but the leader crashed, lost the commit index, and
-// still needed that member for quorum (docs/design/replication.md).
+// still needed that member for quorum (docs/internals/replication.md).
 test("ApplyQueue: a configuration change and later entries wait for a durable commit index (CL-05, RA-04)", () => {
   const { queue, steps, store, time } = setUp();
   store.durableCommit = 2;

@@ -65,7 +65,7 @@ const told = (messages: readonly Message[]): string[] =>
   messages.map(({ type, commit }) => `${type === MessageType.APP ? "append" : "beat"} ${commit}`);
 
 // Regression: a removed member exited, but the leader lost the commit index in a power failure and
-// still needed that member for quorum (docs/design/replication.md).
+// still needed that member for quorum (docs/internals/replication.md).
 test("CommitNotifier: announces a configuration change only once its commit is durable (CL-05, RA-04)", () => {
   const { node, notifier, work, answer, wakes } = setUp();
   node.proposeConfChange({ id: 1n, type: ConfChangeType.REMOVE_NODE, nodeId: 2n, context: EMPTY });

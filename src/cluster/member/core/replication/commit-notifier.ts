@@ -60,7 +60,7 @@ export class CommitNotifier {
     }
   }
 
-  /* Configuration changes (docs/design/replication.md) */
+  /* Configuration changes (docs/internals/replication.md) */
 
   /** A commit index is withheld until it is durable: the caller must sync it and call `durable`. */
   get isHeld(): boolean {

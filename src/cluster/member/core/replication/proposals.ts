@@ -4,7 +4,7 @@
  * so a member never decodes its own entries.
  *
  * A submitted proposal whose leader was lost may or may not be committed. It is queued again only
- * on proof that it never will be (docs/design/replication.md#proposing-again).
+ * on proof that it never will be (docs/internals/replication.md#proposing-again).
  */
 import type { ApplyResponse } from "#apply";
 import { assert, IdTable, withinBudget } from "#base";

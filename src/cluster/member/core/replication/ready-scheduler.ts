@@ -1,6 +1,6 @@
 /**
  * Schedules the Ready loop: at the end of the event-loop iteration, which gathers a batch, or
- * sooner for a step of a single request (docs/design/replication.md).
+ * sooner for a step of a single request (docs/internals/replication.md).
  *
  * Invariant: passes never nest, and until `stop` every wake-up is followed by a pass.
  */

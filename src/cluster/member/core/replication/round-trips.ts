@@ -1,4 +1,4 @@
-/** How far away a member's peers are, for its timers and windows (docs/design/replication.md). */
+/** How far away a member's peers are, for its timers and windows (docs/internals/replication.md). */
 import type { PeerNetwork } from "#peer-api";
 import { ETCD_RAFT_OPTIONS, type RawNode } from "#raft";
 import {

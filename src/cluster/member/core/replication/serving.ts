@@ -1,5 +1,5 @@
 /**
- * Whether this member can serve requests that need the cluster (docs/design/failover.md). The gate,
+ * Whether this member can serve requests that need the cluster (docs/internals/failover.md). The gate,
  * the probes, health reports and the fleet all read this one state.
  */
 import { type EtcdError, errors } from "#errors";
