@@ -33,6 +33,7 @@ import type { Bytes, CallOptions, Duplex } from "./types.ts";
 import { type FollowOptions, Subscription, type Watch, type WatchOptions } from "./watch.ts";
 import { type WatchGroup, ClientWatchHub } from "./watch-hub.ts";
 
+/** Options of {@link connect}. Only `endpoints` is required. */
 export interface ClientOptions {
   /**
    * "http://host:port", "https://host:port", "unix:///path", "unixs:///path", or "host:port", which
@@ -41,36 +42,40 @@ export interface ClientOptions {
   readonly endpoints: string | readonly string[];
   /** Trusted CAs and the client certificate. Also makes "host:port" mean https. */
   readonly tls?: TlsOptions | undefined;
+  /** Logs in as this user before the first call, and again whenever the token is rejected. */
   readonly user?: { readonly name: string; readonly password: string } | undefined;
   /** An existing auth token, instead of `user`. It is not renewed. */
   readonly token?: string | undefined;
-  /** A prefix added to every key of KV calls, watches, locks and elections. */
+  /**
+   * A prefix that is added to the keys of KV calls, watches, live maps, locks, elections and
+   * guards, and removed from the keys in responses. Default: none.
+   */
   readonly namespace?: string | undefined;
   /** Default timeout of unary calls, in milliseconds; Infinity = none. Default 10 000. */
   readonly timeoutMs?: number | undefined;
   /** Connection timeout in milliseconds, including TLS and HTTP/2 setup. Default 5 000. */
   readonly connectTimeoutMs?: number | undefined;
-  /**
-   * While a call is open, a server that is silent for `timeMs` (default 6 000; servers reject less
-   * than 5 000) is pinged. If it stays silent for another `timeoutMs` (default 3 000), the
-   * connection is dropped.
-   */
+  /** Detects dead connections by pinging a server that is silent while a call is open. */
   readonly keepalive?: {
+    /** The silence before a ping. Default 6 000. Servers reject less than 5 000. */
     readonly timeMs?: number | undefined;
+    /** How long to wait for a reply before dropping the connection. Default 3 000. */
     readonly timeoutMs?: number | undefined;
+    /** Also pings while no call is open. Default false. */
     readonly permitWithoutStream?: boolean | undefined;
   };
   /** Makes members that have no leader reject calls at once. Default false. */
   readonly requireLeader?: boolean | undefined;
   /**
-   * If some endpoints are much farther away than others, uses the nearest healthy ones. If false,
-   * all take turns and none is probed. Default true.
+   * Uses the nearest healthy endpoints if the others are much farther away. If false, calls go
+   * round-robin to all endpoints, and latency is not measured. Default true.
    */
   readonly preferNearest?: boolean | undefined;
   /** Maximum request size in bytes. Default 2 MiB. */
   readonly sendBytesMax?: number | undefined;
   /** Maximum response size in bytes. Default 2 GiB. */
   readonly receiveBytesMax?: number | undefined;
+  /** The `user-agent` header of requests. Default "holdfast-client". */
   readonly userAgent?: string | undefined;
   /** @internal For the tools: time spent waiting for a rate quota does not count as a timeout. */
   readonly waitsForQuota?: boolean | undefined;
@@ -81,11 +86,13 @@ export interface ClientOptions {
   readonly likeEtcdctl?: boolean | undefined;
 }
 
+/** How the client verifies servers, and the certificate that it presents to them. */
 export interface TlsOptions {
   /** CA certificates in PEM. Default: the CAs that Node.js trusts. */
   readonly ca?: string | Buffer | undefined;
   /** Client certificate in PEM, used with `key` for mutual TLS. */
   readonly cert?: string | Buffer | undefined;
+  /** The private key of `cert`, in PEM. */
   readonly key?: string | Buffer | undefined;
   /** Accepts any server certificate, which allows man-in-the-middle attacks. */
   readonly insecureSkipVerify?: boolean | undefined;
@@ -100,14 +107,17 @@ export interface TlsOptions {
 
 /** The clocks, timers, randomness and sockets that a client uses. `connect` supplies them. */
 export interface ClientSeams {
+  /** The clock for deadlines and retries. */
   readonly clock: Clock;
   /** The clock for `client.guard`, which must count time in system suspend. Default: `clock`. */
   readonly bootClock?: Clock;
-  /** Pending timers should keep the process alive, since a call may be waiting for one. */
+  /** Timers for deadlines and retries. They should keep the process alive while pending. */
   readonly timers: Timers;
   /** For periodic work on open connections. These need not keep the process alive. */
   readonly backgroundTimers: Timers;
+  /** The source of random bytes. */
   readonly entropy: Entropy;
+  /** Opens a connection to an endpoint, including its TLS handshake. */
   readonly open: (endpoint: string, timeoutMs: number, signal: AbortSignal) => Promise<Opened>;
   /** Reports a mistake in the configuration that fails no call. */
   readonly warn?: (text: string) => void;
@@ -115,9 +125,13 @@ export interface ClientSeams {
 
 /** A client of one cluster. Create it with `connect`; it connects on first use. */
 export class Client {
+  /** Reads, writes and transactions. */
   readonly kv: Kv;
+  /** Grants, renews and revokes leases. */
   readonly lease: Lease;
+  /** Lists and changes the cluster's members. */
   readonly cluster: Cluster;
+  /** Alarms and downgrades. For the maintenance of one member, see {@link Client.at}. */
   readonly maintenance: Maintenance;
   readonly #core: Core;
   readonly #namespace: Key;
@@ -126,6 +140,7 @@ export class Client {
   readonly #bootClock: Clock;
   readonly #patterns: RecipeClient;
 
+  /** Creates a client with custom clocks and sockets. Most programs use {@link connect}. */
   constructor(options: ClientOptions, io: ClientSeams) {
     const core = coreOf(options, io);
     this.#core = core;
@@ -164,8 +179,8 @@ export class Client {
   }
 
   /**
-   * Sixteen hex digits that identify the cluster's history; they change when it is wiped or
-   * restored. Undefined for etcd, for Holdfast 0.1.0, and in the first moments of a new cluster.
+   * Returns the cluster's incarnation ID: sixteen hex digits that change when the cluster is wiped
+   * or restored. Undefined for etcd, for Holdfast 0.1.0, and just after a cluster is created.
    */
   async incarnation(options: CallOptions = {}): Promise<string | undefined> {
     const request = { linearizable: true };
@@ -240,14 +255,25 @@ export class Client {
     return Session.open(this.lease, options);
   }
 
-  /** Acquires the lock `name`, waiting if needed. It is held until `unlock` or session end. */
+  /**
+   * Acquires the lock `name`, waiting if needed. It is held until `unlock` or the session's end.
+   * Tasks that share a session also exclude each other.
+   *
+   * A wait that fails or is aborted leaves the lock's queue; during an outage the client retries
+   * that removal until the session ends. If a request that timed out creates the key later, the
+   * session deletes it. A waiter whose key or lease is deleted rejects with "mutex: session is
+   * expired".
+   */
   lock(name: Bytes, session: Session, options: LockOptions = {}): Promise<Lock> {
     return Lock.acquire(this.#patterns, session, name, options);
   }
 
   /**
-   * Waits for the lock `name`, runs `work`, and releases the lock. Settles like `work`, but rejects
-   * with LockLostError if the lock was lost before `work` returned.
+   * Waits for the lock `name`, runs `work`, releases the lock, and returns the result of `work`.
+   * The lock is not reentrant.
+   *
+   * Rejects if `work` throws, or if the cluster is unreachable for the client's `timeoutMs`.
+   * Rejects with {@link LockLostError} if the lock was lost before `work` returned.
    */
   withLock<T>(
     name: Bytes,
@@ -257,6 +283,7 @@ export class Client {
     return withLock(this.#patterns, name, work, options);
   }
 
+  /** Returns a handle for the election `name`, without sending a request. */
   election(name: Bytes): Election {
     return new Election(this.#patterns, name);
   }
@@ -291,13 +318,17 @@ export class Client {
     return this.#core.stream(method, options);
   }
 
-  /** Ends all calls and closes all connections. */
+  /**
+   * Ends all calls, watches and lease renewals, and closes all connections. Leases are not revoked,
+   * so locks remain until their TTL runs out.
+   */
   close(): void {
     this.#core.close();
     // The core is closed first, so the guards' leases expire unrevoked: their work may still run.
     for (const guard of this.#guards) void guard.close();
   }
 
+  /** Closes the client at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

@@ -2,6 +2,7 @@ import type { Core } from "./core.ts";
 import { METHODS } from "./methods.ts";
 import type { CallOptions, MemberAddResponse, MemberListResponse } from "./types.ts";
 
+/** Options of {@link Cluster.memberList}. */
 export interface MemberListOptions extends CallOptions {
   /** If false, the member responds from its local state, which may be stale. Default true. */
   readonly linearizable?: boolean | undefined;
@@ -11,15 +12,18 @@ export interface MemberListOptions extends CallOptions {
 export class Cluster {
   readonly #core: Core;
 
+  /** @internal Use `Client.cluster`. */
   constructor(core: Core) {
     this.#core = core;
   }
 
+  /** Lists the members, including learners. */
   memberList(options: MemberListOptions = {}): Promise<MemberListResponse> {
     const linearizable = options.linearizable ?? true;
     return this.#core.unary(METHODS.memberList, { linearizable }, options);
   }
 
+  /** Adds a member, which you then start. With `isLearner`, it does not vote until promoted. */
   memberAdd(
     peerUrls: readonly string[],
     options: CallOptions & { readonly isLearner?: boolean | undefined } = {},
@@ -28,10 +32,12 @@ export class Cluster {
     return this.#core.unary(METHODS.memberAdd, { peerUrls, isLearner }, options);
   }
 
+  /** Removes a member from the cluster permanently. */
   memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
     return this.#core.unary(METHODS.memberRemove, { id }, options);
   }
 
+  /** Replaces a member's peer URLs. */
   memberUpdate(
     id: bigint,
     peerUrls: readonly string[],

@@ -19,8 +19,9 @@ import { compare, op, type TxnParts } from "./txn.ts";
 import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
 
+/** Options of the calls that wait for a lock or an election. */
 export interface WaitOptions {
-  /** Ends the wait with "context canceled"; the contender's key is then deleted. */
+  /** Ends the wait with "context canceled", and removes the caller from the queue. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -14,21 +14,24 @@ export class Leadership {
   readonly #contender: Contender;
   readonly #lost: AbortSignal;
 
-  /** Use `Election.campaign` to get one. */
+  /** @internal Use `Election.campaign`. */
   constructor(client: RecipeClient, contender: Contender) {
     this.#client = client;
     this.#contender = contender;
     this.#lost = contender.watchForLoss();
   }
 
+  /** The leader's key: the election's name, a slash, and the lease ID in hexadecimal. */
   get key(): Buffer {
     return this.#contender.key;
   }
 
+  /** The key's create revision. It rises with each leader, so it serves as a fencing token. */
   get revision(): number {
     return this.#contender.revision;
   }
 
+  /** The session that won the election. */
   get session(): Session {
     return this.#contender.session;
   }
@@ -60,7 +63,7 @@ export class Election {
   readonly #client: RecipeClient;
   readonly #name: Bytes;
 
-  /** Use `Client.election` to get one. */
+  /** @internal Use `Client.election`. */
   constructor(client: RecipeClient, name: Bytes) {
     this.#client = client;
     this.#name = name;
@@ -76,7 +79,7 @@ export class Election {
     return lead(this.#client, this.#name, value, work, options);
   }
 
-  /** Enters the election with `value`, and resolves once elected. */
+  /** Enters the election with `value`, and resolves once elected. A session is one candidate. */
   async campaign(session: Session, value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
     const contender = new Contender(this.#client, session, this.#name);
     await contender.acquire(value, { signal: options.signal });

@@ -24,12 +24,13 @@ export function shareAcrossCopies(type: abstract new (...all: never[]) => Error,
 
 /**
  * A failed call. `message` is the server's text, which matches etcd's, or the usual gRPC text for a
- * client-side failure, such as "context canceled" or "context deadline exceeded". A timeout
- * whose cause is known has that after a colon.
+ * client-side failure, such as "context canceled". A timeout's message also gives the cause if it
+ * is known, so test `code` or `id` instead of the text.
  */
 export class ClientError extends Error {
+  /** The error's name in stack traces. Use `instanceof` to tell the subclasses apart. */
   override readonly name: string = "ClientError";
-  /** The gRPC status code. */
+  /** The gRPC status code. 1 (CANCELLED) always comes from the caller's signal or `close`. */
   readonly code: Code;
   /** The endpoint that the error relates to, if known. */
   readonly endpoint: string | undefined;
@@ -46,6 +47,7 @@ export class ClientError extends Error {
    */
   readonly isUnprocessed: boolean;
 
+  /** Creates an error from a gRPC status. `more` sets the properties of the same names. */
   constructor(
     code: Code,
     message: string,
@@ -71,7 +73,7 @@ export class ClientError extends Error {
       : idByText.get(this.message);
   }
 
-  /** As Go's clients print it: `rpc error: code = Unavailable desc = ...`. */
+  /** The error as Go clients print it: `rpc error: code = Unavailable desc = ...`. */
   get statusText(): string {
     return `rpc error: code = ${codeName(this.code)} desc = ${this.message}`;
   }

@@ -14,8 +14,10 @@ export type ClusterResetReason = "incarnation" | "cluster-id" | "revision";
  * the keys again, and watch from the revision of that read.
  */
 export class ClusterResetError extends ClientError {
+  /** How the client detected the reset. */
   readonly reason: ClusterResetReason;
 
+  /** Creates the error. `evidence` describes what changed, and ends the message. */
   constructor(reason: ClusterResetReason, evidence: string) {
     super(Code.FAILED_PRECONDITION, `the cluster was wiped or restored: ${evidence}`);
     this.reason = reason;

@@ -20,6 +20,7 @@ import { STREAMS } from "./methods.ts";
 import type { Backoff } from "./backoff.ts";
 import type { LeaseKeepAliveResponse } from "./types.ts";
 
+/** Options of {@link Lease.keepAlive}. */
 export interface KeepAliveOptions {
   /** The lease's remaining TTL, if known: how long to wait for the first renewal. */
   readonly ttlSeconds?: number | undefined;
@@ -29,6 +30,7 @@ export interface KeepAliveOptions {
 
 /** A lease that is being renewed. */
 export interface LeaseKeeper {
+  /** The ID of the lease. */
   readonly id: bigint;
   /**
    * Aborted when renewal has failed and the lease may have expired. Its `reason` is a ClientError.

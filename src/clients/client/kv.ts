@@ -46,6 +46,7 @@ export class Kv {
   readonly #updater: Updater;
   readonly #counters: Counters;
 
+  /** @internal Use `Client.kv`. */
   constructor(context: PatternContext) {
     const { core, namespace } = context;
     this.#context = context;
@@ -65,6 +66,7 @@ export class Kv {
     };
   }
 
+  /** Reads a key or a range of keys. The read is linearizable unless `serializable` is set. */
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
     const { range } = this.#methods;
@@ -89,6 +91,7 @@ export class Kv {
     }
   }
 
+  /** Creates a key, or replaces its value. */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
     if (options.ttlSeconds !== undefined) {
       // The bytes are sent only after the grant, when the caller may have reused them.
@@ -99,22 +102,26 @@ export class Kv {
     return this.#core.unary(this.#methods.put, request, options);
   }
 
+  /** Deletes a key or a range of keys. A missing key is not an error. */
   delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
     const request = deleteRequestOf(key, options, this.#namespace);
     return this.#core.unary(this.#methods.deleteRange, request, options);
   }
 
   /**
-   * Replaces a key's value by what `change` makes of it, atomically. `change` runs again if another
-   * client writes the key first, so it should have no side effects. Rejects with
-   * OutcomeUnknownError if the write may have been applied. After any other error it was not.
+   * Atomically replaces a key's value with the result of `change`. `change` runs again if another
+   * client writes the key first, so it should have no side effects. One client's updates of a key
+   * run one at a time; an update that times out in that queue never calls `change`.
+   *
+   * Rejects with {@link OutcomeUnknownError} if the write may have been applied. After any other
+   * error, nothing was written.
    */
   update(
     key: Bytes,
     change: (value: Buffer | undefined) => Awaitable<NewValue>,
     options?: UpdateOptions,
   ): Promise<UpdateResponse<Buffer | undefined>>;
-  /** The same for several keys, which are read at one revision and written in one transaction. */
+  /** Updates several keys, which are read at one revision and written in one transaction. */
   update<const K extends readonly Bytes[]>(
     keys: K,
     change: (values: Each<K, Buffer | undefined>) => Awaitable<readonly NewValue[] | undefined>,
@@ -138,8 +145,11 @@ export class Kv {
 
   /**
    * Adds `amount` to a counter, which is stored as decimal text and begins at 0, and returns the
-   * sum. It fails like `update`, with TypeError for any other value, and with RangeError beyond
-   * the safe integers. One client's concurrent increments of a key share a transaction.
+   * sum. One client's concurrent increments of a key share a transaction, but each keeps its own
+   * sum, timeout and signal. If the response is lost, all of them have an unknown outcome.
+   *
+   * Fails like {@link Kv.update}. Also rejects with TypeError if the key does not hold an integer,
+   * and with RangeError if the sum is not a safe integer.
    */
   async increment(key: Bytes, amount = 1, options: UpdateOptions = {}): Promise<number> {
     return await this.#counters.add(key, amount, options);
@@ -161,6 +171,7 @@ export class Kv {
       .orElse(...parts.failure);
   }
 
+  /** Runs a transaction that is given as data. {@link Kv.txn} builds one step by step. */
   commit(parts: TxnParts, options: IncarnationOptions = {}): Promise<TxnResponse> {
     const request = txnRequestOf(parts, this.#namespace);
     const { txn } = this.#methods;

@@ -16,22 +16,26 @@ import type {
 } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
 
+/** Options of {@link Lease.grant}. */
 export interface GrantOptions extends CallOptions {
   /** The lease ID. If 0n or omitted, the server chooses one. */
   readonly id?: bigint | undefined;
 }
 
+/** Options of {@link Lease.timeToLive}. */
 export interface TimeToLiveOptions extends CallOptions {
   /** Asks for the attached keys too. */
   readonly keys?: boolean | undefined;
 }
 
+/** The lease API. A lease expires unless it is renewed, and its keys are then deleted. */
 export class Lease {
   readonly #core: Core;
   readonly #namespace: Buffer;
   readonly #clock: Clock;
   readonly #hub: KeepAliveHub;
 
+  /** @internal Use `Client.lease`. */
   constructor(core: Core, namespace: Key, clock = core.clock) {
     this.#clock = clock;
     this.#core = core;
@@ -40,6 +44,7 @@ export class Lease {
     core.onClose(() => this.#hub.close());
   }
 
+  /** Creates a lease, without renewing it. The server raises a TTL that is below its minimum. */
   grant(ttlSeconds: number, options: GrantOptions = {}): Promise<LeaseGrantResponse> {
     // The server would take a missing TTL for 0, and grant its minimum.
     if (Number.isNaN(Number(ttlSeconds ?? Number.NaN))) {
@@ -75,11 +80,15 @@ export class Lease {
     return { ...response, keys: keys.map((key) => key.subarray(strip)) };
   }
 
+  /** Lists the IDs of the cluster's leases. */
   leases(options: CallOptions = {}): Promise<LeaseLeasesResponse> {
     return this.#core.unary(METHODS.leaseLeases, {}, options);
   }
 
-  /** Renews the lease until `stop` or until it is lost. All leases share one stream. */
+  /**
+   * Renews the lease every third of its TTL, until `stop` or until it is lost. If the server denies
+   * the renewals, the lease is lost when its TTL ends; other leases are not affected.
+   */
   keepAlive(id: bigint, options: KeepAliveOptions = {}): LeaseKeeper {
     return this.#hub.keep(id, options);
   }

@@ -3,6 +3,7 @@ import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
 import type { Bytes, ResponseHeader } from "./types.ts";
 
+/** Options of {@link Client.lock}. */
 export interface LockOptions extends WaitOptions {
   /** Does not wait: rejects with the error `Locked` if the lock is taken. */
   readonly tryOnly?: boolean | undefined;
@@ -17,13 +18,14 @@ export class Lock {
   readonly #lost: AbortSignal;
   readonly #endTurn: () => void;
 
-  /** Use `Client.lock` to get one. */
+  /** @internal Use `Client.lock`. */
   constructor(contender: Contender, endTurn: () => void) {
     this.#contender = contender;
     this.#endTurn = endTurn;
     this.#lost = contender.watchForLoss();
   }
 
+  /** @internal Use `Client.lock`. */
   static async acquire(
     client: RecipeClient,
     session: Session,
@@ -45,6 +47,7 @@ export class Lock {
     return new Lock(contender, endTurn);
   }
 
+  /** The holder's key: the lock's name, a slash, and the lease ID in hexadecimal. */
   get key(): Buffer {
     return this.#contender.key;
   }
@@ -54,6 +57,7 @@ export class Lock {
     return this.#contender.revision;
   }
 
+  /** The session that holds the lock. */
   get session(): Session {
     return this.#contender.session;
   }
@@ -63,6 +67,7 @@ export class Lock {
     return this.#lost;
   }
 
+  /** Releases the lock by deleting its key. The session stays open. */
   async unlock(): Promise<ResponseHeader> {
     const header = await this.#contender.release();
     this.#endTurn();

@@ -30,6 +30,7 @@ function unlimited(options: CallOptions): CallOptions {
 export class Maintenance {
   readonly #core: Core;
 
+  /** @internal Use `Client.maintenance`. */
   constructor(core: Core) {
     this.#core = core;
   }
@@ -39,6 +40,7 @@ export class Maintenance {
     return this.#alarm(AlarmAction.GET, 0n, kind, options);
   }
 
+  /** Raises an alarm for a member. An alarm can make the whole cluster refuse writes. */
   activateAlarm(memberId: bigint, kind: AlarmKind, options: CallOptions = {}) {
     return this.#alarm(AlarmAction.ACTIVATE, memberId, kind, options);
   }
@@ -69,12 +71,13 @@ export class Maintenance {
   }
 }
 
-/** Calls to one member, named by its endpoint. */
+/** Calls to one member. Get it from {@link Client.at}. */
 export class MemberClient {
   /** The member's URL, with its scheme. */
   readonly endpoint: string;
   readonly #core: Core;
 
+  /** @internal Use `Client.at`. */
   constructor(core: Core, endpoint: string) {
     this.#core = core;
     this.endpoint = core.options.endpoints.urlOf(endpoint);
@@ -84,6 +87,7 @@ export class MemberClient {
     return { ...options, endpoint: this.endpoint };
   }
 
+  /** Returns the member's version, database size, leader and log position. */
   status(options: CallOptions = {}): Promise<StatusResponse> {
     return this.#core.unary(METHODS.status, {}, this.#pinned(options));
   }

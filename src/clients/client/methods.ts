@@ -169,32 +169,37 @@ function decodeTimeToLive(bytes: Buffer): t.LeaseTimeToLiveResponse {
   };
 }
 
-/** Unary methods by name. KV requests take wire messages, with keys as Latin-1 strings. */
+/** Methods for {@link Client.unary}. KV requests are wire messages, with Latin-1 string keys. */
 export const METHODS = {
+  /** Reads a range of keys. */
   range: unary(
     "KV/Range",
     "read",
     (request: RangeRequest) => marshal(encodeRangeRequest, request),
     (bytes) => decodeRange(bytes, 0),
   ),
+  /** Writes a key. */
   put: unary(
     "KV/Put",
     "write",
     (request: PutRequest) => marshal(encodePutRequest, request),
     (bytes) => decodePut(bytes, 0),
   ),
+  /** Deletes a range of keys. */
   deleteRange: unary(
     "KV/DeleteRange",
     "write",
     (request: DeleteRangeRequest) => marshal(encodeDeleteRangeRequest, request),
     (bytes) => decodeDelete(bytes, 0),
   ),
+  /** Runs a transaction. */
   txn: unary(
     "KV/Txn",
     "write",
     (request: TxnRequest) => marshal(encodeTxnRequest, request),
     (bytes) => decodeTxn(bytes, 0),
   ),
+  /** Discards old revisions. */
   compact: unary(
     "KV/Compact",
     "write",
@@ -202,6 +207,7 @@ export const METHODS = {
     decodeHeaderAlone,
   ),
 
+  /** Creates a lease. */
   leaseGrant: unary(
     "Lease/LeaseGrant",
     "write",
@@ -210,12 +216,14 @@ export const METHODS = {
       return { header: decodeHeaderOf(bytes), ...decodeLeaseGrantResponse(bytes) };
     },
   ),
+  /** Ends a lease and deletes its keys. */
   leaseRevoke: unary(
     "Lease/LeaseRevoke",
     "write",
     (request: LeaseRevokeRequest) => marshal(encodeLeaseRevokeRequest, request),
     decodeHeaderAlone,
   ),
+  /** Reads a lease's remaining TTL. */
   leaseTimeToLive: unary(
     "Lease/LeaseTimeToLive",
     "read",
@@ -223,6 +231,7 @@ export const METHODS = {
       encodeMessage(LeaseTimeToLiveRequestSchema, { ID: id, keys }),
     decodeTimeToLive,
   ),
+  /** Lists the leases. */
   leaseLeases: unary(
     "Lease/LeaseLeases",
     "read",
@@ -233,12 +242,14 @@ export const METHODS = {
     },
   ),
 
+  /** Lists the members. */
   memberList: unary(
     "Cluster/MemberList",
     "read",
     (request: { linearizable: boolean }) => encodeMessage(MemberListRequestSchema, request),
     decodeMembers,
   ),
+  /** Adds a member. */
   memberAdd: unary(
     "Cluster/MemberAdd",
     "write",
@@ -253,12 +264,14 @@ export const METHODS = {
       };
     },
   ),
+  /** Removes a member. */
   memberRemove: unary(
     "Cluster/MemberRemove",
     "write",
     ({ id }: { id: bigint }) => encodeMessage(MemberRemoveRequestSchema, { ID: id }),
     decodeMembers,
   ),
+  /** Replaces a member's peer URLs. */
   memberUpdate: unary(
     "Cluster/MemberUpdate",
     "write",
@@ -266,6 +279,7 @@ export const METHODS = {
       encodeMessage(MemberUpdateRequestSchema, { ID: id, peerURLs: [...peerUrls] }),
     decodeMembers,
   ),
+  /** Makes a learner a voting member. */
   memberPromote: unary(
     "Cluster/MemberPromote",
     "write",
@@ -273,6 +287,7 @@ export const METHODS = {
     decodeMembers,
   ),
 
+  /** Lists, raises or clears alarms. */
   alarm: unary(
     "Maintenance/Alarm",
     // Setting or clearing an alarm is idempotent.
@@ -286,7 +301,9 @@ export const METHODS = {
       return { header: decodeHeaderOf(bytes), alarms };
     },
   ),
+  /** Reads a member's status. */
   status: unary("Maintenance/Status", "read", (_: Record<never, never>) => NOTHING, decodeStatus),
+  /** Releases the free space in a member's database file. */
   defragment: unary(
     "Maintenance/Defragment",
     "write",
@@ -295,6 +312,7 @@ export const METHODS = {
       return { header: optionalHeader(decodeMessage(DefragmentResponseSchema, bytes).header) };
     },
   ),
+  /** Hashes a member's whole store. */
   hash: unary(
     "Maintenance/Hash",
     "read",
@@ -304,6 +322,7 @@ export const METHODS = {
       return { header: headerOf(header), hash };
     },
   ),
+  /** Hashes a member's key-value history. */
   hashKv: unary(
     "Maintenance/HashKV",
     "read",
@@ -319,6 +338,7 @@ export const METHODS = {
       };
     },
   ),
+  /** Transfers the cluster's leadership. */
   moveLeader: unary(
     "Maintenance/MoveLeader",
     "write",
@@ -328,6 +348,7 @@ export const METHODS = {
       return { header: optionalHeader(decodeMessage(MoveLeaderResponseSchema, bytes).header) };
     },
   ),
+  /** Validates, enables or cancels a downgrade. */
   downgrade: unary(
     "Maintenance/Downgrade",
     "write",
@@ -339,6 +360,7 @@ export const METHODS = {
     },
   ),
 
+  /** Exchanges a user name and password for a token. */
   authenticate: unary(
     "Auth/Authenticate",
     "write",
@@ -346,6 +368,7 @@ export const METHODS = {
       encodeMessage(AuthenticateRequestSchema, request),
     (bytes) => decodeMessage(AuthenticateResponseSchema, bytes).token,
   ),
+  /** Calls the standard gRPC health check. */
   health: {
     path: "/grpc.health.v1.Health/Check",
     repeat: "read",
@@ -354,19 +377,21 @@ export const METHODS = {
   },
 } as const satisfies Record<string, UnaryMethod<never, unknown>>;
 
-/** Streams by name. */
+/** Methods for {@link Client.stream}. */
 export const STREAMS = {
-  /** Yields chunks that concatenate to one encoded RangeResponse (RS-04). */
+  /** Yields chunks that concatenate to one encoded RangeResponse. */
   rangeStream: {
     path: "/etcdserverpb.KV/RangeStream",
     encode: (request: RangeRequest) => marshal(encodeRangeRequest, request),
     decode: (bytes: Buffer): Buffer => rangeChunk(bytes),
   },
+  /** Creates and cancels watches, and yields their events. */
   watch: {
     path: "/etcdserverpb.Watch/Watch",
     encode: (request: WatchRequest) => marshal(encodeWatchRequest, request),
     decode: (bytes: Buffer): WatchResponse => decodeWatchResponse(bytes),
   },
+  /** Renews one lease for each request. */
   leaseKeepAlive: {
     path: "/etcdserverpb.Lease/LeaseKeepAlive",
     encode: (request: { id: bigint }) => marshal(encodeLeaseKeepAliveRequest, request),
@@ -374,6 +399,7 @@ export const STREAMS = {
       return { header: decodeHeaderOf(bytes), ...decodeLeaseKeepAliveResponse(bytes) };
     },
   },
+  /** Yields a snapshot of a member's store in chunks. */
   snapshot: {
     path: "/etcdserverpb.Maintenance/Snapshot",
     isBulk: true,

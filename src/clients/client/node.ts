@@ -15,6 +15,8 @@ import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from ".
 /**
  * Creates a client of the cluster at `options.endpoints`. Nothing is sent before the first call.
  * Call `close` when done, since open connections keep the process alive.
+ *
+ * @throws TypeError if an endpoint is malformed.
  */
 export function connect(options: ClientOptions): Client {
   const currentTls = tlsSourceOf(options.tls ?? {});

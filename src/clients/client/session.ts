@@ -6,6 +6,7 @@ import type { Lease } from "./lease.ts";
 import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
 import type { CallOptions } from "./types.ts";
 
+/** Options of {@link Client.session}. */
 export interface SessionOptions extends CallOptions {
   /** The TTL of the lease to grant. Default 60. */
   readonly ttlSeconds?: number | undefined;
@@ -15,8 +16,9 @@ export interface SessionOptions extends CallOptions {
 
 /** A lease that is kept alive, to which locks and candidacies are bound. */
 export class Session {
+  /** The ID of the session's lease. Put a key with it to delete the key when the session ends. */
   readonly lease: bigint;
-  /** The lease was granted elsewhere, so its keys may be those of another client. */
+  /** Whether the session was given an existing lease, which another client may also use. */
   readonly isLeaseShared: boolean;
   readonly #keeper: LeaseKeeper;
   readonly #leases: Lease;
@@ -26,7 +28,7 @@ export class Session {
   /** Aborted when the session is lost, closed or orphaned. */
   readonly over: AbortSignal;
 
-  /** Use `Client.session` to get one. */
+  /** @internal Use `Client.session`. */
   constructor(leases: Lease, keeper: LeaseKeeper, isLeaseShared = false) {
     this.isLeaseShared = isLeaseShared;
     this.lease = keeper.id;
@@ -35,6 +37,7 @@ export class Session {
     this.over = AbortSignal.any([keeper.lost, this.#closed.signal]);
   }
 
+  /** @internal Use `Client.session`. */
   static async open(leases: Lease, options: SessionOptions): Promise<Session> {
     if (options.lease !== undefined)
       return new Session(leases, leases.keepAlive(options.lease), true);
@@ -59,14 +62,14 @@ export class Session {
     await this.#leases.revoke(this.lease, options);
   }
 
-  /** Whether the lock of this key is held or waited for through this session. */
+  /** @internal Whether the lock with this key is held or awaited through this session. */
   isTaken(key: Buffer): boolean {
     return this.#turns.has(key.toString("latin1"));
   }
 
   /**
-   * Used by `Client.lock`. A session has one key per lock, so tasks that share the session take
-   * turns locally before they join the lock's queue. Resolves with a function that ends the turn.
+   * @internal A session has one key per lock, so tasks that share the session take turns locally
+   * before they join the lock's queue. Resolves with a function that ends the turn.
    */
   async takeTurn(key: Buffer, signal: AbortSignal): Promise<() => void> {
     const name = key.toString("latin1");

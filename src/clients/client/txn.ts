@@ -18,14 +18,18 @@ import type {
   TxnResponse,
 } from "./types.ts";
 
+/** The operator of a condition. The stored field is on its left, and the operand on its right. */
 export type Relation = "=" | "!=" | ">" | "<";
 
 /** One condition; made by `compare`. */
 export interface Compare {
+  /** The key to test, or the start of the range. */
   readonly key: Bytes;
   /** If this selects a range, the condition must hold for every key in it. */
   readonly span: KeySpan;
+  /** The comparison operator. */
   readonly relation: Relation;
+  /** The field to test, and the value to compare it with. */
   readonly operand: NonNullable<WireCompare["operand"]>;
 }
 
@@ -43,25 +47,33 @@ export type Op =
 
 /** A transaction as data. All compares must hold for `success` to run, else `failure` does. */
 export interface TxnParts {
+  /** The conditions. An empty list always holds. */
   readonly compare: readonly Compare[];
+  /** The operations that run if all conditions hold. */
   readonly success: readonly Op[];
+  /** The operations that run if any condition fails. */
   readonly failure: readonly Op[];
 }
 
 /** Conditions of a transaction: `compare.version("key", "=", 0)` = the key does not exist. */
 export const compare = {
+  /** Tests the number of writes since the key was created, which is 0 for a missing key. */
   version: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
     return { key, span, relation, operand: { kind: "version", value } };
   },
+  /** Tests the revision at which the key was created, which is 0 for a missing key. */
   createRevision: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
     return { key, span, relation, operand: { kind: "createRevision", value } };
   },
+  /** Tests the revision of the key's last write, which is 0 for a missing key. */
   modRevision: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
     return { key, span, relation, operand: { kind: "modRevision", value } };
   },
+  /** Compares the key's value byte by byte. Every relation is false for a missing key. */
   value: (key: Bytes, relation: Relation, value: Bytes, span: KeySpan = {}): Compare => {
     return { key, span, relation, operand: { kind: "value", value: valueOf(value) } };
   },
+  /** Tests the ID of the key's lease, which is 0n if it has none. */
   lease: (key: Bytes, relation: Relation, value: bigint, span: KeySpan = {}): Compare => {
     return { key, span, relation, operand: { kind: "lease", value } };
   },
@@ -69,9 +81,13 @@ export const compare = {
 
 /** Operations of a transaction. */
 export const op = {
+  /** Reads a key or a range of keys. */
   get: (key: Bytes, get: GetRequest = {}): Op => ({ kind: "get", key, get }),
+  /** Writes a key. To make the key expire, pass a `lease`; `ttlSeconds` is not accepted. */
   put: (key: Bytes, value: Bytes, put: PutRequest = {}): Op => ({ kind: "put", key, value, put }),
+  /** Deletes a key or a range of keys. */
   delete: (key: Bytes, request: DeleteRequest = {}): Op => ({ kind: "delete", key, request }),
+  /** Runs a nested transaction. */
   txn: (txn: TxnParts): Op => ({ kind: "txn", txn }),
 };
 
@@ -125,15 +141,20 @@ function requestOpOf(part: Op, namespace: Key): RequestOp {
  * to the same list.
  */
 export class TxnBuilder implements TxnParts {
+  /** The conditions added by `if`. */
   readonly compare: Compare[] = [];
+  /** The operations added by `andThen`. */
   readonly success: Op[] = [];
+  /** The operations added by `orElse`. */
   readonly failure: Op[] = [];
   readonly #commit: (parts: TxnParts, options: CallOptions) => Promise<TxnResponse>;
 
+  /** Creates a builder that sends its transaction through `commit`. See {@link Kv.txn}. */
   constructor(commit: (parts: TxnParts, options: CallOptions) => Promise<TxnResponse>) {
     this.#commit = commit;
   }
 
+  /** Adds conditions, which must all hold. */
   if(...compares: readonly Compare[]): this {
     this.compare.push(...compares);
     return this;
@@ -151,6 +172,7 @@ export class TxnBuilder implements TxnParts {
     return this;
   }
 
+  /** Runs the transaction atomically. A failed condition is not an error: check `succeeded`. */
   commit(options: CallOptions = {}): Promise<TxnResponse> {
     return this.#commit(this, options);
   }

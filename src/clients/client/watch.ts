@@ -13,6 +13,7 @@ import {
 } from "./limits.ts";
 import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 
+/** Options of {@link Client.watch}. */
 export interface WatchOptions extends KeySpan {
   /** The first revision to deliver. If 0 or omitted, only changes after the watch's creation. */
   readonly startRevision?: number | undefined;
@@ -24,12 +25,13 @@ export interface WatchOptions extends KeySpan {
   readonly progressNotify?: boolean | undefined;
   /** Event types to omit. */
   readonly filters?: readonly ("noPut" | "noDelete")[] | undefined;
+  /** Ends the watch, which then throws "context canceled". */
   readonly signal?: AbortSignal | undefined;
   /** Pins the watch to this endpoint. */
   readonly endpoint?: string | undefined;
   /**
-   * Moves to another endpoint when the current one loses its leader (FR-21). Default true. If
-   * false, a watch on a partitioned member silently stops receiving events.
+   * Moves to another endpoint when the current member loses its leader. Default true. If false, a
+   * watch on a partitioned member silently stops receiving events.
    */
   readonly requireLeader?: boolean | undefined;
 }
@@ -43,17 +45,23 @@ export interface FollowOptions extends WatchOptions {
   readonly overlap?: "always" | "resumed";
 }
 
+/** A change to one key. */
 export interface WatchEvent {
+  /** Whether the key was written or deleted. An expired lease causes a "delete". */
   readonly type: "put" | "delete";
-  /** For a delete, only `key` and `modRevision` are set. */
+  /** The pair after the change. For a delete, only `key` and `modRevision` are set. */
   readonly kv: KeyValue;
+  /** The pair before the change, if the `prevKv` option was set and the pair is available. */
   readonly prevKv: KeyValue | undefined;
 }
 
 /** Events of whole revisions, in their order. Never empty unless `kind` is "progress". */
 export interface WatchBatch {
+  /** "progress" reports that the watch is complete up to `header.revision`. */
   readonly kind: "events" | "progress";
+  /** The member that sent the batch, and the store's revision. */
   readonly header: ResponseHeader;
+  /** The changes, oldest first. */
   readonly events: readonly WatchEvent[];
 }
 
@@ -65,6 +73,7 @@ export class CompactedError extends ClientError {
   /** The oldest revision that can still be watched. */
   readonly compactRevision: number;
 
+  /** Creates the error for a store that was compacted at `compactRevision`. */
   constructor(compactRevision: number) {
     super(errors.Compacted.code, errors.Compacted.message);
     this.compactRevision = compactRevision;
@@ -85,6 +94,7 @@ export interface Watch extends AsyncIterableIterator<WatchBatch> {
   readonly nextRevision: number;
   /** The cluster's incarnation ID, for which the revisions are valid. See `Client.incarnation`. */
   readonly incarnation: string | undefined;
+  /** Ends the watch, and any loop over it, without an error. */
   cancel(): void;
 }
 

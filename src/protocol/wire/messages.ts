@@ -22,10 +22,15 @@ export interface KeyValue {
   lease: bigint;
 }
 
+/** Identifies the member that served a request, and the state of its store. */
 export interface ResponseHeader {
+  /** The ID of the cluster. */
   clusterId: bigint;
+  /** The ID of the member that responded. */
   memberId: bigint;
+  /** The store's revision when the request was served. */
   revision: number;
+  /** The member's Raft term, which increases with each election. */
   raftTerm: number;
 }
 

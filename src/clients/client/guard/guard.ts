@@ -21,16 +21,22 @@ export const MAX_STALE_MS_MIN = 100;
 const MAX_STALE_MS_DEFAULT = 10_000;
 const GRACE_MS_DEFAULT = 15_000;
 
+/** Options of {@link Client.guard}. Keys are relative to the client's namespace. */
 export interface GuardOptions {
+  /** The key that holds the configuration. */
   readonly key: string;
   /** Guards all keys that start with `key`. */
   readonly prefix?: boolean | undefined;
   /** Short for `conditions: [{ equals }]`. */
   readonly equals?: string | undefined;
+  /** Conditions that must all hold for the work to run. */
   readonly conditions?: readonly GuardCondition[] | undefined;
   /** Work must stop once the values may be older than this. Default 10 000. */
   readonly maxStaleMs?: number | undefined;
-  /** Default "quorum". With "heartbeat", the client's first endpoint is the local member. */
+  /**
+   * How freshness is proved. Default "quorum". With "heartbeat", the client's first endpoint must
+   * be the local member.
+   */
   readonly method?: GuardMethod | undefined;
   /**
    * The longest that work may run between two checks of the guard. The next lock holder and
@@ -41,9 +47,12 @@ export interface GuardOptions {
   readonly onChange?: "abort" | "update" | undefined;
   /** The name of a lock that the guard waits for when it opens, and then holds. */
   readonly lock?: string | undefined;
-  /** Shown by `holdfast guard list`. */
+  /** The guard's name in `holdfast guard list`. */
   readonly name?: string | undefined;
-  /** Within the client's namespace. The default, `/holdfast/guard/`, is outside it. */
+  /**
+   * The prefix under which the guard registers, so that a switchover can wait for it. A prefix
+   * given here is inside the client's namespace. The default, `/holdfast/guard/`, is outside.
+   */
   readonly registryPrefix?: string | undefined;
   /** Cancels opening the guard. */
   readonly signal?: AbortSignal | undefined;
@@ -51,9 +60,12 @@ export interface GuardOptions {
 
 /** Tells the program that its guarded work must stop, or cannot begin. */
 export class GuardError extends Error {
+  /** The error's name in stack traces. */
   override readonly name = "GuardError";
+  /** Why the work must stop, as a code for programs. `message` has the details. */
   readonly reason: GuardReason | "closed";
 
+  /** Creates the error from a code and a message for the operator. */
   constructor(reason: GuardReason | "closed", message: string) {
     super(message);
     this.reason = reason;
@@ -66,7 +78,10 @@ export function isDefinite({ reason }: Denial): boolean {
   return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
 }
 
-/** Once aborted, a guard stays aborted: close it, and open another. */
+/**
+ * Permission to act on configuration for as long as it is provably fresh. Get it from
+ * {@link Client.guard}. An aborted guard stays aborted: close it, and open another.
+ */
 export class Guard {
   readonly #runtime: GuardRuntime;
   readonly #options: MonitorOptions;
@@ -95,7 +110,7 @@ export class Guard {
     this.#monitor = new GuardMonitor(runtime, options, () => this.#check());
   }
 
-  /** Used by `Client.guard`. The guard is in `active` until it is closed. */
+  /** @internal Use `Client.guard`. The guard is in `active` until it is closed. */
   static async open(
     runtime: GuardRuntime,
     options: GuardOptions,
@@ -168,6 +183,7 @@ export class Guard {
     return this.#closing;
   }
 
+  /** Closes the guard at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }

@@ -22,13 +22,18 @@ export interface GuardRuntime {
 /** How a guard proves freshness: by linearizable reads, or by local reads of a heartbeat key. */
 export type GuardMethod = "quorum" | "heartbeat";
 
-/** Exactly one of `equals` and `notEquals`. A missing key or field makes either false. */
+/**
+ * A requirement on a guarded value. Set exactly one of `equals` and `notEquals`. The condition is
+ * false if the key or field is missing.
+ */
 export interface GuardCondition {
   /** The full key. Default: the guarded key. */
   readonly key?: string | undefined;
   /** A dotted path into the value, which must then be JSON: "primary.dc", "hosts.0". */
   readonly field?: string | undefined;
+  /** The text that the value or field must equal. */
   readonly equals?: string | undefined;
+  /** The text that the value or field must differ from. */
   readonly notEquals?: string | undefined;
 }
 

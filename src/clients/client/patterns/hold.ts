@@ -18,9 +18,13 @@ import { scopeOf } from "./context.ts";
 import { checkTtl } from "./expiring-put.ts";
 import { OutcomeUnknownError } from "./outcome.ts";
 
-/** A lock or a leadership, as the function that runs under it sees it. */
+/** The argument of a function that runs under {@link Client.withLock} or {@link Election.lead}. */
 export interface Hold {
-  /** Aborted before the lease can expire, on any other loss, and once the function has ended. */
+  /**
+   * Aborted before the lease can expire, even if the client is cut off or the process was paused.
+   * Also aborted when the client learns that the key was deleted or the cluster was restored, and
+   * once the function has ended.
+   */
   readonly signal: AbortSignal;
   /** The fencing token, which is greater than that of every earlier holder. */
   readonly token: number;
@@ -28,6 +32,7 @@ export interface Hold {
   readonly fence: Compare;
 }
 
+/** Options of {@link Client.withLock}. */
 export interface WithLockOptions {
   /** Ends the wait with "context canceled". It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
@@ -37,20 +42,23 @@ export interface WithLockOptions {
   readonly tryOnly?: boolean | undefined;
 }
 
+/** Options of {@link Election.lead}. */
 export interface LeadOptions {
   /** Ends the candidacy. A leader's signal is aborted, and it resigns when its function ends. */
   readonly signal?: AbortSignal | undefined;
   /** How long the leadership outlasts a leader that has died or is cut off. Default 15. */
   readonly ttlSeconds?: number | undefined;
-  /** Told of each failed campaign and lost leadership, before the next campaign. */
+  /** Called after each failed campaign and lost leadership, before the next campaign. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** A lock or a leadership may have passed to another client. `cause` says why. */
 export class LockLostError extends ClientError {
   override readonly name = "LockLostError";
+  /** Why the lock or leadership was lost. */
   override readonly cause: Error;
 
+  /** Creates the error for the lock or election `name`. */
   constructor(name: Bytes, cause: Error) {
     super(Code.ABORTED, `"${String(valueOf(name))}" is no longer held: ${cause.message}`);
     this.cause = cause;

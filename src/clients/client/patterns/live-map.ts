@@ -7,6 +7,7 @@ import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
 import type { RecipeClient } from "../recipe-client.ts";
 import { scopeOf, watchAfter } from "./context.ts";
 
+/** Options of {@link Client.liveMap}. */
 export interface LiveMapOptions {
   /** Closes the map. During the first listing, it fails the call with "context canceled". */
   readonly signal?: AbortSignal | undefined;
@@ -46,7 +47,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     this.#scope.signal.addEventListener("abort", () => this.#notify());
   }
 
-  /** Use `Client.liveMap` to get one. */
+  /** @internal Use `Client.liveMap`. */
   static async open(
     context: RecipeClient,
     prefix: Bytes,
@@ -68,36 +69,42 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     return this.#revision;
   }
 
-  /** Why the map cannot list or watch its keys, while it keeps trying. A disconnect is no error. */
+  /** Why the map cannot list or watch its keys, until a retry succeeds. Not set by a disconnect. */
   get error(): Error | undefined {
     return this.#error;
   }
 
+  /** The number of keys. */
   get size(): number {
     return this.#values.size;
   }
 
-  /** `key` is the whole key, with the prefix. */
+  /** Returns a key's value, or undefined if the key is missing. `key` includes the prefix. */
   get(key: string): Buffer | undefined {
     return this.#values.get(key);
   }
 
+  /** Returns whether a key exists. `key` includes the prefix. */
   has(key: string): boolean {
     return this.#values.has(key);
   }
 
+  /** Iterates over the keys, which include the prefix. They are not sorted. */
   keys(): IterableIterator<string> {
     return this.#values.keys();
   }
 
+  /** Iterates over the values. */
   values(): IterableIterator<Buffer> {
     return this.#values.values();
   }
 
+  /** Iterates over `[key, value]` pairs. */
   entries(): IterableIterator<[string, Buffer]> {
     return this.#values.entries();
   }
 
+  /** Iterates over `[key, value]` pairs, like `entries`. */
   [Symbol.iterator](): IterableIterator<[string, Buffer]> {
     return this.entries();
   }
@@ -130,6 +137,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     this.#scope.abort();
   }
 
+  /** Closes the map at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

@@ -2,11 +2,13 @@
 import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
 import type { UnaryOptions } from "../unary-call.ts";
 
-/** A write may have been applied, or may still be. `cause` is the failure that hid its result. */
+/** A write may have been applied, or may still be. Repeating it could apply it twice. */
 export class OutcomeUnknownError extends ClientError {
   override readonly name = "OutcomeUnknownError";
+  /** The failure that hid the write's result, such as a timeout. */
   override readonly cause: ClientError;
 
+  /** Wraps the failure of a write, and keeps its code and endpoint. */
   constructor(cause: ClientError) {
     const advice = "read the key before you repeat it";
     super(cause.code, `the write may or may not have been applied (${cause.message}): ${advice}`, {
