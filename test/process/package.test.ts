@@ -161,9 +161,9 @@ describe("package", () => {
     const pages = readdirSync(ROOT).filter((name) => name.endsWith(".md"));
     assert.deepEqual(
       top,
-      [...pages, "LICENSE", "bin", "deploy", "dist", "docs", "package.json"].sort(),
+      [...pages, "LICENSE", "bin", "deploy", "dist", "docs", "examples", "package.json"].sort(),
     );
-    for (const directory of ["deploy", "docs"]) {
+    for (const directory of ["deploy", "docs", "examples"]) {
       const listOf = (base: string) => readdirSync(join(base, directory), { recursive: true });
       assert.deepEqual(new Set(listOf(root)), new Set(listOf(ROOT)));
     }

@@ -31,7 +31,7 @@ import {
   type Where,
 } from "./support.ts";
 
-const EXAMPLES = join(ROOT, "docs", "examples", "guard");
+const EXAMPLES = join(ROOT, "examples", "guard");
 const SYNC = join(EXAMPLES, "sync.sh");
 const LADDER_MS = 400;
 const STUBBORN = `trap '' INT TERM; echo "started $HOLDFAST_GUARD_VALUE $$"; exec sleep 600`;

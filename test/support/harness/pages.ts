@@ -31,7 +31,7 @@ export function parsePage(path: string, text: string): Page {
 }
 
 export function readPages(): Page[] {
-  return globSync(["*.md", "{docs,bench,deploy,src,test}/**/*.md"], { cwd: ROOT })
+  return globSync(["*.md", "{docs,bench,deploy,examples,src,test}/**/*.md"], { cwd: ROOT })
     .toSorted()
     .map((path) => parsePage(path, readFileSync(join(ROOT, path), "utf8")));
 }

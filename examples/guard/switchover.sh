@@ -3,7 +3,7 @@
 # Starts three members on loopback; PORTS gives their client and peer ports.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-holdfast=${HOLDFAST:-$here/../../../bin/holdfast}
+holdfast=${HOLDFAST:-$here/../../bin/holdfast}
 set -- ${PORTS:-23791 23801 23792 23802 23793 23803}
 dc1=127.0.0.1:$1 dc2=127.0.0.1:$3
 peers=dc1=http://127.0.0.1:$2,dc2=http://127.0.0.1:$4,dc3=http://127.0.0.1:$6
