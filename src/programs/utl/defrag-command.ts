@@ -10,7 +10,7 @@ import { DATA_DIR_FLAG } from "./values.ts";
 
 const DAMAGE_ADVICE =
   "defragmentation cannot repair a corrupt store: start the member, and follow " +
-  "docs/operating/recovery.md";
+  "docs/operating/one-member.md";
 
 export const defrag: UtlCommand = {
   usage: "--data-dir <path>",

@@ -124,7 +124,7 @@ test("utl defrag: a corrupt record leaves the store as it was, and the error say
   writeFileSync(file, bytes);
   const { code, stderr } = await utl("defrag", "--data-dir", data);
   assert.equal(code, 1);
-  assert.match(stderr, /corrupt record .*start the member, and follow .*recovery\.md/);
+  assert.match(stderr, /corrupt record .*start the member, and follow .*one-member\.md/);
   assert.ok(readFileSync(file).equals(bytes));
 });
 

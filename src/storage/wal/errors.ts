@@ -9,7 +9,7 @@ export interface WalFault {
 
 const MEMBER_REMEDY =
   "restore the whole data directory from a copy or a backup, or restore the store alone " +
-  "(docs/operating/recovery.md)";
+  "(docs/operating/one-member.md)";
 
 /**
  * The WAL has damage that a crash cannot explain. The member must not start from it, because

@@ -261,7 +261,7 @@ const isStopped = ({ running }: ClusterNode): boolean =>
   running.alarms().some(({ memberId, isScoped }) => memberId === 0n && isScoped !== true);
 
 /**
- * Follows docs/operating/recovery.md: remove the untrusted members, disarm the alarm, add a member.
+ * Follows docs/operating/one-member.md: remove untrusted members, disarm the alarm, add a member.
  */
 async function operatorRemoves(
   cluster: SimulatedCluster,

@@ -236,7 +236,7 @@ export class Hosts {
   /**
    * Acts as the operator when a cluster-wide CORRUPT alarm blocks writes because too few members
    * answered to identify the diverged one: removes that member, disarms the alarm and adds a
-   * replacement (docs/operating/recovery.md). Does not wait for a removed member's host, since a
+   * replacement (docs/operating/one-member.md). Does not wait for a removed member's host, since a
    * removal may be applied after the operator's request timed out.
    */
   #allowWrites(): void {
