@@ -1,4 +1,4 @@
-/** The text of a cluster secret file (docs/operating/tls.md#format-of-the-secret-file). */
+/** The text of a cluster secret file (docs/reference/formats.md#cluster-secret-file). */
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { HostError } from "../system/host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
