@@ -2,7 +2,7 @@
 import { related } from "./relations.ts";
 import { type Facts, list, warning } from "./row.ts";
 
-const TRANSITION_PAGE = "docs/operating/tls.md";
+const TRANSITION_PAGE = "docs/operating/tls.md#move-a-running-cluster";
 const TRANSITION_RISK = "the cluster secret keeps nobody out until the transition is finished";
 
 export const SETTING_STATES = {

@@ -154,7 +154,8 @@ export function checkTls(config: ServerConfig, warnings: string[]): void {
   if (peerTls.usesSecret && peerTls.movesFrom === undefined && exposed !== undefined) {
     throw new ConfigError(
       `the peer URL ${exposed} would not use --cluster-secret-file; change the peer URL flags to ` +
-        "https, or add --tls-transition to move a running cluster (docs/operating/tls.md)",
+        "https, or add --tls-transition to move a running cluster " +
+        "(docs/operating/tls.md#move-a-running-cluster)",
     );
   }
   if (config.flags["tls-san"].length > 0 && !clientTls.usesSecret && !clientTls.movesFrom) {

@@ -32,7 +32,8 @@ export async function refuseEarlySwitch(config: ServerConfig, http: HttpClient):
     throw new HostError(
       `running members do not accept this cluster secret: ${lacking.join(", ")}; start ` +
         "every host with its old flags, a copy of the same --cluster-secret-file and " +
-        "--tls-transition before you remove that flag (docs/operating/tls.md)",
+        "--tls-transition before you remove that flag " +
+        "(docs/operating/tls.md#move-a-running-cluster)",
     );
   }
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
