@@ -161,7 +161,17 @@ describe("package", () => {
     const pages = readdirSync(ROOT).filter((name) => name.endsWith(".md"));
     assert.deepEqual(
       top,
-      [...pages, "LICENSE", "bin", "deploy", "dist", "docs", "examples", "package.json"].sort(),
+      [
+        ...pages,
+        "LICENSE",
+        "bin",
+        "deploy",
+        "dist",
+        "docs",
+        "examples",
+        "libexec",
+        "package.json",
+      ].sort(),
     );
     for (const directory of ["deploy", "docs", "examples"]) {
       const listOf = (base: string) => readdirSync(join(base, directory), { recursive: true });

@@ -1,6 +1,6 @@
 /**
  * What the command would have inherited from the guard's caller. Node changes much of it when it
- * starts, so bin/holdfast records it first, in variables named HOLDFAST_CALLER_*. Without them,
+ * starts, so the launcher records it first, in variables named HOLDFAST_CALLER_*. Without them,
  * as under plain `node`, the command gets the guard's own environment and limits.
  */
 
