@@ -15,7 +15,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
 }
 
 function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricSource[] {
-  const one = (name: string, help: string, labels: () => Sample["labels"]): MetricSource => ({
+  const infoGauge = (name: string, help: string, labels: () => Sample["labels"]): MetricSource => ({
     name,
     help,
     type: "gauge",
@@ -34,11 +34,11 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
     gauge("etcd_server_is_learner", "1 when this member is a learner.", () =>
       member.status().isLearner ? 1 : 0,
     ),
-    one("etcd_server_id", "This member's id.", () => ({ server_id: member.id.toString(16) })),
-    one("etcd_server_version", "The etcd version that this member reports.", () => ({
+    infoGauge("etcd_server_id", "This member's id.", () => ({ server_id: member.id.toString(16) })),
+    infoGauge("etcd_server_version", "The etcd version that this member reports.", () => ({
       server_version: serverVersion,
     })),
-    one("etcd_cluster_version", "The cluster version.", () =>
+    infoGauge("etcd_cluster_version", "The cluster version.", () =>
       member.clusterVersion === undefined
         ? undefined
         : { cluster_version: member.clusterVersion.split(".").slice(0, 2).join(".") },

@@ -185,5 +185,9 @@ export function failedWith(error: unknown, expected: EtcdError): boolean {
 
 /** etcd reports these errors as Unknown. Unavailable stays, so that clients try another member. */
 function statusError(code: Code, message: string): EtcdError {
+  /**
+   * A lock or election call failed, because a request or watch that it made internally failed. The
+   * code is Unknown or Unavailable, and the message describes the underlying failure.
+   */
   return new EtcdError("LocalCallFailed", code === Code.UNAVAILABLE ? code : Code.UNKNOWN, message);
 }

@@ -42,6 +42,7 @@ const SNAPSHOTS_MAX = 16;
 /** Limit on concurrent hashes: each holds a read transaction, even after its client gives up. */
 const HASHES_MAX = 16;
 
+/** A snapshot of this member would be out of date. Take it from another member. */
 const SNAPSHOT_BEHIND = new EtcdError(
   "SnapshotBehind",
   Code.FAILED_PRECONDITION,

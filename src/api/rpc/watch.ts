@@ -31,7 +31,10 @@ const CURSOR_ELECTION_TIMEOUTS = 0.5;
 /** Stands in until the serving member has named the user. It is allowed nothing. */
 const NOBODY: Watcher = { username: "", authRevision: 0 };
 
-/** After UNAVAILABLE, clients open the stream again with credentials, and resume its watches. */
+/**
+ * The watch stream was opened before authentication was enabled. etcd's Go client and the Holdfast
+ * client reopen the stream with credentials, and resume its watches.
+ */
 const AUTH_ENABLED = new EtcdError(
   "WatchPredatesAuth",
   Code.UNAVAILABLE,

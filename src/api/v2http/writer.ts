@@ -15,6 +15,7 @@ const SYNC_PERIOD_MS = 500;
 /** The whole tree is kept in memory. Above this size, only deletions are accepted. */
 const STORE_BYTES_MAX = 512 * 1024 * 1024;
 
+/** The v2 store is full, and accepts only deletions. Sent as v2 error 300. */
 const STORE_FULL = new EtcdError(
   "V2StoreFull",
   Code.RESOURCE_EXHAUSTED,
@@ -73,6 +74,7 @@ export class V2Writer {
         ? "has not been reached yet; the first v2 write needs all members"
         : "cannot apply v2 writes; upgrade or remove it";
     const message = `member ${obstacle.id.toString(16)} ${problem}`;
+    /** A member cannot apply v2 writes, or has not been reached. Sent as v2 error 300. */
     return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
   }
 

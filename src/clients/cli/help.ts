@@ -61,19 +61,25 @@ export function usageLine(
 
 /** One line for each flag, with its value's type and its default. */
 export function flagList(flags: readonly FlagSpec[], syntax: "posix" | "go" = "posix"): string {
-  return columns(
-    flags.map((flag) => {
-      const short = flag.short === undefined ? "    " : `-${flag.short}, `;
-      const name = syntax === "go" ? `-${flag.name}` : `${short}--${flag.name}`;
-      const noun = flag.valueName ?? (flag.isPath === true ? "path" : NOUNS[flag.kind]);
-      const hasDefault = flag.initial !== "" && !(flag.kind === "bool" && flag.initial === "false");
-      const note = hasDefault ? ` (default ${flag.initial})` : "";
-      return [
-        `  ${name}${noun === "" ? "" : ` <${noun}>`}`,
-        flag.help + (flag.isRequired === true ? " (required)" : note),
-      ];
-    }),
-  );
+  return columns(flagRows(flags, syntax));
+}
+
+/** The two columns of `flagList`: the indented flag, and its description. */
+export function flagRows(
+  flags: readonly FlagSpec[],
+  syntax: Program["syntax"],
+): [string, string][] {
+  return flags.map((flag) => {
+    const short = flag.short === undefined ? "    " : `-${flag.short}, `;
+    const name = syntax === "go" ? `-${flag.name}` : `${short}--${flag.name}`;
+    const noun = flag.valueName ?? (flag.isPath === true ? "path" : NOUNS[flag.kind]);
+    const hasDefault = flag.initial !== "" && !(flag.kind === "bool" && flag.initial === "false");
+    const note = hasDefault ? ` (default ${flag.initial})` : "";
+    return [
+      `  ${name}${noun === "" ? "" : ` <${noun}>`}`,
+      flag.help + (flag.isRequired === true ? " (required)" : note),
+    ];
+  });
 }
 
 const NOUNS: Readonly<Record<FlagKind, string>> = {
@@ -85,7 +91,7 @@ const NOUNS: Readonly<Record<FlagKind, string>> = {
   repeated: "text",
 };
 
-function listedCommands(program: Program<never>): Entry<never>[] {
+export function listedCommands(program: Program<never>): Entry<never>[] {
   return program.commands.filter(({ name, isHidden }) => name !== "" && isHidden !== true);
 }
 

@@ -35,7 +35,7 @@ export { scanGoFlags } from "./parse-go.ts";
 export { parseFlags } from "./parse-posix.ts";
 export { warnOfCarriageReturn } from "./password.ts";
 export { processIo, startChild } from "./process-io.ts";
-export type { Command, Entry, Invocation, Program } from "./program.ts";
+export type { Command, Entry, Invocation, Program, ProgramOptions } from "./program.ts";
 export { Progress, type ProgressIo } from "./progress.ts";
 export { resolveCommand, runCommand, runProgram, UnknownCommandError } from "./run.ts";
 export { columnBlock, columns, table } from "./table.ts";

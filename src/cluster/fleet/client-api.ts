@@ -69,30 +69,40 @@ export function serveCommand(
 
 /** Metrics of the fleet as this host sees it. */
 export function fleetMetrics(agent: Agent): Metric[] {
-  const of = (name: string, help: string, read: (status: FleetStatus) => number): Metric =>
-    gauge(`holdfast_fleet_${name}`, help, () => read(agent.overview().status()));
+  const statusGauge = (name: string, help: string, read: (status: FleetStatus) => number): Metric =>
+    gauge(name, help, () => read(agent.overview().status()));
   return [
-    of("size", "Number of voters wanted.", ({ size }) => size),
-    of("voters", "Number of voters.", ({ voters }) => voters),
-    of("healthy_voters", "Voters that are up and caught up.", (now) => now.healthyVoters),
-    of("standbys", "Hosts that can take a member.", ({ standbys }) => standbys),
-    of(
-      "failure_tolerance",
+    statusGauge("holdfast_fleet_size", "Number of voters wanted.", ({ size }) => size),
+    statusGauge("holdfast_fleet_voters", "Number of voters.", ({ voters }) => voters),
+    statusGauge(
+      "holdfast_fleet_healthy_voters",
+      "Voters that are up and caught up.",
+      (now) => now.healthyVoters,
+    ),
+    statusGauge(
+      "holdfast_fleet_standbys",
+      "Standby hosts that are ready to run a member.",
+      ({ standbys }) => standbys,
+    ),
+    statusGauge(
+      "holdfast_fleet_failure_tolerance",
       "Voters that can fail without loss of quorum.",
       (now) => now.failureTolerance,
     ),
-    of(
-      "foreign_hosts",
+    statusGauge(
+      "holdfast_fleet_foreign_hosts",
       "Reachable hosts that belong to another cluster.",
       ({ hosts }) => hosts.filter(({ role }) => role === "foreign").length,
     ),
-    of(
-      "duplicate_hosts",
-      "Hosts that share their host id with another.",
+    statusGauge(
+      "holdfast_fleet_duplicate_hosts",
+      "Hosts that share their host ID with another host.",
       ({ hosts }) => duplicatesAmong(hosts).flat().length,
     ),
-    of("restart_stopped", "Whether the last fleet restart stopped early.", ({ restart }) =>
-      Number(restart?.state === "stopped"),
+    statusGauge(
+      "holdfast_fleet_restart_stopped",
+      "1 if the last fleet restart stopped early.",
+      ({ restart }) => Number(restart?.state === "stopped"),
     ),
   ];
 }

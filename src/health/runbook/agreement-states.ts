@@ -55,6 +55,12 @@ const OF_SETTING: RelationsOf = ({ setting }) =>
   setting === "--quota-backend-bytes" ? { kind: "quota-setting" } : {};
 
 export const AGREEMENT_STATES = {
+  /**
+   * Hosts differ in [a flag that must match](docs/reference/flags.md), the content of a file or
+   * their version, and no host has changed that setting for ten minutes. Also reported if a host
+   * cannot connect because its cluster secret differs, or if its `--voter-zones` differs from the
+   * value stored in the cluster.
+   */
   "settings-differ": related(
     (facts) => (facts["isCutOff"] ? { explains: REFUSAL_EFFECTS } : OF_SETTING(facts)),
     (facts: Difference) =>
@@ -66,7 +72,12 @@ export const AGREEMENT_STATES = {
           `make it the same on all hosts, restarting one at a time if it is a flag${flagsAt(facts.place)}`,
       ),
   ),
-  /** `changed` has the hosts that started last, with the value that seems to be the new one. */
+  /**
+   * Hosts differ in a flag, the content of a file or their version, and a rolling change appears to
+   * be in progress.
+   *
+   * `changed` has the hosts that started last, with the value that seems to be the new one.
+   */
   "settings-changing": related(
     OF_SETTING,
     (facts: Difference & { readonly changed: readonly string[] }) =>
@@ -77,7 +88,12 @@ export const AGREEMENT_STATES = {
           `if this change is intended, complete it; otherwise correct ${list(facts.changed)}`,
       ),
   ),
-  /** `revoked` has the first few names and serial numbers. Only root is told. */
+  /**
+   * A host's secret file or CRL lacks certificate revocations that another host has. The host still
+   * enforces those revocations. See [TLS](docs/operating/tls.md).
+   *
+   * `revoked` has the first few names and serial numbers. Only root is told.
+   */
   "revocations-missing": (
     facts: Facts<{
       file: string;
@@ -102,6 +118,10 @@ export const AGREEMENT_STATES = {
             "have dropped, revoke them again in this one instead",
     );
   },
+  /**
+   * A member runs without `--backup-encrypt-to`. It does not write backups as long as other members
+   * have that flag. See [Backups](docs/operating/backup.md).
+   */
   "backup-unencrypted": ({ cause, place }: Facts<{ cause: string }>) =>
     warning(
       `it has no --backup-encrypt-to, and writes no backups because ${cause}`,

@@ -17,6 +17,10 @@ const DISARM_COMMAND = "holdfast ctl alarm disarm";
 const DISARM = `\`${DISARM_COMMAND}\``;
 
 export const ALARM_STATES = {
+  /**
+   * The members' stores have diverged, and no majority has the same data. See
+   * [Recovery](docs/operating/recovery.md).
+   */
   "corrupt-cluster": (_: Facts) =>
     error(
       "alarm CORRUPT for all members: their states differ, and no majority agrees yet",
@@ -25,6 +29,10 @@ export const ALARM_STATES = {
         "if it stays, compare them with `holdfast ctl repair log`, run `holdfast ctl member remove` " +
         `for the one you do not trust (keep its data directory), then ${DISARM}`,
     ),
+  /**
+   * A member has the CORRUPT alarm, and is not repairing itself. See
+   * [Recover one member](docs/operating/one-member.md).
+   */
   "corrupt-member": (_: Facts) =>
     error(
       "alarm CORRUPT: its store is corrupt or differs from the others'",
@@ -32,7 +40,12 @@ export const ALARM_STATES = {
       "`holdfast ctl repair log` shows what was found; without a healthy peer, copy its data " +
         "directory, then restore a backup with `holdfast utl snapshot restore`",
     ),
-  /** `percent` is the share in use, if that is well below the quota. */
+  /**
+   * The NOSPACE alarm is active, because the store reached `--quota-backend-bytes` or a write would
+   * have exceeded it. See [Capacity](docs/operating/capacity.md).
+   *
+   * `percent` is the share in use, if that is well below the quota.
+   */
   "quota-exceeded": related(
     ({ largerQuota }) => ({
       explains: largerQuota === undefined ? ["quota-use"] : ["quota-setting", "quota-use"],
@@ -56,6 +69,10 @@ export const ALARM_STATES = {
       return withCommands(row, ...commands);
     },
   ),
+  /**
+   * The NOSPACE alarm is active, because keys, revisions and leases use all the memory that is
+   * allowed for them. See [Capacity](docs/operating/capacity.md).
+   */
   "key-index-full": related(
     { explains: ["index-use"], isClusterWide: true },
     (facts: Facts<History>) => {
@@ -65,6 +82,10 @@ export const ALARM_STATES = {
       return withCommands(error(problem, "writes are rejected", action), ...commands);
     },
   ),
+  /**
+   * The NOSPACE alarm is active, because free disk space fell below the disk reserve. See
+   * [Capacity](docs/operating/capacity.md).
+   */
   "disk-full": related(
     { explains: ["disk-use"] },
     ({ place, isReplica }: Facts<{ isReplica?: true }>) =>
@@ -80,13 +101,18 @@ export const ALARM_STATES = {
             `${enlargeDisk(place)}, and the alarm clears`,
           ),
   ),
-  /** For a member that does not say why it raised the alarm. */
+  /**
+   * A member has an alarm, but does not provide a health report that gives the cause.
+   *
+   * For a member that does not say why it raised the alarm.
+   */
   "alarm-unexplained": ({ alarm }: Facts<{ alarm: string }>) =>
     error(
       `alarm ${alarm}, and the member does not say why`,
       "writes may be rejected while it stands",
       `read its log, check its disk with \`df\`, remove the cause, then ${DISARM}`,
     ),
+  /** An alarm is still active for a member that has been removed. */
   "alarm-of-removed-member": related(
     ({ alarm }) => (alarm === "TIME_TRAVEL" ? { kind: "redundancy" } : {}),
     ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>

@@ -7,6 +7,7 @@ import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } 
 const SEE_MEMBERS = "see the findings about the voters that cannot be reached or have no leader";
 
 export const CLUSTER_STATES = {
+  /** The cluster has no leader. An election may be in progress. */
   "no-leader": related(
     { kind: "outage", explains: ["isolation", "lag", "forwarding"], isClusterWide: true },
     (_: Facts) =>
@@ -16,15 +17,25 @@ export const CLUSTER_STATES = {
         "`holdfast health --watch`",
       ),
   ),
+  /** A voter or a connection between voters is down, and one more failure can stop all writes. */
   "no-fault-tolerance": related({ kind: "redundancy" }, (_: Facts) =>
     warning("no further voter may fail", "the next failure stops all writes", SEE_MEMBERS),
   ),
+  /**
+   * In a cluster without agents, a learner is running but has not been promoted. Promoting it would
+   * let the cluster survive one more failure.
+   */
   "learner-not-promoted": ({ id }: Facts<{ id: string }>) => {
     const command = ctlLine("member promote", [id]);
     const action = `once it has caught up, run \`${command}\`; if it is not to vote, restart it with --replica`;
     return withCommands(warning("it is still a learner", REDUNDANCY, action), command);
   },
-  /** `voterZone` is the one of a fleet's two voter zones that has enough hosts for all votes. */
+  /**
+   * One zone has so many of the voters that losing it would stop all writes. See
+   * [Sites](docs/operating/sites.md).
+   *
+   * `voterZone` is the one of a fleet's two voter zones that has enough hosts for all votes.
+   */
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,
   ) => {
@@ -43,6 +54,7 @@ export const CLUSTER_STATES = {
     const action = `with two sites, keep all votes in one: run \`${command}\` (docs/operating/sites.md#two-sites)`;
     return withCommands(warning(problem, risk, action), command);
   },
+  /** Some voters are down. Until they return, losing one zone would stop all writes. */
   "no-zone-tolerance": related(
     { kind: "redundancy" },
     ({ zones }: Facts<{ zones: readonly string[] }>) =>
@@ -52,6 +64,10 @@ export const CLUSTER_STATES = {
         SEE_MEMBERS,
       ),
   ),
+  /**
+   * Only some of the voters have a `--zone`, or a host has no `--zone` in a fleet that uses voter
+   * zones.
+   */
   "zone-missing": ({
     members,
     place,
@@ -64,6 +80,10 @@ export const CLUSTER_STATES = {
         : "it is not known whether the cluster survives the loss of a zone",
       `restart them with --zone, on Holdfast 0.3.0 or later${flagsAt(place)}`,
     ),
+  /**
+   * A member or standby is running, but `holdfast health` cannot connect to it with the TLS options
+   * that you gave. See [TLS](docs/operating/tls.md).
+   */
   "tls-rejected": related({ kind: "handshake" }, ({ remedy }: Facts<{ remedy: string }>) =>
     warning(
       "it is running, but the TLS handshake fails",
@@ -71,6 +91,7 @@ export const CLUSTER_STATES = {
       remedy,
     ),
   ),
+  /** A different cluster responds at a member's address. */
   "address-taken": related(
     { kind: "intruder", explains: VOTER_EFFECTS },
     ({ foreignMember }: Facts<{ foreignMember: string }>) =>
@@ -81,6 +102,7 @@ export const CLUSTER_STATES = {
           "--initial-cluster-token and --initial-cluster, and move its data directory aside",
       ),
   ),
+  /** The endpoints given to `holdfast health` belong to more than one cluster. */
   "different-clusters": related(
     ({ isOneFleet }) => ({
       ...(isOneFleet === true && TWO_HISTORIES),
@@ -99,6 +121,10 @@ export const CLUSTER_STATES = {
               "other hosts, move their data directories aside and let them join it",
       ),
   ),
+  /**
+   * A member has a leader, but reads from it fail. While a new member of a fleet catches up, this
+   * finding is shown as progress.
+   */
   "check-failed": related(
     ({ isStalledVoter }) => ({
       kind: "lag",

@@ -82,6 +82,10 @@ const STUCK: Relations = {
 const DIVERGENCE: Relations = { ...DATA_LOSS, ...TWO_HISTORIES, kind: "divergence" };
 
 export const MEMBER_STATES = {
+  /**
+   * The cluster was bootstrapped or restored twice, and members of both incarnations are running.
+   * See [Split brain](docs/operating/split-brain.md).
+   */
   "incarnation-conflict": related(
     { ...TWO_HISTORIES, kind: "conflict", fails: "incarnation" },
     (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
@@ -96,6 +100,10 @@ export const MEMBER_STATES = {
       );
     },
   ),
+  /**
+   * The cluster has forked into two timelines, and a host has writes that the other timeline lacks.
+   * You must choose which timeline to keep. See [Split brain](docs/operating/split-brain.md).
+   */
   "history-fork": related(FORK, (facts: Facts<{ ours: ForkSide; theirs: ForkSide }>) =>
     error(
       `the cluster has two histories: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
@@ -103,6 +111,10 @@ export const MEMBER_STATES = {
       CHOOSE,
     ),
   ),
+  /**
+   * The cluster has split, and a member refuses clients because the other side serves them. The
+   * member keeps its data. See [Split brain](docs/operating/split-brain.md).
+   */
   fenced: related(
     { ...TWO_HISTORIES, kind: "divergence", fails: "incarnation" },
     ({ reason }: Facts<{ reason: string }>) =>
@@ -112,6 +124,10 @@ export const MEMBER_STATES = {
         CHOOSE,
       ),
   ),
+  /**
+   * A member has the first writes of a newly bootstrapped cluster, but its peers belong to a
+   * different incarnation. See [Split brain](docs/operating/split-brain.md).
+   */
   stranded: related(
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
     ({ incarnation }: Facts<{ incarnation: string }>) =>
@@ -121,6 +137,10 @@ export const MEMBER_STATES = {
         CHOOSE,
       ),
   ),
+  /**
+   * A member's disk was rolled back to an earlier state, and the member is being replaced
+   * automatically. See [Recover one member](docs/operating/one-member.md).
+   */
   "rolled-back": related(REPLACEMENT, ({ evidence }: Facts<{ evidence: string }>) =>
     progress(
       `disk rollback or WAL loss detected (${evidence}); it is being replaced from the others`,
@@ -128,6 +148,10 @@ export const MEMBER_STATES = {
       AUTOMATIC,
     ),
   ),
+  /**
+   * A member's disk was rolled back, and the member cannot be replaced because the other members
+   * have no leader. See [Quorum loss](docs/operating/quorum-loss.md).
+   */
   "rolled-back-no-quorum": related(STUCK, (facts: Facts<{ evidence: string; revision: number }>) =>
     error(
       `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
@@ -138,6 +162,10 @@ export const MEMBER_STATES = {
         "it may give up acknowledged writes, and first shows what the other hosts would lose",
     ),
   ),
+  /**
+   * A member kept running after an undetected disk rollback. This member and an intact member may
+   * each have writes that the other lacks. See [Split brain](docs/operating/split-brain.md).
+   */
   "rolled-back-forked": related(
     DIVERGENCE,
     (facts: Facts<{ evidence: string; revision: number }>) =>
@@ -149,6 +177,10 @@ export const MEMBER_STATES = {
         `start any stopped members; then ${CHOOSE}`,
       ),
   ),
+  /**
+   * A member has committed writes that the leader lacks, probably because the disks of other
+   * members were rolled back. See [Split brain](docs/operating/split-brain.md).
+   */
   diverged: related(DIVERGENCE, (facts: Facts<{ evidence: string; revision: number }>) =>
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
@@ -157,6 +189,10 @@ export const MEMBER_STATES = {
       CHOOSE,
     ),
   ),
+  /**
+   * A member's log conflicts with the logs of members whose disks were rolled back, and the cluster
+   * has no leader. See [Split brain](docs/operating/split-brain.md).
+   */
   "diverged-no-quorum": related(
     DIVERGENCE,
     (facts: Facts<{ evidence: string; revision: number }>) =>
@@ -167,9 +203,14 @@ export const MEMBER_STATES = {
         CHOOSE,
       ),
   ),
+  /**
+   * A member has lost its data, and is rejoining the cluster automatically. See
+   * [Recover one member](docs/operating/one-member.md).
+   */
   empty: related(REPLACEMENT, (_: Facts) =>
     progress("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),
   ),
+  /** A member has rejoined the cluster as a learner. It becomes a voter when it has caught up. */
   rejoining: related(REPAIR, (_: Facts) =>
     progress(
       "it has rejoined as a learner, and votes once it has caught up",
@@ -177,6 +218,10 @@ export const MEMBER_STATES = {
       AUTOMATIC,
     ),
   ),
+  /**
+   * A member has lost its data and cannot rejoin, because the other members have no leader. See
+   * [Quorum loss](docs/operating/quorum-loss.md).
+   */
   "empty-no-quorum": related(STUCK, (_: Facts<{ incarnation: string | undefined }>) =>
     error(
       "it has lost its data and cannot rejoin, because the other members have no leader",
@@ -185,6 +230,10 @@ export const MEMBER_STATES = {
         "gives up the writes that no running member has",
     ),
   ),
+  /**
+   * Two processes are running with the identity of the same member. See
+   * [Recover one member](docs/operating/one-member.md).
+   */
   "duplicate-member": related({ ...DATA_LOSS, explains: ["lag", "forwarding"] }, (_: Facts) =>
     error(
       "another process runs as this member and is healthy; this one has a copy of its data, or none",
@@ -192,6 +241,10 @@ export const MEMBER_STATES = {
       "stop this process; if it is to replace the other, stop that one and restart this one",
     ),
   ),
+  /**
+   * A member with `--rollback-protection=strict` is waiting for its peers to confirm that its disk
+   * was not rolled back.
+   */
   "rollback-check-pending": related(
     { explains: ["outage"] },
     ({ name, missing, place }: Facts<{ missing: readonly string[] }>) =>
@@ -202,6 +255,10 @@ export const MEMBER_STATES = {
         `start those members; if they are lost, restart ${name} once with --rollback-protection=detect${flagsAt(place)}`,
       ),
   ),
+  /**
+   * A member's store is corrupt or has diverged from the majority, and is being replaced
+   * automatically. See [Recover one member](docs/operating/one-member.md).
+   */
   "store-repair": related({ ...REPAIR, needsLeader: true, fails: "data_corruption" }, (_: Facts) =>
     progress(
       "its store is corrupt or differs from the majority's; it forwards calls until it has " +
@@ -210,6 +267,10 @@ export const MEMBER_STATES = {
       AUTOMATIC,
     ),
   ),
+  /**
+   * A member's store has needed too many repairs in one day. Its memory or disk may be faulty. See
+   * [Recover one member](docs/operating/one-member.md).
+   */
   "faulty-hardware": related(
     { explains: VOTER_EFFECTS, fails: "data_corruption" },
     (facts: Facts<{ id: string; repairs: number }>) => {
@@ -224,6 +285,11 @@ export const MEMBER_STATES = {
       return drains ? withCommands(row, drain) : row;
     },
   ),
+  /**
+   * A member's files were deleted, moved or replaced while it was running. The member no longer
+   * accepts writes, and its process may hold the last copy of the data, so read the finding's
+   * action before you stop it.
+   */
   "data-directory-lost": related(
     { explains: VOTER_EFFECTS, replaces: ["outage"], isOutOfRaft: true, fails: "data_directory" },
     ({ what }: Facts<{ what: string }>) =>

@@ -17,6 +17,10 @@ const RAISE_QUOTA = "raise the limit with `holdfast ctl quota set`";
 const WARN_ONLY_RISK = "nothing is refused while the quota is warn-only";
 
 export const QUOTA_STATES = {
+  /**
+   * A member runs etcd or a Holdfast release before 0.3.0, and so cannot enforce prefix and user
+   * quotas. It does not receive log entries while such a quota is set.
+   */
   "member-lacks-quotas": related(
     { explains: VOTER_EFFECTS },
     ({ release }: Facts<{ release: string }>) =>
@@ -27,6 +31,10 @@ export const QUOTA_STATES = {
           "`holdfast ctl quota delete`",
       ),
   ),
+  /**
+   * The keys under a prefix have reached 90% of their quota. See
+   * [Access control](docs/operating/access.md).
+   */
   "prefix-quota-nearly-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
     withCommands(
       warning(
@@ -36,6 +44,10 @@ export const QUOTA_STATES = {
       ),
       ...raise,
     ),
+  /**
+   * The keys under a prefix have reached their quota. See
+   * [Access control](docs/operating/access.md).
+   */
   "prefix-quota-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
     withCommands(
       warning(
@@ -45,6 +57,10 @@ export const QUOTA_STATES = {
       ),
       ...raise,
     ),
+  /**
+   * A user recently exceeded their request rate quota. See
+   * [Access control](docs/operating/access.md).
+   */
   "rate-quota-exceeded": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
     withCommands(
       warning(

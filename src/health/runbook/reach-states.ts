@@ -138,7 +138,13 @@ function partition(facts: Facts<Partition>): Row {
 }
 
 export const REACH_STATES = {
-  /** `mayBeCutOff`: those that refuse connections could have a quorum behind a firewall. */
+  /**
+   * Too few voters are available to elect a leader or commit writes. Voters that refuse connections
+   * may be stopped or behind a firewall. Start them if you can. See
+   * [Quorum loss](docs/operating/quorum-loss.md).
+   *
+   * `mayBeCutOff`: those that refuse connections could have a quorum behind a firewall.
+   */
   "no-quorum": related(
     OUTAGE,
     (
@@ -179,6 +185,11 @@ export const REACH_STATES = {
       );
     },
   ),
+  /**
+   * The reachable members have no leader. The unreachable members may be stopped, or may still have
+   * a quorum on the other side of a network partition. See
+   * [Quorum loss](docs/operating/quorum-loss.md).
+   */
   "quorum-unknown": related(OUTAGE, (facts: Facts<Outage & { silent: readonly string[] }>) =>
     error(
       `no member that responds has a leader, and nothing is known of ${groupText({ hosts: facts.silent, ...facts })}`,
@@ -187,6 +198,10 @@ export const REACH_STATES = {
         `only if they are lost for good, ${lastResort(facts)}`,
     ),
   ),
+  /**
+   * Running hosts cannot reach each other, or a whole zone does not respond. The parameters `hosts`
+   * and `from` list the two sides.
+   */
   partition: related(
     ({ affectsVoters }) => ({
       kind: "partition",
@@ -196,6 +211,10 @@ export const REACH_STATES = {
     }),
     partition,
   ),
+  /**
+   * A member was added to the cluster but has never started, or a pod of the Helm chart has not
+   * joined.
+   */
   "never-started": related(
     ({ isPod }) => (isPod ? { kind: "absence" } : MEMBER_ABSENT),
     (
@@ -229,7 +248,12 @@ export const REACH_STATES = {
       );
     },
   ),
-  /** `isSeenByMembers`: the other members do not reach it either. */
+  /**
+   * A member responds neither to `holdfast health` nor to its peers. If the agent on its host
+   * responds, the parameter `host` is `empty` or `stopped`.
+   *
+   * `isSeenByMembers`: the other members do not reach it either.
+   */
   unreachable: related(MEMBER_ABSENT, (facts: Facts<Absent & { isSeenByMembers: boolean }>) => {
     if (!facts.isSeenByMembers) {
       return error(
@@ -244,6 +268,10 @@ export const REACH_STATES = {
       error("it does not respond", REDUNDANCY, ifLost(facts, succession(facts)))
     );
   }),
+  /**
+   * A read replica does not respond. Replicas do not vote, so the cluster tolerates as many
+   * failures as before. See [Sites](docs/operating/sites.md).
+   */
   "replica-unreachable": related(REPLICA_ABSENT, (facts: Facts<Absent>) => {
     const { name, id, place } = facts;
     const remove = place?.isFleet ? ctlLine("fleet drain", [name]) : ctlLine("member remove", [id]);
@@ -258,6 +286,10 @@ export const REACH_STATES = {
       )
     );
   }),
+  /**
+   * A standby no longer responds. If the parameter `wasVoter` is set, the host is a former voter
+   * that was replaced and is still down.
+   */
   "standby-missing": related(
     { kind: "absence", explains: ["shortage"] },
     (facts: Facts<Situation & { cause: string; wasVoter?: boolean | undefined }>) =>
@@ -276,6 +308,7 @@ export const REACH_STATES = {
         ),
       ),
   ),
+  /** A member responds, but is not in contact with a leader. */
   isolated: related(
     { kind: "isolation", explains: ["lag", "forwarding", "redundancy", "shortage"] },
     (facts: Facts<Pick<Situation, "work">>) =>

@@ -4,6 +4,7 @@ import { related } from "./relations.ts";
 import { type Facts, warning } from "./row.ts";
 
 export const REPLICA_STATES = {
+  /** A read replica was last up to date more than 10 seconds ago. */
   "replica-lagging": related({ kind: "lag" }, ({ seconds }: Facts<{ seconds: number }>) =>
     warning(
       `this replica last had every write ${seconds}s ago`,
@@ -11,6 +12,7 @@ export const REPLICA_STATES = {
       "check its link to the leader, its disk and its CPU",
     ),
   ),
+  /** A member runs with `--replica`, but is a voter. */
   "replica-votes": ({ place }: Facts) =>
     warning(
       "it was started with --replica, but it is a voter",

@@ -7,6 +7,7 @@ import { type Facts, list, warning, withCommands } from "./row.ts";
 const UNKNOWN = "its problems go unnoticed";
 
 export const REPORT_STATES = {
+  /** A host is running, but its health report cannot be fetched or parsed. */
   "report-missing": related(
     { kind: "absence" },
     ({ cause, isGrpcOnly }: Facts<{ cause: string; isGrpcOnly?: boolean | undefined }>) =>
@@ -19,6 +20,10 @@ export const REPORT_STATES = {
           : "run `holdfast health` where its client URL can be reached, and read its log",
       ),
   ),
+  /**
+   * Some checks were skipped, because a host runs etcd or a Holdfast release before 0.5. Neither
+   * provides a health report.
+   */
   "partly-checked": ({ release }: Facts<{ release: string }>) =>
     warning(
       `it runs ${release}, which makes no health report, so its disk, memory, files and settings ` +
@@ -26,12 +31,19 @@ export const REPORT_STATES = {
       UNKNOWN,
       "watch its metrics, or upgrade it (docs/operating/upgrade.md, or migration.md for etcd)",
     ),
+  /**
+   * A member or standby is running, but `holdfast health` cannot reach its client URL. This is
+   * reported only if the URL is in `--endpoints`, or if other client URLs are reachable.
+   */
   "endpoint-unreachable": ({ url }: Facts<{ url: string }>) =>
     warning(
       `it runs, but its endpoint ${url} cannot be reached from here`,
       "clients on this network cannot use it",
       "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),
+  /**
+   * An endpoint belongs to a member that was removed from the cluster while it was disconnected.
+   */
   "endpoint-removed": related(
     { kind: "other-cluster", explains: ["absence"] },
     ({ url }: Facts<{ url: string; hosts: readonly string[] }>) =>
@@ -42,6 +54,7 @@ export const REPORT_STATES = {
           "the clients' endpoints",
       ),
   ),
+  /** Some findings are not shown, because only the `root` role may read them. */
   "findings-hidden": ({ count }: Facts<{ count: number }>) =>
     warning(
       `${count === 1 ? "1 finding names" : `${count} findings name`} keys or users, and only root ` +
@@ -49,6 +62,10 @@ export const REPORT_STATES = {
       "a problem goes unnoticed",
       "run `holdfast health` as a user with the role root",
     ),
+  /**
+   * A standby would be unable to run a member: its disk is full, a path is not writable, a key file
+   * is not readable, or it cannot reach any other host.
+   */
   "standby-unfit": related(
     { explains: ["partition", "shortage"] },
     ({ cause }: Facts<{ cause: string }>) =>
@@ -58,12 +75,14 @@ export const REPORT_STATES = {
         "fix that on its host; it is checked again every few seconds",
       ),
   ),
+  /** Several members advertise the same client URL. */
   "client-url-shared": (facts: Facts<{ url: string; members: readonly string[] }>) =>
     warning(
       `${list(facts.members)} advertise the same client URL, ${facts.url}`,
       "clients that follow the member list, and commands with --cluster, reach the wrong member",
       `give each its own address in --advertise-client-urls, one at a time${flagsAt(facts.place)}`,
     ),
+  /** A member's `--initial-advertise-peer-urls` differs from its peer URLs in the member list. */
   "peer-url-differs": related(
     ({ isListWrong }) => (isListWrong ? { explains: ["partition", ...VOTER_EFFECTS] } : {}),
     (facts: Facts<{ id: string; advertised: string; listed: string; isListWrong: boolean }>) => {

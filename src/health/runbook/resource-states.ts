@@ -55,6 +55,10 @@ function moreDescriptors(place: Place | undefined): string {
 }
 
 export const RESOURCE_STATES = {
+  /**
+   * A member cannot serve requests, and [forwards them](docs/internals/failover.md) to the member
+   * in the parameter `to`. The parameter `waitsFor` gives the cause: `disk` or `leader`.
+   */
   forwarding: related(
     { kind: "forwarding" },
     ({ to, waitsFor }: Facts<{ to: string; waitsFor: "disk" | "leader" }>) =>
@@ -66,6 +70,10 @@ export const RESOURCE_STATES = {
           : "check its network link to the leader",
       ),
   ),
+  /**
+   * For 5 seconds, a follower's reads have been slow, or its connection to the leader has lost
+   * packets. If the follower forwards requests, the parameter `to` is the member that serves them.
+   */
   "slow-member": related({ kind: "forwarding" }, ({ to }: Facts<{ to?: string }>) =>
     warning(
       "its linearizable reads are slow, or its link to the leader loses packets",
@@ -73,6 +81,7 @@ export const RESOURCE_STATES = {
       "check its disk, its CPU load and its network link to the leader",
     ),
   ),
+  /** A member is more than 1,000 log entries behind. */
   lagging: related(
     { kind: "lag", explains: ["forwarding"] },
     ({ entries }: Facts<{ entries: number }>) =>
@@ -82,6 +91,10 @@ export const RESOURCE_STATES = {
         "`holdfast health --watch` should show it catching up",
       ),
   ),
+  /**
+   * The store uses more than 80% of `--quota-backend-bytes`. See
+   * [Capacity](docs/operating/capacity.md).
+   */
   "quota-nearly-used": related(
     { kind: "quota-use", explains: ["quota-use"], isClusterWide: true },
     (facts: Facts<History & { percent: number }>) => {
@@ -90,6 +103,9 @@ export const RESOURCE_STATES = {
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
     },
   ),
+  /**
+   * A member uses more than 70% of its memory limit. See [Capacity](docs/operating/capacity.md).
+   */
   "memory-nearly-used": ({ percent, limit }: Facts<{ percent: number; limit: string }>) =>
     warning(
       `${percent} % of its memory limit of ${limit} is in use`,
@@ -97,6 +113,10 @@ export const RESOURCE_STATES = {
       "find heavy clients with `holdfast ctl top --by client`; if many keys were deleted, compact " +
         `to the current revision and then restart it; or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
+  /**
+   * In the last minute, a client used up its share of memory, and was refused further watches,
+   * streams or connections.
+   */
   "client-memory-used-up": ({ client, what }: Facts<{ client?: string; what: string }>) =>
     warning(
       `${client === undefined ? "a client" : `the client "${client}"`} has used up its share of ` +
@@ -105,6 +125,10 @@ export const RESOURCE_STATES = {
       `restart the client if it leaks them (the member's log has its address), or ${RAISE_MEMORY} ` +
         `(${SIZING_PAGE})`,
     ),
+  /**
+   * Keys, revisions and leases use more than 80% of the memory that is allowed for them. See
+   * [Capacity](docs/operating/capacity.md).
+   */
   "key-index-nearly-full": related(
     { kind: "index-use" },
     (facts: Facts<History & { percent: number }>) => {
@@ -113,6 +137,10 @@ export const RESOURCE_STATES = {
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
     },
   ),
+  /**
+   * Free disk space is less than the size of the store plus twice the disk reserve. See
+   * [Capacity](docs/operating/capacity.md).
+   */
   "disk-nearly-full": related(
     { kind: "disk-use" },
     ({ free, needed, place }: Facts<{ free: string; needed: string }>) =>
@@ -122,12 +150,17 @@ export const RESOURCE_STATES = {
         enlargeDisk(place),
       ),
   ),
+  /** `--quota-backend-bytes` is larger than the disk. */
   "quota-exceeds-disk": ({ quota, disk, place }: Facts<{ quota: string; disk: string }>) =>
     warning(
       `its storage quota of ${quota} is larger than its disk of ${disk}`,
       "the disk fills up before the quota stops writes",
       `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})${flagsAt(place)}`,
     ),
+  /**
+   * In the last 30 seconds, the 99th percentile of WAL sync latency was over 100 ms. The parameter
+   * `waitsFor` gives the cause: `disk`, `cpu`, or `disk-or-cpu` if it is both or unknown.
+   */
   "slow-disk": ({
     p99,
     place,
@@ -144,6 +177,7 @@ export const RESOURCE_STATES = {
         "disk-or-cpu": `if its host is busy, ${MORE_CPU}; otherwise ${fasterDisk(place)}`,
       }[waitsFor],
     ),
+  /** Creating and syncing a file in a member's data or WAL directory fails or hangs. */
   "disk-unwritable": related({ explains: VOTER_EFFECTS }, ({ cause }: Facts<{ cause: string }>) =>
     error(
       `it could not write its next file: ${cause}`,
@@ -152,6 +186,7 @@ export const RESOURCE_STATES = {
         "hangs; it is checked again every few seconds",
     ),
   ),
+  /** The clocks of two hosts differ by more than 1 second. */
   "clock-skew": related(
     ({ isCutOff }) => ({
       kind: "clock",
@@ -166,6 +201,10 @@ export const RESOURCE_STATES = {
         "check time synchronization (`timedatectl`)",
       ),
   ),
+  /**
+   * The election timeout is less than ten times the round-trip time between members. See
+   * [Sites](docs/operating/sites.md).
+   */
   "timeouts-too-short": (
     facts: Facts<
       Record<"between" | "roundTrip", string> &
@@ -179,6 +218,7 @@ export const RESOURCE_STATES = {
       `set \`--heartbeat-interval=${facts.heartbeatMs} --election-timeout=${facts.electionMs}\` ` +
         `on all members, and restart them one at a time${flagsAt(facts.place)}`,
     ),
+  /** Two running members have no connection to each other. */
   "peer-disconnected": related({ kind: "link" }, ({ peer }: Facts<{ peer: string }>) =>
     warning(
       `it has no connection to ${peer}`,
@@ -186,12 +226,18 @@ export const RESOURCE_STATES = {
       "check the network and the firewall between their peer URLs",
     ),
   ),
+  /** A member uses more than 80% of its limit on open file descriptors. */
   "file-descriptors": ({ used, limit, place }: Facts<{ used: number; limit: number }>) =>
     warning(
       `${used} of ${limit} file descriptors are in use`,
       "new connections are rejected at the limit",
       `find the client with \`holdfast ctl top --by client\`, or ${moreDescriptors(place)}`,
     ),
+  /**
+   * Backups cannot be written, or files that a restore needs have disappeared from the backup
+   * location. Also reported if two voters share a backup directory, and another voter does not see
+   * that directory at the same path. See [Backups](docs/operating/backup.md).
+   */
   "backup-failing": related(
     // Like lag, this follows from whatever has quarantined the member.
     ({ wasQuarantined }) => (wasQuarantined ? { kind: "lag" } : {}),
@@ -202,6 +248,11 @@ export const RESOURCE_STATES = {
         resumeBackups(facts),
       ),
   ),
+  /**
+   * The backup location contains backups of another timeline. The parameter `reason` is `unrelated`
+   * if the cluster started without the backed-up data, `missing-writes` if the cluster lacks some
+   * of the backed-up writes, and otherwise `copy`. See [Backups](docs/operating/backup.md).
+   */
   "backup-diverged": related(
     { kind: "intruder" },
     (
@@ -243,6 +294,7 @@ export const RESOURCE_STATES = {
       );
     },
   ),
+  /** Trace spans do not reach the collector. */
   "tracing-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its trace spans are dropped: ${cause}`,
@@ -250,6 +302,10 @@ export const RESOURCE_STATES = {
       "check the collector at --distributed-tracing-address, or sample less; restart the member " +
         "only after changing a flag or an OTEL_ variable",
     ),
+  /**
+   * A background thread for backups, tracing or prefetching failed recently, or the scrubber could
+   * not finish its last pass. The work restarts automatically.
+   */
   "thread-failed": (facts: Facts<{ feature: string; cause: string; failures: number }>) =>
     warning(
       `its ${facts.feature} thread has failed ` +
@@ -258,6 +314,10 @@ export const RESOURCE_STATES = {
       "nothing if this ends within two minutes; otherwise check the member's limits on memory, " +
         "threads and open files, restart it, and report the error in its log as a bug",
     ),
+  /**
+   * The audit log cannot be written, or the process that reads it has stalled. See
+   * [Access control](docs/operating/access.md).
+   */
   "audit-log-failing": ({
     cause,
     isPathUnusable,
@@ -270,6 +330,7 @@ export const RESOURCE_STATES = {
         : "free space on the audit log's disk, or start or speed up its reader") +
         "; writing resumes by itself, but after lost lines this finding stays for an hour",
     ),
+  /** The audit log is being written, but cannot be rotated. */
   "audit-log-not-rotated": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its audit log cannot be rotated: ${cause}`,
@@ -277,6 +338,10 @@ export const RESOURCE_STATES = {
       "put the log in a directory in which the member may create and rename files, or set " +
         "--audit-log-maxsize=0 and rotate it with another tool",
     ),
+  /**
+   * Requests are queuing, and one client causes most of the load. See
+   * [Capacity](docs/operating/capacity.md).
+   */
   "dominant-client": ({ client, percent }: Facts<{ client?: string; percent: number }>) =>
     warning(
       `requests are queuing, and ${client === undefined ? "one client" : `the client "${client}"`} ` +
@@ -285,6 +350,9 @@ export const RESOURCE_STATES = {
       `see \`holdfast ctl top --by client --window 30s\`${client === undefined ? " as root" : ""}, ` +
         "then fix that client or limit it",
     ),
+  /**
+   * In the last 30 seconds, the delays of the leader's heartbeats added up to more than 3 seconds.
+   */
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
     warning(
       `${count} heartbeats were sent late in the last 30 s`,

@@ -25,6 +25,10 @@ const RULE_KINDS = new Map<unknown, Kind>([
 ]);
 
 export const RULE_STATES = {
+  /**
+   * The leader was chosen with `move-leader`, which keeps a member with a higher leader priority
+   * from taking over.
+   */
   "leader-held": ({ name }: Facts) =>
     withCommands(
       warning(
@@ -35,7 +39,12 @@ export const RULE_STATES = {
       RELEASE,
     ),
   /** `url` has the client URLs of the leader, which move-leader needs among its endpoints. */
-  /** `successor` is the ID of a healthy Holdfast follower, if there is one. */
+  /**
+   * A member has lost its data or has a corrupt store, and cannot be repaired because the leader
+   * runs etcd.
+   *
+   * `successor` is the ID of a healthy Holdfast follower, if there is one.
+   */
   "leader-cannot-repair": related(
     { explains: VOTER_EFFECTS },
     (facts: Facts<{ id: string; leader: string; url: string; successor: string | undefined }>) => {
@@ -49,6 +58,10 @@ export const RULE_STATES = {
       return successor === undefined ? finding : withCommands(finding, move);
     },
   ),
+  /**
+   * Leader priorities have no effect, because the leader runs etcd or a Holdfast release that does
+   * not support them.
+   */
   "leader-ignores-priorities": (facts: Facts<{ preferred: string; url: string }>) => {
     const { name, preferred, url } = facts;
     const move = moveLeader(url, preferred);
@@ -61,6 +74,10 @@ export const RULE_STATES = {
       move,
     );
   },
+  /**
+   * A member has a higher priority than the leader, but must wait before it takes over, because it
+   * recently failed or resigned as leader.
+   */
   "preferred-leader-backoff": ({ cause, seconds }: Facts<{ cause: string; seconds: number }>) =>
     withCommands(
       warning(
@@ -70,6 +87,10 @@ export const RULE_STATES = {
       ),
       RELEASE,
     ),
+  /**
+   * A member has a higher priority than the leader, but does not take over because it cannot reach
+   * a member that the current leader can reach.
+   */
   "preferred-leader-disconnected": related(
     { kind: "link" },
     ({ peers }: Facts<{ peers: readonly string[] }>) =>
@@ -79,6 +100,10 @@ export const RULE_STATES = {
         "check the network and the firewall between their peer URLs; leadership then moves by itself",
       ),
   ),
+  /**
+   * A member has a higher priority than the leader, but has not taken over yet. It is catching up,
+   * has only just become healthy, or is held back by the fleet.
+   */
   "preferred-leader-waiting": related({ kind: "lag" }, ({ cause }: Facts<{ cause: string }>) =>
     progress(
       `${PREFERRED}, but waits because ${cause}`,
@@ -86,6 +111,10 @@ export const RULE_STATES = {
       "nothing; leadership moves by itself when that has ended",
     ),
   ),
+  /**
+   * The fleet cannot make its next change, for example because no standby is available. See
+   * [Fleet](docs/operating/fleet.md).
+   */
   "fleet-blocked": related(
     ({ rule }) => ({ kind: RULE_KINDS.get(rule) ?? "fault" }),
     ({ rule, text }: Facts<{ rule: string; text: string }>) =>
@@ -103,6 +132,10 @@ export const RULE_STATES = {
             : "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
       ),
   ),
+  /**
+   * `holdfast ctl fleet restart` stopped early. The finding clears when the remaining hosts have
+   * restarted.
+   */
   "fleet-restart-stopped": (
     facts: Facts<{ reason: string; hosts: readonly string[]; isReady: boolean }>,
   ) =>
@@ -116,6 +149,10 @@ export const RULE_STATES = {
       ),
       FLEET_RESTART,
     ),
+  /**
+   * Two hosts have the same host ID, or a host belongs to a different cluster. See
+   * [Fleet](docs/operating/fleet.md).
+   */
   "fleet-host-conflict": related({ kind: "other-cluster" }, ({ text }: Facts<{ text: string }>) =>
     warning(text, "the fleet cannot use one of these hosts", "see `holdfast ctl fleet status`"),
   ),

@@ -6,6 +6,10 @@ const TRANSITION_PAGE = "docs/operating/tls.md#move-a-running-cluster";
 const TRANSITION_RISK = "the cluster secret keeps nobody out until the transition is finished";
 
 export const SETTING_STATES = {
+  /**
+   * Clients can connect to the peer port, and so bypass authentication. See
+   * [TLS](docs/operating/tls.md).
+   */
   "peer-port-open": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `clients can use its peer port: ${cause}`,
@@ -13,6 +17,7 @@ export const SETTING_STATES = {
       "use https peer URLs and a --peer-trusted-ca-file whose CA signs only members, or " +
         "restrict a shared CA with --peer-cert-allowed-cn",
     ),
+  /** An agent's peer port does not use TLS. See [TLS](docs/operating/tls.md). */
   "peer-port-plain": ({ url }: Facts<{ url: string }>) =>
     warning(
       `its peer port has no TLS (${url})`,
@@ -20,30 +25,38 @@ export const SETTING_STATES = {
       "run `holdfast pki init FILE` once, copy FILE to every host, and restart one host at a time " +
         `with \`--cluster-secret-file FILE --tls-transition\` (${TRANSITION_PAGE})`,
     ),
+  /** The cluster secret file has become unreadable or invalid. */
   "secret-file-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
       "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
+  /**
+   * The key file of `--auth-token` has become unreadable or invalid. The member would fail to
+   * restart.
+   */
   "token-key-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
       "it runs on the key that it read at its start, and cannot restart",
       "put back the key of --auth-token, which needs no restart",
     ),
+  /** A certificate, key, CA or CRL file has become unreadable or invalid. */
   "tls-files-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
       "it runs on the files' last valid contents, misses renewals and revocations, and cannot restart",
       "repair the files, which needs no restart",
     ),
+  /** A member's certificate has expired or will expire soon. See [TLS](docs/operating/tls.md). */
   "certificate-expiring": ({ file, expiry }: Facts<{ file: string; expiry: string }>) =>
     warning(
       `its certificate ${file} ${expiry}`,
       "after that time nobody can open a new connection to that port",
       "replace the certificate and its key, which needs no restart",
     ),
+  /** The certificate of a connected client has expired or will expire soon. */
   "client-certificate-expiring": ({
     count,
     clients,
@@ -60,6 +73,10 @@ export const SETTING_STATES = {
         "renew the certificate, with `holdfast pki client` or your own CA, and restart the client",
     );
   },
+  /**
+   * The cluster is moving to TLS from a cluster secret, and some hosts do not have the secret yet.
+   * See [TLS](docs/operating/tls.md).
+   */
   "tls-transition-hosts": related(
     { step: 1 },
     ({ old, hosts }: Facts<{ old: string; hosts: readonly string[] }>) =>
@@ -70,6 +87,10 @@ export const SETTING_STATES = {
           "where FILE is a copy of this host's",
       ),
   ),
+  /**
+   * The cluster is moving to TLS from a cluster secret, and some clients do not use the new
+   * certificates yet. See [TLS](docs/operating/tls.md).
+   */
   "tls-transition-clients": related(
     { step: 2 },
     (facts: Facts<{ old: string; clients: readonly string[] }>) =>
@@ -80,6 +101,10 @@ export const SETTING_STATES = {
           `command counts as a client too (${TRANSITION_PAGE})`,
       ),
   ),
+  /**
+   * All hosts and clients have moved to TLS from the cluster secret, but a member still runs with
+   * `--tls-transition`.
+   */
   "tls-transition-done": related(
     { step: 3 },
     ({ name, ...facts }: Facts<{ old: string; changes: string }>) =>

@@ -1,6 +1,7 @@
 /**
  * The problem states that can be diagnosed, each with what is wrong, the risk and the next command.
  * A member's log, its /readyz and `holdfast health` all take their text from here.
+ * The first paragraph of each state's doc comment is published in docs/reference/findings.md.
  */
 import { AGREEMENT_STATES } from "./agreement-states.ts";
 import { ALARM_STATES } from "./alarm-states.ts";

@@ -5,10 +5,12 @@ import {
   applyEnvironment,
   CliError,
   type CliIo,
+  type Command,
   CONNECTION_FLAGS,
   FlagError,
   type Flags,
   pathFlag,
+  type ProgramOptions,
   runCommand,
   switchFlag,
   textFlag,
@@ -19,40 +21,38 @@ import type { Auth } from "./sessions.ts";
 
 const TOKEN_LENGTH_MIN = 16;
 
-export function runConsole(words: readonly string[], io: CliIo): Promise<number> {
-  return runCommand(
+export const CONSOLE: ProgramOptions & Command = {
+  name: "holdfast console",
+  summary: "Serves a web interface to a Holdfast or etcd cluster",
+  usage: "[options]",
+  arity: [0, 0],
+  usageExitCode: 2,
+  examples: [
+    { line: "holdfast console", says: "browse the local cluster at http://127.0.0.1:2390" },
     {
-      name: "holdfast console",
-      summary: "Serves a web interface to a Holdfast or etcd cluster",
-      usage: "[options]",
-      arity: [0, 0],
-      usageExitCode: 2,
-      examples: [
-        { line: "holdfast console", says: "browse the local cluster at http://127.0.0.1:2390" },
-        {
-          line: "holdfast console --endpoints 10.0.0.1:2379 --allow-writes",
-          says: "also edit and delete keys",
-        },
-        {
-          line: "holdfast console --listen 0.0.0.0:2390 --auth cluster --listen-cert c.pem --listen-key k.pem",
-          says: "serve a team, whose members log in as users of the cluster",
-        },
-      ],
-      flags: [
-        textFlag("listen", "127.0.0.1:2390", "host:port to serve the console on"),
-        switchFlag("allow-writes", "allow changing keys and moving the leader"),
-        textFlag("auth", "", "none, token or cluster (default none on loopback, otherwise token)"),
-        pathFlag("access-token-file", "", "file with the access token (default a random token)"),
-        { name: "allowed-hosts", kind: "list", initial: "", help: "DNS names of the console" },
-        pathFlag("listen-cert", "", "certificate for serving the console over HTTPS"),
-        pathFlag("listen-key", "", "private key for --listen-cert"),
-        ...CONNECTION_FLAGS,
-      ],
-      run: (_, __, flags) => serve(flags, io),
+      line: "holdfast console --endpoints 10.0.0.1:2379 --allow-writes",
+      says: "also edit and delete keys",
     },
-    words,
-    io,
-  );
+    {
+      line: "holdfast console --listen 0.0.0.0:2390 --auth cluster --listen-cert c.pem --listen-key k.pem",
+      says: "serve a team, whose members log in as users of the cluster",
+    },
+  ],
+  flags: [
+    textFlag("listen", "127.0.0.1:2390", "host:port to serve the console on"),
+    switchFlag("allow-writes", "allow changing keys and moving the leader"),
+    textFlag("auth", "", "none, token or cluster (default none on loopback, otherwise token)"),
+    pathFlag("access-token-file", "", "file with the access token (default a random token)"),
+    { name: "allowed-hosts", kind: "list", initial: "", help: "DNS names of the console" },
+    pathFlag("listen-cert", "", "certificate for serving the console over HTTPS"),
+    pathFlag("listen-key", "", "private key for --listen-cert"),
+    ...CONNECTION_FLAGS,
+  ],
+  run: ({ io }, _, flags) => serve(flags, io),
+};
+
+export function runConsole(words: readonly string[], io: CliIo): Promise<number> {
+  return runCommand(CONSOLE, words, io);
 }
 
 async function serve(flags: Flags, io: CliIo): Promise<void> {

@@ -1,6 +1,7 @@
 /** The command line of `holdfast dev`. */
 import {
   type CliOutput,
+  type Command,
   durationFlag,
   FlagError,
   type Flags,
@@ -8,6 +9,7 @@ import {
   invalidFlag,
   parseDuration,
   pathFlag,
+  type ProgramOptions,
   runCommand,
   textFlag,
 } from "#cli";
@@ -63,6 +65,43 @@ const FLAGS: readonly FlagSpec[] = [
   },
 ];
 
+export const DEV: ProgramOptions & Omit<Command, "run"> = {
+  name: "holdfast dev",
+  summary: "Runs a local cluster for development and testing",
+  usage: "[options] [-- member flags]",
+  usageExitCode: 2,
+  description:
+    "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members, and cut\nsites off; the screen lists them.",
+  examples: [
+    { line: "holdfast dev", says: "three members on ports 2379 to 2384, with temporary data" },
+    {
+      line: "holdfast dev --members 5 --data-dir ./cluster",
+      says: "five members with persistent data; the same command restarts them",
+    },
+    {
+      line: "holdfast dev --hosts 4 --size 3",
+      says: "a fleet of three voters and a standby, which replaces a member that you kill",
+    },
+    {
+      line: "holdfast dev --sites 3 --latency 40ms",
+      says: "three members at three sites, 40 ms apart; the keys c1 cut the first site off",
+    },
+    {
+      line: "holdfast dev --sites 2 --hosts 6 -- --voter-zones site1",
+      says: "three voters at one site, and three replicas at the other",
+    },
+    {
+      line: "holdfast dev --kill-leader-every 10s",
+      says: "kill the leader with SIGKILL every ten seconds, and restart it",
+    },
+    {
+      line: "holdfast dev --base-port 20000 -- --snapshot-count 1000 --log-level debug",
+      says: "use other ports, and pass the flags after -- to every member",
+    },
+  ],
+  flags: FLAGS,
+};
+
 /** The options, or the exit code when help or a usage error was printed instead. */
 export async function readDevOptions(
   words: readonly string[],
@@ -71,40 +110,7 @@ export async function readDevOptions(
   let options: DevOptions | undefined;
   const exitCode = await runCommand(
     {
-      name: "holdfast dev",
-      summary: "Runs a local cluster for development and testing",
-      usage: "[options] [-- member flags]",
-      usageExitCode: 2,
-      description:
-        "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members, and cut\nsites off; the screen lists them.",
-      examples: [
-        { line: "holdfast dev", says: "three members on ports 2379 to 2384, with temporary data" },
-        {
-          line: "holdfast dev --members 5 --data-dir ./cluster",
-          says: "five members with persistent data; the same command restarts them",
-        },
-        {
-          line: "holdfast dev --hosts 4 --size 3",
-          says: "a fleet of three voters and a standby, which replaces a member that you kill",
-        },
-        {
-          line: "holdfast dev --sites 3 --latency 40ms",
-          says: "three members at three sites, 40 ms apart; the keys c1 cut the first site off",
-        },
-        {
-          line: "holdfast dev --sites 2 --hosts 6 -- --voter-zones site1",
-          says: "three voters at one site, and three replicas at the other",
-        },
-        {
-          line: "holdfast dev --kill-leader-every 10s",
-          says: "kill the leader with SIGKILL every ten seconds, and restart it",
-        },
-        {
-          line: "holdfast dev --base-port 20000 -- --snapshot-count 1000 --log-level debug",
-          says: "use other ports, and pass the flags after -- to every member",
-        },
-      ],
-      flags: FLAGS,
+      ...DEV,
       run: async (_invocation, memberFlags, flags) => {
         options = {
           ...readCounts(flags),

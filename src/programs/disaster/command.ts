@@ -102,7 +102,7 @@ const RECOVER: DisasterCommand = {
   },
 };
 
-const DISASTER: Program<Invocation<DisasterIo>> = {
+export const DISASTER: Program<Invocation<DisasterIo>> = {
   name: "holdfast disaster",
   summary: "recovers a cluster that has permanently lost a majority of its members, or has split",
   description: `Examples:

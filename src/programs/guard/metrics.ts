@@ -1,6 +1,6 @@
 /** A guard's Prometheus metrics. */
 import type { Clock } from "#io";
-import { counter, exposition, gauge, type Metric } from "#prometheus";
+import { counter, exposition, gauge } from "#prometheus";
 import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
 
 /** Every series exists from the start, so that Prometheus's `increase` sees the first stop. */
@@ -23,15 +23,30 @@ export function metricsText(guard: Supervisor, options: SupervisorOptions, clock
   const { maxStaleMs, stopMs } = options;
   const ageMs = Math.round(clock.monotonicMs() - guard.monitor.confirmedAtMs);
   const stops = Object.entries({ ...NO_STOPS, ...Object.fromEntries(guard.stops) });
-  const level = (name: string, help: string, value: number): Metric => {
-    return gauge(`holdfast_guard_${name}`, help, () => value);
-  };
   return exposition([
-    level("config_age_seconds", "Upper bound on the age of the configuration.", ageMs / 1000),
-    level("revision", "Store revision of the newest read.", guard.monitor.revision),
-    level("max_stale_seconds", "Age at which the command is stopped.", maxStaleMs / 1000),
-    level("bound_seconds", "Age by which the command is gone.", (maxStaleMs + stopMs) / 1000),
-    level("command_running", "1 while the command runs or is stopping.", Number(guard.isRunning)),
+    gauge(
+      "holdfast_guard_config_age_seconds",
+      "Upper bound on the age of the configuration.",
+      () => ageMs / 1000,
+    ),
+    gauge(
+      "holdfast_guard_revision",
+      "Store revision of the newest read.",
+      () => guard.monitor.revision,
+    ),
+    gauge(
+      "holdfast_guard_max_stale_seconds",
+      "Age at which the command is stopped.",
+      () => maxStaleMs / 1000,
+    ),
+    gauge(
+      "holdfast_guard_bound_seconds",
+      "Age by which the command is gone.",
+      () => (maxStaleMs + stopMs) / 1000,
+    ),
+    gauge("holdfast_guard_command_running", "1 while the command runs or is stopping.", () =>
+      Number(guard.isRunning),
+    ),
     counter("holdfast_guard_starts_total", "Starts of the command.", () => guard.starts),
     {
       name: "holdfast_guard_stops_total",

@@ -1,11 +1,13 @@
-import { type CliIo, runProgram } from "#cli";
+import { type CliIo, type Program, runProgram } from "#cli";
 import { GuardExit } from "./supervisor.ts";
 
 const NAME = "holdfast guard";
 
-/** Runs `holdfast guard` with the arguments that follow it. Resolves with the exit code. */
-export function runGuard(words: readonly string[], io: CliIo): Promise<number> {
-  const commands = [
+export const GUARD: Program = {
+  name: NAME,
+  summary: "Keeps programs from acting on stale configuration",
+  usageExitCode: GuardExit.USAGE,
+  commands: [
     {
       name: "run",
       summary: "Runs a command only while its configuration is fresh",
@@ -31,7 +33,10 @@ export function runGuard(words: readonly string[], io: CliIo): Promise<number> {
       summary: "Changes a key, and waits until no guard can be running on the old value",
       load: async () => (await import("./commands/switch.ts")).switchCommand,
     },
-  ];
-  const summary = "Keeps programs from acting on stale configuration";
-  return runProgram({ name: NAME, summary, usageExitCode: GuardExit.USAGE, commands }, words, io);
+  ],
+};
+
+/** Runs `holdfast guard` with the arguments that follow it. Resolves with the exit code. */
+export function runGuard(words: readonly string[], io: CliIo): Promise<number> {
+  return runProgram(GUARD, words, io);
 }

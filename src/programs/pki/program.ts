@@ -1,8 +1,9 @@
-import { type CliIo, runProgram } from "#cli";
+import { type CliIo, type Program, runProgram } from "#cli";
 
-/** Runs `holdfast pki` with the arguments that follow it. Resolves with the exit code. */
-export function runPki(words: readonly string[], io: CliIo): Promise<number> {
-  const commands = [
+export const PKI: Program = {
+  name: "holdfast pki",
+  summary: "Manages TLS for a whole cluster from one secret",
+  commands: [
     {
       name: "init",
       summary: "Creates a cluster secret file",
@@ -28,7 +29,10 @@ export function runPki(words: readonly string[], io: CliIo): Promise<number> {
       summary: "Shows which secret each host and client uses",
       load: async () => (await import("./commands/status.ts")).status,
     },
-  ];
-  const summary = "Manages TLS for a whole cluster from one secret";
-  return runProgram({ name: "holdfast pki", summary, commands }, words, io);
+  ],
+};
+
+/** Runs `holdfast pki` with the arguments that follow it. Resolves with the exit code. */
+export function runPki(words: readonly string[], io: CliIo): Promise<number> {
+  return runProgram(PKI, words, io);
 }

@@ -9,6 +9,8 @@ import {
   type CliOutput,
   completionCommands,
   goDurationFlag,
+  type Invocation,
+  type Program,
   runProgram,
   textFlag,
 } from "#cli";
@@ -100,27 +102,25 @@ const COMMANDS: readonly UtlEntry[] = [
   ...completionCommands("etcdutl"),
 ];
 
+export const UTL: Program<Invocation<CliOutput>> = {
+  name: "etcdutl",
+  verb: "utl",
+  summary: "administration tool for snapshots, backups and the data of stopped members",
+  commands: COMMANDS.map(explainingFileErrors),
+  globalFlags: [
+    {
+      ...textFlag("write-out", "simple", `output format: ${FORMATS.join(", ")}`, FORMATS),
+      short: "w",
+    },
+    goDurationFlag("timeout", "10s", "how long to wait for the data directory's lock"),
+  ],
+  acceptsPrefixes: true,
+  takesPaths: true,
+};
+
 /** Runs `holdfast utl` with the arguments that follow it. Resolves with the exit code. */
 export function runUtl(words: readonly string[], io: CliOutput): Promise<number> {
-  return runProgram(
-    {
-      name: "etcdutl",
-      verb: "utl",
-      summary: "administration tool for snapshots, backups and the data of stopped members",
-      commands: COMMANDS.map(explainingFileErrors),
-      globalFlags: [
-        {
-          ...textFlag("write-out", "simple", `output format: ${FORMATS.join(", ")}`, FORMATS),
-          short: "w",
-        },
-        goDurationFlag("timeout", "10s", "how long to wait for the data directory's lock"),
-      ],
-      acceptsPrefixes: true,
-      takesPaths: true,
-    },
-    words,
-    io,
-  );
+  return runProgram(UTL, words, io);
 }
 
 /** For `ctl`, which has some of these commands too. */

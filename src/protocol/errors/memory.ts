@@ -1,7 +1,10 @@
 import { Code } from "./code.ts";
 import { EtcdError } from "./error.ts";
 
-/** Refuses a client that has used up its share of the memory for what clients keep open. */
+/**
+ * The client has used up its share of the memory for open watches and streams. See
+ * [Limits](docs/limits.md).
+ */
 export const TOO_MANY_OPEN = new EtcdError(
   "TooManyOpen",
   Code.RESOURCE_EXHAUSTED,

@@ -126,6 +126,10 @@ export class ResponseRecords {
         ? `grpc: trying to send message larger than max (${this.#bytes} vs. ${bytesMax})`
         : `holdfast: the response has more than ${recordsMax} key-value pairs, too many for this ` +
           "member's heap; any writes of the request were done; ask for fewer keys at a time";
+    /**
+     * The response is too large to send, or to build in the member's heap. Any writes in the
+     * request took effect. Ask for fewer keys at a time. See [Limits](docs/limits.md).
+     */
     this.tooLarge = new EtcdError("ResponseTooLarge", Code.RESOURCE_EXHAUSTED, text);
     this.#unread = [];
     return false;

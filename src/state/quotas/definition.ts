@@ -8,6 +8,7 @@ export const QUOTAS_MAX = 1_000;
 /** Limit on a prefix or a user name, which is part of a store key. */
 export const NAME_BYTES_MAX = 1_024;
 
+/** The cluster already has the maximum number of prefix and user quotas. */
 export const TOO_MANY_QUOTAS = new EtcdError(
   "TooManyQuotas",
   Code.FAILED_PRECONDITION,
@@ -20,6 +21,7 @@ export function describeQuota({ prefix, user }: QuotaSpec): string {
 }
 
 export function quotaNotFound(spec: QuotaSpec): EtcdError {
+  /** The prefix or user has no quota to delete. */
   return new EtcdError(
     "QuotaNotFound",
     Code.NOT_FOUND,
@@ -31,6 +33,7 @@ export function quotaNotFound(spec: QuotaSpec): EtcdError {
 export function checkQuota(spec: QuotaSpec): EtcdError | undefined {
   const problem = problemOf(spec);
   if (problem === undefined) return undefined;
+  /** The quota cannot be set, for the reason in the message. */
   return new EtcdError(
     "InvalidQuota",
     Code.INVALID_ARGUMENT,

@@ -19,6 +19,10 @@ export function quotaRefusalOf(
   const problem = mayRead(span.lo, rangeEndOf(span))
     ? text
     : `${describeQuota(spec)} has no space for the write`;
+  /**
+   * The write would exceed the quota of a key prefix. The message starts with
+   * `holdfast: prefix quota exceeded`. See [Access control](docs/operating/access.md).
+   */
   return new EtcdError(
     "PrefixQuotaExceeded",
     Code.FAILED_PRECONDITION,

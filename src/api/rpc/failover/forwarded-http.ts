@@ -57,6 +57,10 @@ export function forwardHttp(
   const onStatus = (code: Code, text: string): void => {
     body?.end(code === Code.OK);
     // The other member says so too, if it runs without the API.
+    /**
+     * A v2 request could not be forwarded to another member. Sent as v2 error 300, with the message
+     * of the underlying failure.
+     */
     resolve(code === Code.UNIMPLEMENTED ? undefined : new EtcdError("NotForwarded", code, text));
   };
   const call: LocalCall = new LocalCall(

@@ -40,7 +40,7 @@ export async function prepareV2(
 
 /** Under etcd's names. All are zero without --enable-v2. */
 export function v2Metrics({ counts }: Pick<V2Api, "counts">): MetricSource[] {
-  const byAction = (name: string, help: string, isRead: boolean): MetricSource => ({
+  const counterByAction = (name: string, help: string, isRead: boolean): MetricSource => ({
     name,
     help,
     type: "counter",
@@ -50,8 +50,8 @@ export function v2Metrics({ counts }: Pick<V2Api, "counts">): MetricSource[] {
         .map(([action, value]) => ({ labels: { action }, value })),
   });
   return [
-    byAction("etcd_debugging_store_reads_total", "v2 reads that this member served.", true),
-    byAction(
+    counterByAction("etcd_debugging_store_reads_total", "v2 reads that this member served.", true),
+    counterByAction(
       "etcd_debugging_store_writes_total",
       "v2 writes that this member served, by action.",
       false,

@@ -25,12 +25,16 @@ export function healthMetrics(
     const byPair = Map.groupBy(pairs, ({ code, cause }) => `${code} ${cause}`);
     return Array.from(byPair.values(), (same) => ({ labels: { ...same[0] }, value: same.length }));
   };
-  const help = "Findings of holdfast health in the whole cluster, by code. Renewed every 10 s.";
   return [
-    { name: "holdfast_health_findings", help, type: "gauge", samples },
+    {
+      name: "holdfast_health_findings",
+      help: "Findings of holdfast health in the whole cluster, by code. Renewed every 10 s.",
+      type: "gauge",
+      samples,
+    },
     {
       name: "holdfast_health_symptoms",
-      help: "Those findings that another explains, by code and by the code of the cause.",
+      help: "Findings that are symptoms of another finding, by code and cause.",
       type: "gauge",
       samples: symptoms,
     },

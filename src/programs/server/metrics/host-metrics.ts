@@ -84,14 +84,19 @@ export function transportMetrics(stats: ServerStats): MetricSource[] {
       "Bytes sent to clients.",
       () => stats.sentBytes,
     ),
-    perMethod(stats, "grpc_server_started_total", "RPCs started.", (method) => method.started),
-    perMethod(
+    counterPerMethod(
+      stats,
+      "grpc_server_started_total",
+      "RPCs started.",
+      (method) => method.started,
+    ),
+    counterPerMethod(
       stats,
       "grpc_server_msg_received_total",
       "Messages received.",
       (method) => method.messagesReceived,
     ),
-    perMethod(
+    counterPerMethod(
       stats,
       "grpc_server_msg_sent_total",
       "Messages sent.",
@@ -135,7 +140,7 @@ function labelsOf(method: MethodStats) {
   };
 }
 
-function perMethod(
+function counterPerMethod(
   stats: ServerStats,
   name: string,
   help: string,

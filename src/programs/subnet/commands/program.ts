@@ -1,5 +1,5 @@
 /** The command table of `holdfast subnet`. */
-import { type Entry, type Invocation, runProgram } from "#cli";
+import { type Entry, type Invocation, type Program, runProgram } from "#cli";
 import type { SubnetProcess } from "./context.ts";
 
 export type { SubnetProcess };
@@ -37,20 +37,21 @@ const COMMANDS: readonly Entry<Invocation<SubnetProcess>>[] = [
   },
 ];
 
+/** The program as it is declared for `command`, which decides the syntax of flags. */
+export function subnetProgram(command: string | undefined): Program<Invocation<SubnetProcess>> {
+  const isDaemon = command === "agent" || command === "watchdog";
+  return {
+    name: "holdfast subnet",
+    summary: "Manages a flannel-compatible container network that survives the loss of its store",
+    // The daemons read flanneld's command lines. The other commands take flags after arguments.
+    syntax: isDaemon ? "go" : "posix",
+    envPrefix: "FLANNELD",
+    usageExitCode: 2,
+    commands: COMMANDS,
+  };
+}
+
 /** `words` follow `holdfast subnet`. Resolves with the exit code. */
 export function runSubnet(words: readonly string[], io: SubnetProcess): Promise<number> {
-  const isDaemon = words[0] === "agent" || words[0] === "watchdog";
-  return runProgram(
-    {
-      name: "holdfast subnet",
-      summary: "Manages a flannel-compatible container network that survives the loss of its store",
-      // The daemons read flanneld's command lines. The other commands take flags after arguments.
-      syntax: isDaemon ? "go" : "posix",
-      envPrefix: "FLANNELD",
-      usageExitCode: 2,
-      commands: COMMANDS,
-    },
-    words,
-    io,
-  );
+  return runProgram(subnetProgram(words[0]), words, io);
 }

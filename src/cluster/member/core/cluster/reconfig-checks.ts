@@ -91,6 +91,10 @@ export function removalBlockers(view: DisagreementView, id: bigint): readonly Cl
 
 export function wrongRemovalOrder(blockers: readonly ClusterMember[]): EtcdError {
   const names = blockers.map(({ id, name }) => `${formatId(id)} (${name || "unstarted"})`);
+  /**
+   * Removing this member now would leave no quorum. First remove the members that the message
+   * lists.
+   */
   return new EtcdError(
     "WrongRemovalOrder",
     Code.FAILED_PRECONDITION,

@@ -13,7 +13,11 @@ export function repairMetrics(core: {
 }): MetricSource[] {
   const { state, eventLog, repair, consistency } = core;
   const { chain } = state.current;
-  const events = (name: string, help: string, label: (kind: string) => string): MetricSource => ({
+  const eventCounter = (
+    name: string,
+    help: string,
+    label: (kind: string) => string,
+  ): MetricSource => ({
     name,
     help,
     type: "counter",
@@ -45,8 +49,12 @@ export function repairMetrics(core: {
       "Completed scrubber passes over store and WAL.",
       () => repair.files.scrubber.passes,
     ),
-    events("holdfast_repair_events_total", "Integrity and repair events, by kind.", eventKindName),
-    events(
+    eventCounter(
+      "holdfast_repair_events_total",
+      "Integrity and repair events, by kind.",
+      eventKindName,
+    ),
+    eventCounter(
       "holdfast_care_events_total",
       "Alias of holdfast_repair_events_total, with the kinds as they are stored.",
       (kind) => kind,

@@ -44,6 +44,7 @@ export interface MemoryLimit {
   readonly isStateFull: boolean;
 }
 
+/** The member has too little memory for another lease. See [Limits](docs/limits.md). */
 const TOO_MANY_LEASES = new EtcdError(
   "TooManyLeases",
   Code.RESOURCE_EXHAUSTED,

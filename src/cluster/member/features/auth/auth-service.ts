@@ -275,6 +275,11 @@ export class AuthService implements MemberAuth {
           ? "has not been reached, so it may lack authentication; start it or remove it first"
           : "runs a Holdfast without authentication; upgrade it first";
       const message = `etcdserver: not capable: member ${name} (${formatId(id)}) ${problem}`;
+      /**
+       * A member does not support authentication, or has not been reached. Upgrade, start or remove
+       * that member before you change users or roles. The message starts with
+       * `etcdserver: not capable: member`.
+       */
       throw new EtcdError("AuthNotSupported", Code.FAILED_PRECONDITION, message);
     }
   }

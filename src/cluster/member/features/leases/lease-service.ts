@@ -14,6 +14,7 @@ import type { Waiter } from "../../core/common/types.ts";
 /** The shortest TTL, in election timeouts. */
 export const LEASE_TTL_ELECTIONS_MIN = 1.5;
 
+/** The leader has too little memory to list all keys that are attached to the lease. */
 const TOO_MANY_KEYS = new EtcdError(
   "TooManyLeaseKeys",
   Code.RESOURCE_EXHAUSTED,

@@ -13,6 +13,10 @@ import { Code, EtcdError } from "#errors";
 import type { Clock, Logger, ProcessMemory, Timers } from "#io";
 import type { MemoryBudgets } from "../../core/common/budgets.ts";
 
+/**
+ * The member is short of memory. Retry later, or raise its memory limit. See
+ * [Capacity](docs/operating/capacity.md).
+ */
 const MEMORY_SHORT = new EtcdError(
   "MemoryShort",
   Code.RESOURCE_EXHAUSTED,

@@ -34,6 +34,7 @@ const CHECK_PERIOD_MS = 500;
 /** Attempts of one change that concurrent changes overtake. If exceeded: `too many requests`. */
 const ATTEMPTS_MAX = 10;
 
+/** The leader priority is outside the range of 0 to 1000. */
 const OUT_OF_RANGE = new EtcdError(
   "InvalidPriority",
   Code.INVALID_ARGUMENT,
@@ -151,6 +152,7 @@ export class Priorities implements MemberPriorities {
 
   #requireSupport({ id, name }: ClusterMember): void {
     if (this.#options.negotiation.releaseOf(id)?.version !== "") return;
+    /** A leader priority cannot be set for a member that runs etcd. */
     throw new EtcdError(
       "PrioritiesNotSupported",
       Code.FAILED_PRECONDITION,

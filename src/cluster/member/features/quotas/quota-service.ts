@@ -125,6 +125,10 @@ export class QuotaService implements MemberQuotas {
         : `runs ${releaseText(release)}, which has no quotas; upgrade it or remove it first`;
     const member = name === "" ? formatId(id) : `${name} (${formatId(id)})`;
     const message = `holdfast: cannot set a quota: member ${member} ${problem}`;
+    /**
+     * A member does not support quotas, or has not been reached. Upgrade, start or remove that
+     * member before you set a quota.
+     */
     return new EtcdError("QuotasNotSupported", Code.FAILED_PRECONDITION, message);
   }
 
@@ -181,6 +185,10 @@ export class QuotaService implements MemberQuotas {
     const text = `${describeQuota(spec)} is over its limit of ${limit} requests per second on this member`;
     this.#report({ spec, kind: "rate", text });
     if (spec.isWarnOnly) return undefined;
+    /**
+     * The user has exceeded their request rate quota, and the request had no effect. The message
+     * starts with `holdfast: request rate quota exceeded`.
+     */
     return new EtcdError(
       "RateQuotaExceeded",
       Code.RESOURCE_EXHAUSTED,

@@ -72,10 +72,15 @@ export function openReplica(core: Core): Feature<MemberReplica> {
     },
     metrics: () => {
       const { lagMs } = service;
-      const help = "On a replica: the time since it last had every committed write.";
       return lagMs === undefined
         ? []
-        : [gauge("holdfast_replica_lag_seconds", help, () => lagMs / 1_000)];
+        : [
+            gauge(
+              "holdfast_replica_lag_seconds",
+              "On a replica: the time since it last had every committed write.",
+              () => lagMs / 1_000,
+            ),
+          ];
     },
   };
 }
