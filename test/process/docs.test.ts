@@ -156,9 +156,7 @@ test("docs: metrics that the operating pages and the alerts name are in the refe
     .map((name) => name.replace(/(?<=_seconds)_(?:bucket|count|sum)$/, ""));
   assert.ok(named.length > 20);
   assert.deepEqual(
-    named.filter(
-      (name) => !reference.includes(`| ${name} |`) && !reference.includes(`\`${name}\``),
-    ),
+    named.filter((name) => !reference.includes(`\`${name}\``)),
     [],
   );
 });

@@ -26,6 +26,7 @@ export const ALSO_QUICK = [
   "test/process/e2e/programs.test.ts",
   "test/process/e2e/services.test.ts",
   "test/simulated/sim/quick.test.ts",
+  "tools/generate/reference/main.test.ts",
   "tools/lint/surface.test.ts",
   "tools/test/test-files.test.ts",
   "tools/lint/tidy.test.ts",

@@ -25,7 +25,7 @@ test("metrics: each that etcd exports → exported too, or listed as absent (HT-
   skip: etcdBinaries("3.7").skip,
 }, async () => {
   const page = readFileSync(join(ROOT, "docs/reference/metrics.md"), "utf8");
-  const rows = page.slice(page.indexOf("## Absent")).match(/^\| `[^|]+/gm) ?? [];
+  const rows = page.slice(page.indexOf("## Absent")).match(/^- `[^:]+/gm) ?? [];
   const patterns = rows.flatMap((row) => row.match(/[\w*]+/g) ?? []);
   const absent = new RegExp(`^(?:${patterns.join("|").replaceAll("*", ".*")})$`);
   const [theirs, ours] = await Promise.all([exportedBy("etcd"), exportedBy("holdfast")]);

@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Logger } from "#io";
 import { ManualTime } from "#fakes";
 import { ApplyObserver } from "./apply-observer.ts";
-import { CallObserver } from "./call-observer.ts";
 
 const time = new ManualTime();
 
@@ -18,17 +16,4 @@ test("ApplyObserver: counts every slow apply, but logs only ten of a burst", () 
   assert.equal(warnings.length, 10);
   const slow = observer.metrics().find(({ name }) => name === "etcd_server_slow_apply_total");
   assert.deepEqual(slow?.type === "counter" && slow.samples(), [{ value: 25 }]);
-});
-
-test("durations: docs/reference/metrics.md lists every metric of the observers", () => {
-  const page = readFileSync(
-    new URL("../../../../docs/reference/metrics.md", import.meta.url),
-    "utf8",
-  );
-  const flags = { metrics: "basic" };
-  const logger = {} as Logger;
-  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags)];
-  for (const { name, type, help } of observers.flatMap((observer) => observer.metrics())) {
-    assert.ok(page.includes(`| \`${name}\` | ${type} | ${help} |`), name);
-  }
 });

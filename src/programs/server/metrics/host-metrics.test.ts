@@ -11,7 +11,9 @@ import { Counter, Histogram } from "#base";
 import { ManualTime } from "#fakes";
 import type { BackupMetrics } from "#backup";
 import { Service } from "../../../../test/simulated/service/harness.ts";
+import { ApplyObserver } from "./apply-observer.ts";
 import { backupMetrics } from "./backup-metrics.ts";
+import { CallObserver } from "./call-observer.ts";
 import { healthMetrics } from "./health-metrics.ts";
 import {
   clientCertificateMetrics,
@@ -152,20 +154,28 @@ async function metricsPage(): Promise<string> {
   return String((await monitoring.handler({ ...request, path: "/metrics" })).body);
 }
 
-test("metrics: docs/reference/metrics.md lists the name, type and help of every metric (HT-06)", async () => {
-  const page = await metricsPage();
-  const types = new Map(
-    [...page.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name, type]),
-  );
-  const shown = [...page.matchAll(/^# HELP (\S+) (.*)$/gm)].map(
-    ([, name = "", help = ""]) => `| ${name} | ${types.get(name)} | ${help} |`,
-  );
-  const document = readFileSync(
+test("metrics: a member exports the names, types and help texts of the reference (HT-06)", async () => {
+  const logger = openLog({ level: "fatal", format: "json", outputs: [] });
+  const observers = [
+    new ApplyObserver(1, new ManualTime(), logger),
+    new CallObserver({ metrics: "basic" }),
+  ];
+  const scraped = (await metricsPage()).matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$/gm);
+  const exported = [
+    ...Array.from(scraped, ([, name, help, type]) => ({ name, help, type })),
+    ...observers.flatMap((observer) => observer.metrics()),
+  ].map(({ name, type, help }) => `${name} ${type} ${help}`);
+  const reference = readFileSync(
     new URL("../../../../docs/reference/metrics.md", import.meta.url),
     "utf8",
   );
-  const listed = document.split("\n").filter((line) => /^\| [a-z]+_/.test(line));
-  assert.deepEqual(listed, shown);
+  const listed = [...reference.replaceAll("`", "").matchAll(/^### (\w+)\n\n(\w+)\. (.*?)\n\n/gms)]
+    .map(([, name, type, help]) => `${name} ${type.toLowerCase()} ${help.replaceAll("\n", " ")}`)
+    // A healthy voter without an agent does not export these.
+    .filter(
+      (line) => !/^(flannel_|holdfast_(fleet_|guard_|subnet_|replica_|health_symptoms))/.test(line),
+    );
+  assert.deepEqual(listed.toSorted(), exported.toSorted());
 });
 
 test("metrics: calls are counted by method and code, with grpc-go's code names (HT-06)", async () => {

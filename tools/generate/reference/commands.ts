@@ -1,0 +1,107 @@
+/** The commands, from the declarations that also drive parsing and `--help`. */
+import {
+  type Command,
+  CONNECTION_FLAGS,
+  type Entry,
+  type FlagSpec,
+  type Program,
+  type Verb,
+} from "#cli";
+import { flagRows, listedCommands } from "../../../src/clients/cli/help.ts";
+import { CONSOLE } from "../../../src/programs/console/command.ts";
+import { COMMANDS_V2, CTL } from "../../../src/programs/ctl/registry.ts";
+import { DEV } from "../../../src/programs/dev/options.ts";
+import { DISASTER } from "../../../src/programs/disaster/command.ts";
+import { GUARD } from "../../../src/programs/guard/program.ts";
+import { PKI } from "../../../src/programs/pki/program.ts";
+import { subnetProgram } from "../../../src/programs/subnet/commands/program.ts";
+import { UTL } from "../../../src/programs/utl/registry.ts";
+import { codeBlock, prose, sentence } from "./markdown.ts";
+
+type Declaration = Omit<Command, "run"> & Pick<Entry, "summary" | "aliases">;
+
+/** What each verb runs. A string refers to the place where the verb is documented. */
+const VERBS: Readonly<Record<Verb, Program<never> | Declaration | string>> = {
+  agent:
+    "Runs one host of a fleet. Takes the server's flags and [the agent flags](flags.md#agent).",
+  console: CONSOLE,
+  ctl: CTL,
+  dev: DEV,
+  disaster: DISASTER,
+  guard: GUARD,
+  health: "Short for [`holdfast ctl health`](#holdfast-ctl-health).",
+  pki: PKI,
+  subnet: subnetProgram(undefined),
+  utl: UTL,
+};
+
+/** A paragraph that is laid out with spaces keeps its layout. */
+function paragraphs(text = ""): string[] {
+  return text
+    .split("\n\n")
+    .map((part) => (/ {2}/.test(part) ? codeBlock("text", part) : prose(part)));
+}
+
+function flagList(flags: readonly FlagSpec[]): string {
+  return flagRows(flags, "posix")
+    .map(([flag, help]) => prose(`- \`${flag.trim()}\`: ${help}`, "  "))
+    .join("\n");
+}
+
+/** Many commands take all the connection flags, which are listed only once. */
+function commandFlags(flags: readonly FlagSpec[]): string[] {
+  if (!CONNECTION_FLAGS.every((flag) => flags.includes(flag))) return [flagList(flags)];
+  const own = flags.filter((flag) => !CONNECTION_FLAGS.includes(flag));
+  return [flagList(own), "[The connection flags](#connection-flags) also apply."];
+}
+
+function commandBlocks(name: string, command: Declaration): string[] {
+  const aliases = command.aliases?.map((alias) => `\`${alias}\``).join(", ");
+  const examples = command.examples.map(({ line, says }) => `# ${says}\n${line}`).join("\n\n");
+  return [
+    prose(sentence(command.summary) + (aliases === undefined ? "" : ` Aliases: ${aliases}.`)),
+    codeBlock("text", `${name} ${command.usage}`.trimEnd()),
+    ...paragraphs(command.description),
+    ...commandFlags(command.flags),
+    codeBlock("sh", examples.replaceAll(/(?<!#.*)\betcd(ctl|utl) /g, "holdfast $1 ")),
+  ];
+}
+
+async function subcommands(prefix: string, program: Program<never>): Promise<string[]> {
+  const blocks: string[] = [];
+  for (const entry of listedCommands(program)) {
+    const name = `${prefix} ${entry.name}`;
+    blocks.push(`### \`${name}\``, ...commandBlocks(name, { ...entry, ...(await entry.load()) }));
+  }
+  return blocks;
+}
+
+async function programBlocks(name: string, program: Program<never>): Promise<string[]> {
+  const { summary, description, globalFlags, envPrefix } = program;
+  return [
+    prose(sentence(summary)),
+    ...paragraphs(description),
+    envPrefix ? prose(`The environment variable ${envPrefix}_SOME_NAME sets --some-name.`) : "",
+    ...(globalFlags ? ["Every command takes these flags:", ...commandFlags(globalFlags)] : []),
+    ...(await subcommands(name, program)),
+  ];
+}
+
+export async function commands(): Promise<string[]> {
+  const blocks: string[] = [];
+  for (const [verb, declared] of Object.entries(VERBS)) {
+    const name = `holdfast ${verb}`;
+    blocks.push(`## \`${name}\``);
+    if (typeof declared === "string") blocks.push(declared);
+    else if ("commands" in declared) blocks.push(...(await programBlocks(name, declared)));
+    else blocks.push(...commandBlocks(name, declared));
+  }
+  const v2 = await subcommands("ETCDCTL_API=2 holdfast ctl", { ...CTL, commands: COMMANDS_V2 });
+  return [
+    ...blocks,
+    "## Commands of the v2 API",
+    ...v2,
+    "## Connection flags",
+    flagList(CONNECTION_FLAGS),
+  ];
+}
