@@ -197,11 +197,11 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/agent/fleet-service.ts":
     "test/simulated/service/method-policy.test.ts calls it",
   "src/programs/server/health/first-revocations.ts":
-    "test/process/e2e/health-picture.test.ts runs it",
+    "test/process/e2e/cluster-report.test.ts runs it",
   "src/programs/server/health/host-reporter.ts":
-    "test/process/e2e/health-picture.test.ts reads its reports",
+    "test/process/e2e/cluster-report.test.ts reads its reports",
   "src/programs/server/health/member-health.ts":
-    "test/process/e2e/health-picture.test.ts reads its reports",
+    "test/process/e2e/cluster-report.test.ts reads its reports",
   "src/programs/server/health/standby-health.ts":
     "test/process/fleet/standby-health.test.ts runs it",
   "src/programs/server/health/token-key.ts":

@@ -1,3 +1,3 @@
 export { MemberStateReader } from "./member-state.ts";
 export { peerMetrics } from "./peer-metrics.ts";
-export { openMonitoring, pictureRoute } from "./routes.ts";
+export { openMonitoring, clusterReportRoute } from "./routes.ts";

@@ -2,7 +2,7 @@
  * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
  * docs/reference/permissions.md, with what it gives to a client without credentials.
  */
-import { PICTURE_PATH } from "#assessment";
+import { CLUSTER_REPORT_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
@@ -29,7 +29,7 @@ import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { loadPage } from "./load-page.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
-import { picturePage, type PictureSource } from "./picture-page.ts";
+import { clusterReportPage, type ClusterReportSource } from "./cluster-report-page.ts";
 
 export interface MonitoringOptions {
   readonly member: Member;
@@ -49,7 +49,7 @@ export interface MonitoringOptions {
   /** Shown to users on /health/details, such as unsafe settings. They do not affect health. */
   readonly findings?: (isRoot: boolean) => readonly Finding[];
   /** Served on /health/cluster. */
-  readonly picture?: PictureSource;
+  readonly clusterReport?: ClusterReportSource;
   /** Served on /health/load. */
   readonly load?: ClientLoad;
   /** Serves /debug/pprof and all below it. It gets only the requests of root. */
@@ -117,8 +117,9 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
     ["/health/details", details],
     [FORMER_DETAILS_PATH, details],
   ]);
-  const { picture, load, profiles } = options;
-  if (picture !== undefined) all.set(PICTURE_PATH, pictureRoute(options, picture));
+  const { clusterReport, load, profiles } = options;
+  if (clusterReport !== undefined)
+    all.set(CLUSTER_REPORT_PATH, clusterReportRoute(options, clusterReport));
   if (load !== undefined) {
     all.set(
       "/health/load",
@@ -136,9 +137,9 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
 
 type Gate = Pick<MonitoringOptions, "member" | "trustsCertificates">;
 
-export function pictureRoute(gate: Gate, picture: PictureSource): Route {
+export function clusterReportRoute(gate: Gate, clusterReport: ClusterReportSource): Route {
   return byAudience(gate, (who, { query }) =>
-    picturePage(gate.member, picture, who, query).then(json),
+    clusterReportPage(gate.member, clusterReport, who, query).then(json),
   );
 }
 

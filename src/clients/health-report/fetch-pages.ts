@@ -1,8 +1,8 @@
 /** Fetches a member's pages: the picture that it has collected from its peers, and its details. */
-import { assess, PICTURE_PATH } from "#assessment";
+import { assess, CLUSTER_REPORT_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
-import { type Fetched, parsePicture } from "#verdict";
+import { type Fetched, parseClusterReport } from "#verdict";
 
 /**
  * The path is below /health because a member without a leader leaves most unknown paths unanswered,
@@ -17,10 +17,10 @@ interface Reader {
 }
 
 /** Never rejects. The member waits for its peers for half of the time that the reader allows. */
-export async function fetchPicture(reader: Reader, url: string): Promise<Fetched> {
+export async function fetchClusterReport(reader: Reader, url: string): Promise<Fetched> {
   try {
     const waitMs = Math.ceil(reader.timeoutMs / 2);
-    return parsePicture(url, await reader.get(`${url}${PICTURE_PATH}?wait=${waitMs}`));
+    return parseClusterReport(url, await reader.get(`${url}${CLUSTER_REPORT_PATH}?wait=${waitMs}`));
   } catch (thrown) {
     const error = thrown as Error;
     return { absence: { kind: "silent", text: `${url}: ${error.message}` }, error };
@@ -34,8 +34,8 @@ export async function findingsAt(
 ): Promise<readonly Finding[] | undefined> {
   let leaderless: readonly Finding[] | undefined;
   const asked = endpoints.map(async (url) => {
-    const { picture } = await fetchPicture(reader, url);
-    const found = picture && assess(picture);
+    const { clusterReport } = await fetchClusterReport(reader, url);
+    const found = clusterReport && assess(clusterReport);
     if (found?.leader !== undefined) return found.findings;
     leaderless ??= found?.findings;
     throw new Error(`${url} gives no picture with a leader`);
@@ -46,7 +46,7 @@ export async function findingsAt(
 /** Whether the request should carry the user's credentials. */
 export function isDetailsUrl(url: string): boolean {
   const [page = ""] = url.split("?");
-  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, PICTURE_PATH].some((path) =>
+  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, CLUSTER_REPORT_PATH].some((path) =>
     page.endsWith(path),
   );
 }

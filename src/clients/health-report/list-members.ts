@@ -10,8 +10,8 @@ import {
   type StatusResponse,
 } from "#client";
 import { findingText } from "#runbook";
-import { type Listed, parseSelfReport, type PicturePage } from "#verdict";
-import { fetchDetails, fetchPicture } from "./fetch-pages.ts";
+import { type Listed, parseSelfReport, type ClusterReportPage } from "#verdict";
+import { fetchDetails, fetchClusterReport } from "./fetch-pages.ts";
 
 class CredentialsNeeded extends Error {
   constructor() {
@@ -67,23 +67,24 @@ export async function listMembers(
     const pages = endpoints.map((url) =>
       fetchDetails(reader.get, url).then(parseSelfReport, () => undefined),
     );
-    const pictures = Promise.all(endpoints.map((url) => fetchPicture(reader, url)));
+    const clusterReports = Promise.all(endpoints.map((url) => fetchClusterReport(reader, url)));
     const reports = (await Promise.all(pages)).flatMap((report) => report ?? []);
     const [newest] = reports
       .filter(({ members }) => members.some(({ clientUrls }) => clientUrls.length > 0))
       .sort((a, b) => b.revision - a.revision);
     if (newest !== undefined) return newest;
-    const { picture } = (await pictures).find((one) => one.picture?.isRelayed) ?? {};
-    if (picture !== undefined) return listedIn(picture);
+    const { clusterReport } =
+      (await clusterReports).find((one) => one.clusterReport?.isRelayed) ?? {};
+    if (clusterReport !== undefined) return listedIn(clusterReport);
     throw reports.some(({ needs }) => needs === "user") ? new CredentialsNeeded() : error;
   }
 }
 
-export function listedIn(picture: PicturePage): Listed {
-  const members = picture.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
+export function listedIn(clusterReport: ClusterReportPage): Listed {
+  const members = clusterReport.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
     return { id: BigInt(`0x${id}`), name, peerUrls, clientUrls, isLearner };
   });
-  return { clusterId: BigInt(`0x${picture.clusterId}`), members };
+  return { clusterId: BigInt(`0x${clusterReport.clusterId}`), members };
 }
 
 function isOfWrongCredentials(error: unknown): boolean {
@@ -137,9 +138,9 @@ export async function waitingMembers(
     if (typeof reason !== "string" || reason === "") return [];
     if (reason === STANDBY_REASON) {
       const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
-      const fetched = await fetchPicture(reader, url);
+      const fetched = await fetchClusterReport(reader, url);
       const why =
-        fetched.picture === undefined && !fetched.error ? ` (${fetched.absence.text})` : "";
+        fetched.clusterReport === undefined && !fetched.error ? ` (${fetched.absence.text})` : "";
       return [`${url} is a standby and serves no clients${why}; ${next}`];
     }
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);

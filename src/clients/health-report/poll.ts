@@ -2,7 +2,7 @@
  * Polls a cluster once. Any member gives the picture of all, so one reachable endpoint is enough.
  * Every member is also asked directly, because a partition may hide it from the others.
  */
-import type { Picture } from "#assessment";
+import type { ClusterReport } from "#assessment";
 import { codeOf } from "#base";
 import type { ClusterMember } from "#client";
 import {
@@ -21,9 +21,9 @@ import {
   MetricsPage,
   type OtherEndpoint,
   parseSelfReport,
-  type PicturePage,
+  type ClusterReportPage,
 } from "#verdict";
-import { DETAILS_PATH, fetchDetails, fetchPicture } from "./fetch-pages.ts";
+import { DETAILS_PATH, fetchDetails, fetchClusterReport } from "./fetch-pages.ts";
 import { type ClusterReader, listedIn, listMembers, preferringTls } from "./list-members.ts";
 
 /** Rejects only if the members cannot be listed. */
@@ -34,19 +34,24 @@ export async function pollCluster(
   const first = await fetchAnswers(reader, endpoints, await listMembers(reader, endpoints));
   const side = servingSide(first);
   const answers = side ? await fetchAnswers(reader, endpoints, listedIn(side)) : first;
-  return { members: answers.polls, alarms: answers.alarms ?? [], picture: mergeAnswers(answers) };
+  return {
+    members: answers.polls,
+    alarms: answers.alarms ?? [],
+    clusterReport: mergeAnswers(answers),
+  };
 }
 
 /** If a fenced side has listed the members: the picture of an endpoint that serves in its place. */
-function servingSide({ polls, others }: Answers): PicturePage | undefined {
-  const isFenced = ({ collector, members }: PicturePage): boolean =>
+function servingSide({ polls, others }: Answers): ClusterReportPage | undefined {
+  const isFenced = ({ collector, members }: ClusterReportPage): boolean =>
     members.some(
       ({ id, report }) =>
         id === collector && report?.faults.some(({ state }) => state === "fenced"),
     );
-  if (!polls.some(({ picture }) => picture && isFenced(picture))) return undefined;
-  return [...others.map((one) => one.picture), ...polls.map((one) => one.foreignPicture)].find(
-    (picture) => picture && hasLeader(picture) && !isFenced(picture),
+  if (!polls.some(({ clusterReport }) => clusterReport && isFenced(clusterReport)))
+    return undefined;
+  return [...others.map((one) => one.clusterReport), ...polls.map((one) => one.foreignReport)].find(
+    (clusterReport) => clusterReport && hasLeader(clusterReport) && !isFenced(clusterReport),
   );
 }
 
@@ -64,23 +69,25 @@ async function fetchAnswers(
     Promise.all(endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : []),
     Promise.any([...urls, ...unlisted].map((url) => reader.alarms(url))).catch(() => undefined),
   ]);
-  const hasPicture = [...asked, ...others].some(({ picture }) => picture !== undefined);
-  const first = hasPicture ? asked : await withOneRetried(reader, asked, listed);
-  const pictures = [...first, ...others]
-    .flatMap(({ picture }) => picture ?? [])
+  const hasClusterReport = [...asked, ...others].some(
+    ({ clusterReport }) => clusterReport !== undefined,
+  );
+  const first = hasClusterReport ? asked : await withOneRetried(reader, asked, listed);
+  const clusterReports = [...first, ...others]
+    .flatMap(({ clusterReport }) => clusterReport ?? [])
     .filter(({ clusterId }) => clusterId === listed.clusterId.toString(16));
   const reached = first.filter(({ status }) => status !== undefined);
   // A caller that reaches a member beyond its endpoints is behind no tunnel, and should reach all.
   const isInside = reached.some(
     ({ member }) => !member.clientUrls.some((url) => endpoints.includes(url)),
   );
-  const round = { listed, first, pictures, others: unlisted };
+  const round = { listed, first, clusterReports, others: unlisted };
   const [polls, closedStandbys] = await Promise.all([
     Promise.all(first.map((poll) => pollElsewhere(reader, poll, round))),
-    probeStandbys(reader, pictures, endpoints, isInside || reached.length > 1),
+    probeStandbys(reader, clusterReports, endpoints, isInside || reached.length > 1),
   ]);
   const expected = isInside ? urls : endpoints;
-  return { polls, others, pictures, clusters, alarms, expected, closedStandbys };
+  return { polls, others, clusterReports, clusters, alarms, expected, closedStandbys };
 }
 
 /** Asks one member at its client URLs, which may be out of the caller's reach. Never rejects. */
@@ -101,19 +108,19 @@ async function pollMember(
     checkMember(member, { minor: reader.minor, get }),
     first((url) => reader.status(url)),
     first(async (url) => new MetricsPage(await reader.get(`${url}/metrics`))),
-    firstPicture(reader, member),
+    firstClusterReport(reader, member),
   ]);
-  const isAnswered = fetched.picture === undefined && fetched.error === undefined;
+  const isAnswered = fetched.clusterReport === undefined && fetched.error === undefined;
   const detailsText = isAnswered ? await first((url) => fetchDetails(reader.get, url)) : undefined;
   return memberPollOf({ checked, isTimedOut, status, metrics, fetched, detailsText }, listed);
 }
 
 /** The first URL that responds decides. */
-async function firstPicture(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
-  const all = member.clientUrls.map((url) => fetchPicture(reader, url));
+async function firstClusterReport(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
+  const all = member.clientUrls.map((url) => fetchClusterReport(reader, url));
   const answers = all.map(async (one) => {
     const fetched = await one;
-    if (fetched.picture === undefined && fetched.error !== undefined) throw fetched.error;
+    if (fetched.clusterReport === undefined && fetched.error !== undefined) throw fetched.error;
     return fetched;
   });
   const unpublished: Fetched = { absence: { kind: "silent", text: "it has no client URL" } };
@@ -139,7 +146,7 @@ async function withOneRetried(
 interface FirstRound {
   readonly listed: Listed;
   readonly first: readonly MemberPoll[];
-  readonly pictures: readonly PicturePage[];
+  readonly clusterReports: readonly ClusterReportPage[];
   /** The endpoints that no member advertises, such as the near end of a tunnel. */
   readonly others: readonly string[];
 }
@@ -148,7 +155,7 @@ interface FirstRound {
 async function pollElsewhere(
   reader: ClusterReader,
   poll: MemberPoll,
-  { listed, first, pictures, others }: FirstRound,
+  { listed, first, clusterReports, others }: FirstRound,
 ): Promise<MemberPoll> {
   const { member } = poll;
   if (poll.report !== undefined) return poll;
@@ -160,7 +167,7 @@ async function pollElsewhere(
     return known === undefined ? poll : await pollMember(reader, { ...member, ...known }, listed);
   }
   // Without a picture, only its Status says which member is at the far end of a tunnel.
-  if (pictures.length > 0 || poll.absence?.kind !== "silent") return poll;
+  if (clusterReports.length > 0 || poll.absence?.kind !== "silent") return poll;
   const asked = others.map(async (url) => {
     if ((await reader.status(url)).header.memberId === member.id) return url;
     throw new Error(`${url} is another member`);
@@ -171,22 +178,23 @@ async function pollElsewhere(
 }
 
 async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoint> {
-  const { picture } = await fetchPicture(reader, url);
-  if (picture === undefined || hasLeader(picture)) return { url, picture, faults: [] };
+  const { clusterReport } = await fetchClusterReport(reader, url);
+  if (clusterReport === undefined || hasLeader(clusterReport))
+    return { url, clusterReport, faults: [] };
   // It may have been stopped since it gave its picture.
   const text = await fetchDetails(reader.get, url).catch(() => "");
-  return { url, picture, faults: parseSelfReport(text)?.faults ?? [] };
+  return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
 }
 
 /** Connects to each standby as a client would after its promotion. Any response will do. */
 async function probeStandbys(
   reader: ClusterReader,
-  pictures: readonly Picture[],
+  clusterReports: readonly ClusterReport[],
   endpoints: readonly string[],
   reachesAll: boolean,
 ): Promise<Answers["closedStandbys"]> {
   const urls = new Map(
-    pictures
+    clusterReports
       .flatMap(({ standbys }) => standbys)
       .flatMap(({ name, report }) => {
         const { clientUrls } = preferringTls({ clientUrls: report?.clientUrls ?? [] }, endpoints);

@@ -2,11 +2,11 @@
 import { NEARLY_USED_SHARE } from "#base";
 import { diagnose, type Finding, type History } from "#runbook";
 import { type MemberRow, placeOf } from "./member-row.ts";
-import type { Picture } from "./picture.ts";
+import type { ClusterReport } from "./cluster-report.ts";
 
-export function alarmFindings(picture: Picture, rows: readonly MemberRow[]): Finding[] {
-  const about = { place: placeOf(picture), ...historyOf(picture) };
-  return picture.alarms.flatMap(({ memberId: id, alarm }) => {
+export function alarmFindings(clusterReport: ClusterReport, rows: readonly MemberRow[]): Finding[] {
+  const about = { place: placeOf(clusterReport), ...historyOf(clusterReport) };
+  return clusterReport.alarms.flatMap(({ memberId: id, alarm }) => {
     const row = rows.find((one) => one.id === id);
     if (row === undefined) {
       const name = "";
@@ -15,7 +15,7 @@ export function alarmFindings(picture: Picture, rows: readonly MemberRow[]): Fin
       return diagnose("alarm-of-removed-member", { name, alarm, id });
     }
     const { name } = row;
-    const { report } = picture.members.find((one) => one.id === id) ?? {};
+    const { report } = clusterReport.members.find((one) => one.id === id) ?? {};
     if (alarm === "NOSPACE") {
       if (report !== undefined && report.isPartial !== true) return [];
       // The members hold the same data, so the others' use stands in for that of one that is down.
@@ -29,22 +29,22 @@ export function alarmFindings(picture: Picture, rows: readonly MemberRow[]): Fin
 }
 
 /** A member cannot know that its data would fit into the quota of the other voters. */
-export function withLargerQuota(finding: Finding, picture: Picture): Finding {
+export function withLargerQuota(finding: Finding, clusterReport: ClusterReport): Finding {
   const { state, member: name } = finding;
   if (state !== "quota-exceeded" || name === undefined) return finding;
-  const { place, member } = picture.members.find((one) => one.name === name)?.report ?? {};
+  const { place, member } = clusterReport.members.find((one) => one.name === name)?.report ?? {};
   const { quotaBytes = 0, inUseBytes = 0 } = member?.status ?? {};
-  const voters = picture.members.filter(({ isLearner }) => !isLearner);
+  const voters = clusterReport.members.filter(({ isLearner }) => !isLearner);
   const largerQuota = Math.max(
     ...voters.map(({ report }) => report?.member?.status?.quotaBytes ?? 0),
   );
   const fits = (quota: number): boolean => inUseBytes < NEARLY_USED_SHARE * quota;
   if (quotaBytes === 0 || fits(quotaBytes) || !fits(largerQuota)) return finding;
-  return diagnose("quota-exceeded", { name, place, ...historyOf(picture), largerQuota });
+  return diagnose("quota-exceeded", { name, place, ...historyOf(clusterReport), largerQuota });
 }
 
 /** That of the member with the highest revision. */
-function historyOf({ members }: Picture): History {
+function historyOf({ members }: ClusterReport): History {
   const all = members.flatMap(({ report }) => report?.member?.status ?? []);
   const { revision = 0, isCompacted = false } =
     all.sort((a, b) => b.revision - a.revision)[0] ?? {};

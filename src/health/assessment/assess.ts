@@ -7,7 +7,7 @@ import { clusterFindings, hostFindings, reportedOnce } from "./findings.ts";
 import { withOneFork } from "./forks.ts";
 import { fleetOf, type Host, hostsOf } from "./hosts.ts";
 import { type MemberRow, placeOf, rowsOf } from "./member-row.ts";
-import type { Picture } from "./picture.ts";
+import type { ClusterReport } from "./cluster-report.ts";
 import { quorumFindings, quorumOf } from "./quorum.ts";
 import { Reachability } from "./reachability.ts";
 import { type RoundTrip, roundTripsOf, timeoutFindings } from "./round-trips.ts";
@@ -38,16 +38,16 @@ export interface Assessment {
   readonly problems: readonly string[];
 }
 
-export function assess(picture: Picture): Assessment {
-  const rows = rowsOf(picture);
-  const hosts = hostsOf(picture, rows);
-  const place = placeOf(picture);
-  const fleet = fleetOf(picture, rows);
+export function assess(clusterReport: ClusterReport): Assessment {
+  const rows = rowsOf(clusterReport);
+  const hosts = hostsOf(clusterReport, rows);
+  const place = placeOf(clusterReport);
+  const fleet = fleetOf(clusterReport, rows);
   const reachability = new Reachability(hosts);
   const quorum = quorumOf(hosts, reachability);
-  const reported = withOneFork(reportedOnce(picture), hosts, place);
+  const reported = withOneFork(reportedOnce(clusterReport), hosts, place);
   const faults = hosts.flatMap(({ report }) => report?.faults ?? []);
-  const isForked = [...reported, ...faults, ...picture.findings]
+  const isForked = [...reported, ...faults, ...clusterReport.findings]
     .map(relationsOf)
     .some(({ isSplit, isClusterWide }) => isSplit && isClusterWide);
   const isFrozen = isForked || quorum.failureTolerance < 0;
@@ -58,16 +58,19 @@ export function assess(picture: Picture): Assessment {
   const all = [
     ...reported,
     ...quorumFindings(quorum, hosts, place),
-    ...clusterFindings(picture, rows),
+    ...clusterFindings(clusterReport, rows),
     ...zoneFindings,
-    ...alarmFindings(picture, rows),
-    ...hostFindings(picture, rows, hosts, { isFrozen, ...(fleet && { voterZones, standbys }) }),
+    ...alarmFindings(clusterReport, rows),
+    ...hostFindings(clusterReport, rows, hosts, {
+      isFrozen,
+      ...(fleet && { voterZones, standbys }),
+    }),
     // The sides of a fork refuse each other's connections.
     ...(isForked ? [] : reachability.partitions(place)),
     ...(isFrozen ? [] : reachability.silentZones(place)),
-    ...timeoutFindings(picture),
-    ...picture.findings.filter((finding) => !isClosedForRestart(finding, hosts)),
-  ].map((finding) => withLargerQuota(finding, picture));
+    ...timeoutFindings(clusterReport),
+    ...clusterReport.findings.filter((finding) => !isClosedForRestart(finding, hosts)),
+  ].map((finding) => withLargerQuota(finding, clusterReport));
   const findings = withCauses(all, hosts);
   return {
     leader: rows.find(({ role }) => role === "leader")?.name,
@@ -83,7 +86,7 @@ export function assess(picture: Picture): Assessment {
     ...(drained.length > 0 && { drained }),
     brokenLinks: isForked ? [] : reachability.brokenLinks,
     isForked,
-    roundTrips: roundTripsOf(picture.members),
+    roundTrips: roundTripsOf(clusterReport.members),
     findings,
     problems: findings.map(findingText),
   };

@@ -9,7 +9,7 @@ import {
 } from "#runbook";
 import type { Host } from "./hosts.ts";
 import { isSeenByMembers, type MemberRow, nameOf, placeOf } from "./member-row.ts";
-import type { Absence, Picture, PictureMember, PictureStandby } from "./picture.ts";
+import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "./cluster-report.ts";
 
 /** The alert threshold of docs/operating/monitoring.md. */
 const CLOCK_SECONDS_MAX = 1;
@@ -19,13 +19,16 @@ const LAG_ENTRIES_MAX = 1_000;
 const REPLICA_LAG_SECONDS_MAX = 10;
 
 /** What a comparison of the members' settings reveals. */
-export function clusterFindings(picture: Picture, rows: readonly MemberRow[]): Finding[] {
-  return [...ignoredPriorities(picture, rows), ...sharedClientUrls(picture)];
+export function clusterFindings(
+  clusterReport: ClusterReport,
+  rows: readonly MemberRow[],
+): Finding[] {
+  return [...ignoredPriorities(clusterReport, rows), ...sharedClientUrls(clusterReport)];
 }
 
 /** Several members report the same problem of the cluster. The highest revision counts. */
-export function reportedOnce({ members }: Picture): Finding[] {
-  const revisionOf = ({ report }: PictureMember): number => report?.member?.status?.revision ?? 0;
+export function reportedOnce({ members }: ClusterReport): Finding[] {
+  const revisionOf = ({ report }: ReportedMember): number => report?.member?.status?.revision ?? 0;
   const all = members
     .toSorted((a, b) => revisionOf(b) - revisionOf(a))
     .flatMap(({ report }) => [...(report?.faults ?? []), ...(report?.findings ?? [])])
@@ -41,7 +44,7 @@ function subjectOf({ state, problem, parameters }: Finding): string {
   return JSON.stringify([state, ours === undefined ? quota : incarnations]);
 }
 
-function sharedClientUrls({ members }: Picture): Finding[] {
+function sharedClientUrls({ members }: ClusterReport): Finding[] {
   const urls = new Set(members.flatMap(({ clientUrls }) => clientUrls));
   return [...urls].flatMap((url) => {
     const sharing = members.filter(({ clientUrls }) => clientUrls.includes(url));
@@ -52,7 +55,7 @@ function sharedClientUrls({ members }: Picture): Finding[] {
 }
 
 /** A leader that reports no priority cannot say itself why a preferred member does not lead. */
-function ignoredPriorities({ members }: Picture, rows: readonly MemberRow[]): Finding[] {
+function ignoredPriorities({ members }: ClusterReport, rows: readonly MemberRow[]): Finding[] {
   const leader = rows.find(({ role }) => role === "leader");
   if (leader === undefined || leader.leaderPriority !== undefined) return [];
   const [best] = rows
@@ -68,8 +71,8 @@ function ignoredPriorities({ members }: Picture, rows: readonly MemberRow[]): Fi
 /** The member cannot tell a leader that runs etcd, and so has no priority, from no leader. */
 function underEtcd(
   fault: Finding,
-  member: PictureMember,
-  { members }: Picture,
+  member: ReportedMember,
+  { members }: ClusterReport,
   rows: readonly MemberRow[],
 ): Finding {
   const leader = rows.find(({ role }) => role === "leader");
@@ -93,7 +96,7 @@ function underEtcd(
 
 /** The findings about each member, then about each standby. */
 export function hostFindings(
-  picture: Picture,
+  clusterReport: ClusterReport,
   rows: readonly MemberRow[],
   hosts: readonly Host[],
   situation: Situation,
@@ -103,14 +106,14 @@ export function hostFindings(
     ...situation,
     work: situation.isFrozen ? undefined : hosts[at]?.work,
   });
-  const settled = picture.members.filter((_, at) => hosts[at]?.work === undefined);
-  const ofMembers = picture.members.flatMap((member, at) => {
+  const settled = clusterReport.members.filter((_, at) => hosts[at]?.work === undefined);
+  const ofMembers = clusterReport.members.flatMap((member, at) => {
     const row = rows[at] as MemberRow;
     return [
       ...(member.report?.faults.filter(isOwn) ?? []).map((fault) =>
-        underEtcd(fault, member, picture, rows),
+        underEtcd(fault, member, clusterReport, rows),
       ),
-      ...presenceFindings(picture, member, row, situationOf(at)),
+      ...presenceFindings(clusterReport, member, row, situationOf(at)),
       ...progressFindings(member, row),
       ...(settled.includes(member) ? linkFindings(settled, member) : []),
       ...addressFindings(member),
@@ -119,8 +122,8 @@ export function hostFindings(
   });
   return [
     ...ofMembers,
-    ...picture.standbys.flatMap((one, at) =>
-      standbyFindings(picture, one, situationOf(rows.length + at)).map((finding) =>
+    ...clusterReport.standbys.flatMap((one, at) =>
+      standbyFindings(clusterReport, one, situationOf(rows.length + at)).map((finding) =>
         unambiguous(finding, one, hosts),
       ),
     ),
@@ -130,7 +133,7 @@ export function hostFindings(
 /** A rebuilt machine can have the name of the one that is to be drained. */
 function unambiguous(
   finding: Finding,
-  { name, peerUrls: [url] = [] }: Pick<PictureStandby, "name" | "peerUrls">,
+  { name, peerUrls: [url] = [] }: Pick<ReportedStandby, "name" | "peerUrls">,
   hosts: readonly Host[],
 ): Finding {
   if (url === undefined || hosts.filter((host) => host.name === name).length < 2) return finding;
@@ -141,8 +144,8 @@ function unambiguous(
 }
 
 function presenceFindings(
-  picture: Picture,
-  member: PictureMember,
+  clusterReport: ClusterReport,
+  member: ReportedMember,
   row: MemberRow,
   situation: Situation,
 ): Finding[] {
@@ -155,7 +158,7 @@ function presenceFindings(
         id,
         peerUrls,
         isLearner,
-        place: placeOf(picture),
+        place: placeOf(clusterReport),
         ...situation,
       }),
     ];
@@ -165,10 +168,13 @@ function presenceFindings(
     }
     const { state, note } = absence?.idle ?? {};
     const host = state === undefined || state === "empty" ? state : "stopped";
-    const facts = { name, id, place: placeOf(picture), ...situation, host, note } as const;
+    const facts = { name, id, place: placeOf(clusterReport), ...situation, host, note } as const;
     if (member.isReplica === true) return [diagnose("replica-unreachable", facts)];
     return [
-      diagnose("unreachable", { ...facts, isSeenByMembers: isSeenByMembers(picture, member) }),
+      diagnose("unreachable", {
+        ...facts,
+        isSeenByMembers: isSeenByMembers(clusterReport, member),
+      }),
     ];
   }
   const found = report === undefined || report.isPartial === true ? unchecked(name, absence) : [];
@@ -184,7 +190,7 @@ function presenceFindings(
   // Reads are expected to fail on a learner and under an alarm.
   const stall = row.isStalled && "it does not apply committed writes";
   const failure = report.member?.failure ?? stall;
-  if (failure === undefined || role === "learner" || picture.alarms.length > 0) return found;
+  if (failure === undefined || role === "learner" || clusterReport.alarms.length > 0) return found;
   if (situation.work !== undefined) return found;
   const detail = `it has a leader, but its reads fail (${failure})`;
   const isStalledVoter = row.isStalled === true && !isLearner;
@@ -204,7 +210,7 @@ function unchecked(name: string, absence: Absence | undefined): Finding[] {
   return [diagnose("report-missing", { name, cause: text, isGrpcOnly: absence?.isGrpcOnly })];
 }
 
-function progressFindings({ report }: PictureMember, row: MemberRow): Finding[] {
+function progressFindings({ report }: ReportedMember, row: MemberRow): Finding[] {
   const { name, role, lagEntries: entries = 0, lagSeconds: seconds = 0, quotaShare = 0 } = row;
   const { revision = 0, isCompacted = false } = report?.member?.status ?? {};
   const percent = Math.round(quotaShare * 100);
@@ -221,7 +227,7 @@ function progressFindings({ report }: PictureMember, row: MemberRow): Finding[] 
   ];
 }
 
-function linkFindings(members: readonly PictureMember[], member: PictureMember): Finding[] {
+function linkFindings(members: readonly ReportedMember[], member: ReportedMember): Finding[] {
   const name = nameOf(member);
   const links = (member.report?.member?.links ?? []).flatMap((link) => {
     const other = members.find(({ id }) => id === link.id);
@@ -232,7 +238,7 @@ function linkFindings(members: readonly PictureMember[], member: PictureMember):
     .sort((a, b) => b.skew - a.skew)
     .slice(0, 1);
   // A member that is down, or of another incarnation, has a finding of its own.
-  const isConnectable = ({ report }: PictureMember): boolean =>
+  const isConnectable = ({ report }: ReportedMember): boolean =>
     report?.member?.status !== undefined && report.faults.every((one) => one.member !== undefined);
   return [
     ...skewed.map(({ other, skew }) =>
@@ -244,7 +250,7 @@ function linkFindings(members: readonly PictureMember[], member: PictureMember):
   ];
 }
 
-function addressFindings(member: PictureMember): Finding[] {
+function addressFindings(member: ReportedMember): Finding[] {
   const { id, report, absence } = member;
   const listed = member.peerUrls.toSorted().join();
   const advertised = report?.member?.peerUrls?.toSorted().join() ?? listed;
@@ -254,8 +260,8 @@ function addressFindings(member: PictureMember): Finding[] {
 }
 
 function standbyFindings(
-  picture: Picture,
-  standby: PictureStandby,
+  clusterReport: ClusterReport,
+  standby: ReportedStandby,
   situation: Situation,
 ): Finding[] {
   const { name, report, absence, skew: { peer = "", seconds = 0 } = {} } = standby;
@@ -267,6 +273,12 @@ function standbyFindings(
   const cause = absence?.text ?? "no report";
   const { wasVoter } = standby;
   return [
-    diagnose("standby-missing", { name, place: placeOf(picture), cause, wasVoter, ...situation }),
+    diagnose("standby-missing", {
+      name,
+      place: placeOf(clusterReport),
+      cause,
+      wasVoter,
+      ...situation,
+    }),
   ];
 }

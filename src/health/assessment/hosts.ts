@@ -1,9 +1,14 @@
 /** Members and standbys alike, with what the fleet is doing about each. */
 import type { Work } from "#runbook";
 import type { MemberRow, Role } from "./member-row.ts";
-import type { AgentState, Picture, PictureMember, PictureStandby } from "./picture.ts";
+import type {
+  AgentState,
+  ClusterReport,
+  ReportedMember,
+  ReportedStandby,
+} from "./cluster-report.ts";
 
-export interface Host extends Pick<PictureStandby, "name" | "zone" | "report" | "absence"> {
+export interface Host extends Pick<ReportedStandby, "name" | "zone" | "report" | "absence"> {
   /** Undefined for a standby. */
   readonly id?: string;
   readonly role: Role | "standby";
@@ -12,28 +17,32 @@ export interface Host extends Pick<PictureStandby, "name" | "zone" | "report" | 
 }
 
 /** The state of the fleet according to the leader, or else to any member. */
-export function fleetOf({ members }: Picture, rows: readonly MemberRow[]): AgentState | undefined {
+export function fleetOf(
+  { members }: ClusterReport,
+  rows: readonly MemberRow[],
+): AgentState | undefined {
   const leaders = members.filter((_, at) => rows[at]?.role === "leader");
   return [...leaders, ...members].find(({ report }) => report?.agent)?.report?.agent;
 }
 
 /** The members in the order of `rows`, and then the standbys. */
-export function hostsOf(picture: Picture, rows: readonly MemberRow[]): Host[] {
+export function hostsOf(clusterReport: ClusterReport, rows: readonly MemberRow[]): Host[] {
   const hasLeader = rows.some(({ role }) => role === "leader");
-  const fleet = hasLeader ? fleetOf(picture, rows) : undefined;
+  const fleet = hasLeader ? fleetOf(clusterReport, rows) : undefined;
   const restart = (name: string) =>
-    name === fleet?.restarting || isAwaitedByOldLeader(picture, name) ? "restart" : undefined;
-  const links = picture.members.flatMap(({ report }) => report?.member?.links ?? []);
+    name === fleet?.restarting || isAwaitedByOldLeader(clusterReport, name) ? "restart" : undefined;
+  const links = clusterReport.members.flatMap(({ report }) => report?.member?.links ?? []);
   const isHandingOver =
-    fleetOf(picture, rows)?.mayMoveLeader === true && links.every(({ isConnected }) => isConnected);
-  const election = ({ report }: PictureMember) =>
+    fleetOf(clusterReport, rows)?.mayMoveLeader === true &&
+    links.every(({ isConnected }) => isConnected);
+  const election = ({ report }: ReportedMember) =>
     isHandingOver && report && report.member?.status?.leader === undefined ? "election" : undefined;
-  const members = picture.members.map((member, at): Host => {
+  const members = clusterReport.members.map((member, at): Host => {
     const { name, role } = rows[at] as MemberRow;
     const work = restart(name) ?? (fleet && workOn(member, fleet)) ?? election(member);
     return { ...member, name, role, isVoter: !member.isLearner, work };
   });
-  const standbys = picture.standbys.map((standby): Host => {
+  const standbys = clusterReport.standbys.map((standby): Host => {
     const isSilent =
       standby.report === undefined && !["old", "unreadable"].includes(standby.absence?.kind ?? "");
     const role = isSilent ? "silent" : "standby";
@@ -43,7 +52,7 @@ export function hostsOf(picture: Picture, rows: readonly MemberRow[]): Host[] {
 }
 
 /** A leader of release 0.5.0 has no field for the host that it restarts, only this fixed text. */
-function isAwaitedByOldLeader({ members }: Picture, name: string): boolean {
+function isAwaitedByOldLeader({ members }: ClusterReport, name: string): boolean {
   const text = `waiting for ${name} to restart and catch up`;
   return members
     .flatMap(({ report }) => (report?.agent === undefined ? (report?.findings ?? []) : []))
@@ -51,7 +60,7 @@ function isAwaitedByOldLeader({ members }: Picture, name: string): boolean {
 }
 
 function workOn(
-  { id, report, absence, isLearner, isReplica, clientUrls }: PictureMember,
+  { id, report, absence, isLearner, isReplica, clientUrls }: ReportedMember,
   fleet: AgentState,
 ): Work | undefined {
   if (isLearner && fleet.joining?.includes(id)) return "join";

@@ -2,4 +2,4 @@
 export { type Assessment, assess } from "./assess.ts";
 export { type Incident, incidentLines, incidentsOf } from "./incidents.ts";
 export { type MemberRow, nameOf } from "./member-row.ts";
-export * from "./picture.ts";
+export * from "./cluster-report.ts";

@@ -1,6 +1,6 @@
 /** One member's line in the table that `holdfast health` prints. */
 import { type Place, relationsOf } from "#runbook";
-import type { Link, MemberState, Picture, PictureMember } from "./picture.ts";
+import type { Link, MemberState, ClusterReport, ReportedMember } from "./cluster-report.ts";
 
 export type Role =
   | "leader"
@@ -48,26 +48,30 @@ export interface MemberRow {
   readonly isLeaderHeld?: true;
 }
 
-export function nameOf({ id, name }: Pick<PictureMember, "id" | "name">): string {
+export function nameOf({ id, name }: Pick<ReportedMember, "id" | "name">): string {
   return name === "" ? id : name;
 }
 
 /** Where the members run, for advice about one that cannot say so itself. */
-export function placeOf({ members }: Pick<Picture, "members">): Place | undefined {
+export function placeOf({ members }: Pick<ClusterReport, "members">): Place | undefined {
   return members.find(({ report }) => report?.place !== undefined)?.report?.place;
 }
 
-/** In the order of `picture.members`. */
-export function rowsOf(picture: Picture): MemberRow[] {
-  const leaders = picture.members.flatMap(({ report }) => {
+/** In the order of `clusterReport.members`. */
+export function rowsOf(clusterReport: ClusterReport): MemberRow[] {
+  const leaders = clusterReport.members.flatMap(({ report }) => {
     const { id, status } = report?.member ?? {};
     return status !== undefined && status.leader === id ? status : [];
   });
   const committed = leaders.sort((a, b) => b.term - a.term)[0]?.committed;
-  return picture.members.map((member) => rowOf(picture, member, committed));
+  return clusterReport.members.map((member) => rowOf(clusterReport, member, committed));
 }
 
-function rowOf(picture: Picture, member: PictureMember, committed: number | undefined): MemberRow {
+function rowOf(
+  clusterReport: ClusterReport,
+  member: ReportedMember,
+  committed: number | undefined,
+): MemberRow {
   const { status, links = [], ...state } = member.report?.member ?? {};
   const { fsyncSeconds, lagSeconds, leaderPriority, isLeaderHeld }: Partial<MemberState> = state;
   const { idle } = member.absence ?? {};
@@ -75,7 +79,7 @@ function rowOf(picture: Picture, member: PictureMember, committed: number | unde
   return {
     id: member.id,
     name: nameOf(member),
-    role: roleOf(picture, member),
+    role: roleOf(clusterReport, member),
     ...(member.report === undefined && idle !== undefined && { hostState: idle.state }),
     ...(isStalled(member) && { isStalled: true }),
     zone: member.zone,
@@ -91,14 +95,16 @@ function rowOf(picture: Picture, member: PictureMember, committed: number | unde
     fsyncSeconds,
     clockSeconds: clocks.length === 0 ? undefined : Math.max(...clocks),
     clockOffsetSeconds: clocks.toSorted((a, b) => a - b)[Math.floor((clocks.length - 1) / 2)],
-    alarms: picture.alarms.filter((one) => one.memberId === member.id).map(({ alarm }) => alarm),
+    alarms: clusterReport.alarms
+      .filter((one) => one.memberId === member.id)
+      .map(({ alarm }) => alarm),
     ...(leaderPriority !== undefined && { leaderPriority }),
     ...(isLeaderHeld === true && { isLeaderHeld }),
   };
 }
 
 /** It still follows its leader, but stores nothing. */
-export function isStalled({ report }: Pick<PictureMember, "report">): boolean {
+export function isStalled({ report }: Pick<ReportedMember, "report">): boolean {
   if (report?.member?.isNotApplying === true) return true;
   return (
     report?.member?.failure !== undefined &&
@@ -106,12 +112,12 @@ export function isStalled({ report }: Pick<PictureMember, "report">): boolean {
   );
 }
 
-function roleOf(picture: Picture, member: PictureMember): Role {
+function roleOf(clusterReport: ClusterReport, member: ReportedMember): Role {
   const { report, absence, clientUrls } = member;
   if (report === undefined) {
     if (clientUrls.length === 0) return "unstarted";
     if (absence?.kind === "down" || absence?.kind === "foreign") return "silent";
-    const isConnected = linksTo(picture, member).some((link) => link.isConnected);
+    const isConnected = linksTo(clusterReport, member).some((link) => link.isConnected);
     return isConnected || (absence?.kind ?? "silent") !== "silent" ? "unknown" : "silent";
   }
   if (report.faults.some((fault) => relationsOf(fault).isOutOfRaft)) return "recovering";
@@ -124,11 +130,11 @@ function roleOf(picture: Picture, member: PictureMember): Role {
   return member.isLearner ? learner : "follower";
 }
 
-function linksTo({ members }: Picture, { id }: PictureMember): Link[] {
+function linksTo({ members }: ClusterReport, { id }: ReportedMember): Link[] {
   return members.flatMap(({ report }) => report?.member?.links ?? []).filter((to) => to.id === id);
 }
 
 /** Whether another member has tried to reach this one, and not only the picture's reader. */
-export function isSeenByMembers(picture: Picture, member: PictureMember): boolean {
-  return member.absence !== undefined || linksTo(picture, member).length > 0;
+export function isSeenByMembers(clusterReport: ClusterReport, member: ReportedMember): boolean {
+  return member.absence !== undefined || linksTo(clusterReport, member).length > 0;
 }

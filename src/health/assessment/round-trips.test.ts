@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PictureMember } from "./picture.ts";
+import type { ReportedMember } from "./cluster-report.ts";
 import { timeoutFindings } from "./round-trips.ts";
 
 /** Member 1 is 2 ms from member 2, and `farMs` from member 3. */
 function findings(farMs: number, electionTimeoutMs: number, isFarLearner = false) {
-  const member = (id: string, msTo: Record<string, number>, isLearner = false): PictureMember => {
+  const member = (id: string, msTo: Record<string, number>, isLearner = false): ReportedMember => {
     const links = Object.entries(msTo).map(([to, ms]) => {
       return { id: to, isConnected: true, roundTripSeconds: ms / 1000 };
     });

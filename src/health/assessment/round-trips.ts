@@ -2,7 +2,7 @@
 import { ELECTION_MS_MAX, secondsText } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import { nameOf, placeOf } from "./member-row.ts";
-import type { Picture, PictureMember } from "./picture.ts";
+import type { ClusterReport, ReportedMember } from "./cluster-report.ts";
 
 /** etcd's tuning guide: a heartbeat about every round trip, an election after ten or more. */
 const ELECTION_ROUND_TRIPS = 10;
@@ -17,7 +17,7 @@ export interface RoundTrip {
   readonly seconds: number;
 }
 
-export function roundTripsOf(members: readonly PictureMember[]): RoundTrip[] {
+export function roundTripsOf(members: readonly ReportedMember[]): RoundTrip[] {
   return members.flatMap((from) =>
     members.flatMap((to) => {
       const seconds = from.report?.member?.links.find(({ id }) => id === to.id)?.roundTripSeconds;
@@ -27,9 +27,11 @@ export function roundTripsOf(members: readonly PictureMember[]): RoundTrip[] {
 }
 
 /** Considers the voters that report their election timeout. Learners take no part in elections. */
-export function timeoutFindings(picture: Pick<Picture, "members">): Finding[] {
-  const timeoutOf = ({ report }: PictureMember) => report?.member?.electionTimeoutMs;
-  const voters = picture.members.filter((one) => !one.isLearner && timeoutOf(one) !== undefined);
+export function timeoutFindings(clusterReport: Pick<ClusterReport, "members">): Finding[] {
+  const timeoutOf = ({ report }: ReportedMember) => report?.member?.electionTimeoutMs;
+  const voters = clusterReport.members.filter(
+    (one) => !one.isLearner && timeoutOf(one) !== undefined,
+  );
   const [longest] = roundTripsOf(voters).sort((a, b) => b.seconds - a.seconds);
   const timeoutSeconds = Math.min(...voters.flatMap((one) => timeoutOf(one) ?? [])) / 1000;
   if (longest === undefined || timeoutSeconds >= ELECTION_ROUND_TRIPS * longest.seconds) return [];
@@ -38,7 +40,7 @@ export function timeoutFindings(picture: Pick<Picture, "members">): Finding[] {
   return [
     diagnose("timeouts-too-short", {
       name: "",
-      place: placeOf(picture),
+      place: placeOf(clusterReport),
       between: [longest.from, longest.to].sort().join(" and "),
       roundTrip: secondsText(longest.seconds),
       currentMs: Math.round(timeoutSeconds * 1000),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { assess, type Picture } from "#assessment";
+import { assess, type ClusterReport } from "#assessment";
 import { fakeLogger } from "#fakes";
 import { ConnectionGate, listen, openHttpClient, systemClock, systemTimers } from "#host";
 import type { HttpStreamHandler } from "#io";
@@ -56,7 +56,7 @@ async function collectorOf(
 ) {
   const urls = ["", ...(await Promise.all(peers.map((peer) => serve(t, peer))))];
   const http = openHttpClient({});
-  const rounds: Picture[] = [];
+  const rounds: ClusterReport[] = [];
   const collector = new Collector({
     findingsOf: () => [],
     id: "1",
@@ -76,15 +76,15 @@ async function collectorOf(
       timeoutMs: 60_000,
       onReport: async () => undefined,
     }),
-    onRound: (picture) => rounds.push(picture),
+    onRound: (clusterReport) => rounds.push(clusterReport),
     ...{ clock: systemClock, timers: systemTimers, logger: fakeLogger() },
   });
   t.after(() => (collector.close(), http.close()));
   return { collector, rounds };
 }
 
-const codesOf = (picture: Picture) =>
-  assess(picture).findings.map(({ state, member }) => `${member ?? "all"} ${state}`);
+const codesOf = (clusterReport: ClusterReport) =>
+  assess(clusterReport).findings.map(({ state, member }) => `${member ?? "all"} ${state}`);
 
 test("collector: each way in which a report is missing → its own finding", async (t) => {
   const { collector, rounds } = await collectorOf(t, [
@@ -95,8 +95,8 @@ test("collector: each way in which a report is missing → its own finding", asy
     host(healthOf("6"), "other"),
     host(healthOf(undefined)),
   ]);
-  const picture = await collector.picture(60_000, true);
-  assert.deepEqual(codesOf(picture), [
+  const clusterReport = await collector.clusterReport(60_000, true);
+  assert.deepEqual(codesOf(clusterReport), [
     "all no-fault-tolerance",
     "m3 unreachable",
     "m4 partly-checked",
@@ -104,18 +104,18 @@ test("collector: each way in which a report is missing → its own finding", asy
     "m6 address-taken",
     "m7 unreachable",
   ]);
-  assert.doesNotMatch(JSON.stringify(picture), /secret-fingerprint/);
+  assert.doesNotMatch(JSON.stringify(clusterReport), /secret-fingerprint/);
   await collector.round();
-  assert.deepEqual(rounds.map(codesOf), [codesOf(picture)]);
+  assert.deepEqual(rounds.map(codesOf), [codesOf(clusterReport)]);
 });
 
 test("collector: a host stops responding → its earlier report is not shown as current", async (t) => {
   let handler = host(healthOf("2"));
   const { collector } = await collectorOf(t, [(request, response) => handler(request, response)]);
-  assert.deepEqual(codesOf(await collector.picture(60_000, true)), []);
+  assert.deepEqual(codesOf(await collector.clusterReport(60_000, true)), []);
   handler = () => undefined;
   await new Promise((resolve) => setTimeout(resolve, 2));
-  const { members } = await collector.picture(50, true);
+  const { members } = await collector.clusterReport(50, true);
   assert.deepEqual([members[1]?.report, members[1]?.absence?.kind], [undefined, "silent"]);
 });
 
@@ -123,8 +123,8 @@ test("collector: a finding is only for root → a user is told that there is one
   const facts = { name: "", quota: "/tenant-a/", usage: "", isWarnOnly: false, raise: [] };
   const findings = [diagnose("prefix-quota-full", facts)];
   const { collector } = await collectorOf(t, [host(healthOf("2", { findings }))]);
-  assert.deepEqual(codesOf(await collector.picture(60_000, true)), ["all prefix-quota-full"]);
-  const forUser = await collector.picture(60_000, false);
+  assert.deepEqual(codesOf(await collector.clusterReport(60_000, true)), ["all prefix-quota-full"]);
+  const forUser = await collector.clusterReport(60_000, false);
   assert.deepEqual(assess(forUser).findings, [diagnose("findings-hidden", { name: "", count: 1 })]);
   assert.doesNotMatch(JSON.stringify(forUser), /tenant-a/);
 });
@@ -136,7 +136,7 @@ test("collector: standbys → one that has vanished is a finding, and the others
     { name: "s2", peerUrls: [await serve(t, undefined)], release: undefined },
   ];
   const { collector } = await collectorOf(t, [], standbys);
-  assert.deepEqual(codesOf(await collector.picture(60_000, true)), [
+  assert.deepEqual(codesOf(await collector.clusterReport(60_000, true)), [
     "s2 standby-missing",
     "all settings-changing",
   ]);
@@ -165,6 +165,6 @@ test("collector: a standby's clock is ahead or behind → a finding, and none if
   const { collector } = await collectorOf(t, [], [standby]);
   for (offsetMs of [0, 3_600_000, -3_600_000]) {
     const expected = offsetMs === 0 ? [] : ["s1 clock-skew"];
-    assert.deepEqual(codesOf(await collector.picture(60_000, true)), expected);
+    assert.deepEqual(codesOf(await collector.clusterReport(60_000, true)), expected);
   }
 });

@@ -2,7 +2,13 @@
  * Collects the reports of all hosts into the picture. It does so whenever a client asks, and every
  * ten seconds for the metrics and for what hosts must learn from each other.
  */
-import type { Absence, HealthReport, Picture, PictureMember, PictureStandby } from "#assessment";
+import type {
+  Absence,
+  HealthReport,
+  ClusterReport,
+  ReportedMember,
+  ReportedStandby,
+} from "#assessment";
 import { errorText } from "#base";
 import { type Clock, type Logger, type Timer, type Timers, waitAtMost } from "#io";
 import { diagnose, type Finding } from "#runbook";
@@ -16,12 +22,12 @@ const PERIOD_MS = 10_000;
 /** In the background picture, a report counts as missing at this age. */
 const AGE_MS_MAX = 3 * PERIOD_MS;
 
-export interface KnownMember extends Omit<PictureMember, "report" | "absence"> {
+export interface KnownMember extends Omit<ReportedMember, "report" | "absence"> {
   /** What it ran when it was last connected, such as "Holdfast 0.4.0". */
   readonly release: string | undefined;
 }
 
-export interface KnownStandby extends Pick<PictureStandby, "name" | "zone" | "wasVoter"> {
+export interface KnownStandby extends Pick<ReportedStandby, "name" | "zone" | "wasVoter"> {
   readonly peerUrls: readonly string[];
   /** What its agent runs. Undefined if the agent does not respond. */
   readonly release: string | undefined;
@@ -41,10 +47,10 @@ export interface CollectorOptions {
   readonly standbys: () => readonly KnownStandby[];
   /** What a standby that has reported cannot know about itself. */
   readonly findingsOf: (standby: KnownStandby, isRoot: boolean) => readonly Finding[];
-  readonly alarms: () => Picture["alarms"];
+  readonly alarms: () => ClusterReport["alarms"];
   readonly exchange: Pick<Exchange, "close" | "lastReportOf" | "outcomeOf" | "refresh">;
   /** Called with the picture after each background round. */
-  readonly onRound: (picture: Picture) => void;
+  readonly onRound: (clusterReport: ClusterReport) => void;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly timers: Timers;
   readonly logger: Pick<Logger, "warn">;
@@ -62,7 +68,7 @@ export class Collector {
   }
 
   /** Asks all hosts, and leaves out those that take longer than `waitMs`. */
-  async picture(waitMs: number, isRoot: boolean): Promise<Picture> {
+  async clusterReport(waitMs: number, isRoot: boolean): Promise<ClusterReport> {
     const { own, clock, timers } = this.#options;
     const sinceMs = clock.monotonicMs();
     const [health] = await Promise.all([own(), waitAtMost(timers, waitMs, this.#refresh())]);
@@ -108,10 +114,10 @@ export class Collector {
     return this.#options.exchange.refresh(hosts.map(({ peerUrls }) => peerUrls));
   }
 
-  #compose(own: HostHealth, sinceMs: number, isRoot: boolean): Picture {
+  #compose(own: HostHealth, sinceMs: number, isRoot: boolean): ClusterReport {
     const { id: self, exchange, alarms } = this.#options;
     const healths: HostHealth[] = [];
-    const shown = ({ health, absence }: Outcome): Pick<PictureStandby, "absence" | "report"> => {
+    const shown = ({ health, absence }: Outcome): Pick<ReportedStandby, "absence" | "report"> => {
       if (health === undefined) return { absence };
       healths.push(health);
       return { report: reportFor(health, isRoot) };

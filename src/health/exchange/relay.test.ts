@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PICTURE_PATH } from "#assessment";
+import { CLUSTER_REPORT_PATH } from "#assessment";
 import { fakeLogger } from "#fakes";
 import { ConnectionGate, listen, openHttpClient } from "#host";
 import { type HttpHandler, type HttpStreamHandler, plainResponse } from "#io";
@@ -34,9 +34,9 @@ test("relay: the first member that can answer sees the client, whose password ne
     () => urls,
     () => ["leaf"],
   );
-  const routes = relay.withPicture(relay.unlessRefused(ECHO));
+  const routes = relay.withClusterReport(relay.unlessRefused(ECHO));
   const peer = { address: "client:1", isTls: true, certificateCommonName: "zoë" };
-  const ask = async (headers = {}, path = PICTURE_PATH) => {
+  const ask = async (headers = {}, path = CLUSTER_REPORT_PATH) => {
     const request = { method: "GET", path, query: new URLSearchParams() };
     return String((await routes({ ...request, peer, headers })).body);
   };

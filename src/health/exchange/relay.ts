@@ -3,7 +3,7 @@
  * it passes a client's request to a member's peer port. That member checks the client's
  * certificates and credentials as its own client port would.
  */
-import { PICTURE_PATH } from "#assessment";
+import { CLUSTER_REPORT_PATH } from "#assessment";
 import { errorText, parseJsonObject } from "#base";
 import {
   type HttpClient,
@@ -28,7 +28,7 @@ const CLIENT = object({
   /** Its certificates in base64, leaf first. */
   chain: array(string),
   /** If not, the host only asks whether the client is admitted. */
-  wantsPicture: boolean,
+  wantsClusterReport: boolean,
 });
 const REFUSED = 403;
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
@@ -54,7 +54,7 @@ export function relayedRoutes(
     const refusal = refusalOf(client);
     if (refusal !== undefined)
       return plainResponse(REFUSED, `a member refuses this client: ${refusal}\n`);
-    if (!client.wantsPicture) return plainResponse(200, "admitted\n");
+    if (!client.wantsClusterReport) return plainResponse(200, "admitted\n");
     const { authorization } = headers;
     return await page({
       ...{ method, path, query, target: path, body: Buffer.alloc(0), isWebSocket: false },
@@ -69,7 +69,8 @@ export function relayedRoutes(
     );
     response.send(status, headers, body);
   };
-  return (request, response) => (request.path === PICTURE_PATH ? answer : next)(request, response);
+  return (request, response) =>
+    (request.path === CLUSTER_REPORT_PATH ? answer : next)(request, response);
 }
 
 /** A caller without a peer certificate may be anyone, so it vouches for no user or address. */
@@ -94,12 +95,12 @@ export class Relay {
     this.#chainOf = chainOf;
   }
 
-  withPicture(next: HttpHandler): HttpHandler {
+  withClusterReport(next: HttpHandler): HttpHandler {
     return async (request) => {
-      if (request.path !== PICTURE_PATH || request.method !== "GET") return next(request);
+      if (request.path !== CLUSTER_REPORT_PATH || request.method !== "GET") return next(request);
       if (this.#relays >= RELAYS_MAX) return plainResponse(503, "too many health checks at once\n");
       this.#relays += 1;
-      return this.#firstPicture(request).finally(() => (this.#relays -= 1));
+      return this.#firstClusterReport(request).finally(() => (this.#relays -= 1));
     };
   }
 
@@ -116,11 +117,11 @@ export class Relay {
     };
   }
 
-  async #firstPicture(request: HttpRequest): Promise<HttpResponse> {
+  async #firstClusterReport(request: HttpRequest): Promise<HttpResponse> {
     let failure = "none responds to it";
     for (const url of this.#memberUrls()) {
       try {
-        return await this.#picture(url, request);
+        return await this.#clusterReport(url, request);
       } catch (error) {
         failure = `${url}: ${errorText(error)}`;
       }
@@ -128,7 +129,7 @@ export class Relay {
     return plainResponse(503, `this host cannot ask a member: ${failure}\n`);
   }
 
-  async #picture(url: string, request: HttpRequest): Promise<HttpResponse> {
+  async #clusterReport(url: string, request: HttpRequest): Promise<HttpResponse> {
     const { status, text } = await this.#ask(url, request, true);
     if (status === 401 || status === REFUSED) return plainResponse(status, text);
     const page = status === 200 ? parseJsonObject(text) : undefined;
@@ -142,19 +143,21 @@ export class Relay {
   async #ask(
     url: string,
     { peer, headers, query }: HttpRequest,
-    wantsPicture: boolean,
+    wantsClusterReport: boolean,
   ): Promise<{ status: number; text: string }> {
     const { address, isTls, certificateCommonName: name } = peer;
-    const authorization = wantsPicture ? headers["authorization"] : undefined;
+    const authorization = wantsClusterReport ? headers["authorization"] : undefined;
     if (authorization !== undefined && isTls && url.startsWith("http:")) {
       throw new Error("credentials that came over TLS are not sent to a peer port without it");
     }
-    const client = { address, isTls, name, chain: this.#chainOf(peer), wantsPicture };
-    const answerTimeoutMs = wantsPicture ? ANSWER_MS : ADMISSION_MS;
+    const client = { address, isTls, name, chain: this.#chainOf(peer), wantsClusterReport };
+    const answerTimeoutMs = wantsClusterReport ? ANSWER_MS : ADMISSION_MS;
     const { status, body } = await this.#http.request({
       method: "GET",
       url,
-      target: wantsPicture ? `${PICTURE_PATH}?${query.toString()}` : PICTURE_PATH,
+      target: wantsClusterReport
+        ? `${CLUSTER_REPORT_PATH}?${query.toString()}`
+        : CLUSTER_REPORT_PATH,
       headers: {
         [CLIENT_HEADER]: Buffer.from(JSON.stringify(client)).toString("base64"),
         ...(authorization !== undefined && { authorization }),

@@ -1,5 +1,5 @@
 /** What a caller gets at a client URL. The client library's responses fit these types. */
-import { type Absence, PICTURE } from "#assessment";
+import { type Absence, CLUSTER_REPORT } from "#assessment";
 import { parseJsonObject } from "#base";
 import { boolean, hexId, type Infer, parseAs } from "#schema";
 
@@ -33,16 +33,20 @@ export interface MemberStatus {
 }
 
 /** `collector` is the member that answered, perhaps through a host that has none. */
-const PAGE = PICTURE.extend({ clusterId: hexId, collector: hexId, isRelayed: boolean.optional() });
-export type PicturePage = Infer<typeof PAGE>;
+const PAGE = CLUSTER_REPORT.extend({
+  clusterId: hexId,
+  collector: hexId,
+  isRelayed: boolean.optional(),
+});
+export type ClusterReportPage = Infer<typeof PAGE>;
 
 export type Fetched =
-  | { readonly picture: PicturePage; readonly text: string }
-  | { readonly picture?: undefined; readonly absence: Absence; readonly error?: Error };
+  | { readonly clusterReport: ClusterReportPage; readonly text: string }
+  | { readonly clusterReport?: undefined; readonly absence: Absence; readonly error?: Error };
 
-export function parsePicture(url: string, text: string): Fetched {
-  const picture = parseAs(PAGE, text);
-  if (picture !== undefined) return { picture, text };
+export function parseClusterReport(url: string, text: string): Fetched {
+  const clusterReport = parseAs(PAGE, text);
+  if (clusterReport !== undefined) return { clusterReport, text };
   if (text.startsWith("404")) {
     return { absence: { kind: "old", text: "etcd or a Holdfast before 0.5" } };
   }

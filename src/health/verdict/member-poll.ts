@@ -2,7 +2,7 @@
 import type { Absence, HealthReport } from "#assessment";
 import { codeOf } from "#base";
 import type { Finding, IncarnationSide } from "#runbook";
-import type { Fetched, Listed, ListedMember, MemberStatus, PicturePage } from "./answers.ts";
+import type { Fetched, Listed, ListedMember, MemberStatus, ClusterReportPage } from "./answers.ts";
 import { fallbackReport } from "./fallback.ts";
 import { healthBy, type MemberHealth } from "./member-check.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -16,7 +16,7 @@ export interface MemberPoll {
   /** Undefined if the member did not respond. */
   readonly status?: MemberStatus | undefined;
   readonly metrics?: MetricsPage | undefined;
-  readonly picture?: PicturePage | undefined;
+  readonly clusterReport?: ClusterReportPage | undefined;
   /** The page of a release that makes no report. */
   readonly details?: SelfReport | undefined;
   /** The member's own report, or the fallback. */
@@ -26,7 +26,7 @@ export interface MemberPoll {
   /** What the member of another cluster that answers in its place knows about a split. */
   readonly conflicts?: readonly Finding[] | undefined;
   /** That of another cluster's member, which answers in its place. */
-  readonly foreignPicture?: PicturePage | undefined;
+  readonly foreignReport?: ClusterReportPage | undefined;
   /** Undefined unless the caller may read them. */
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
 }
@@ -44,25 +44,26 @@ const NO_RESPONSE = "no response from /health";
 export function memberPollOf(answers: MemberAnswers, { clusterId, members }: Listed): MemberPoll {
   const { checked, isTimedOut, status, metrics, fetched, detailsText = "" } = answers;
   const { member } = checked;
-  const { picture } = fetched;
+  const { clusterReport } = fetched;
   const notThere = (text: string): MemberPoll => {
     const health = healthBy(member, "unreachable", text);
-    return { member, health, picture, absence: { kind: "silent", text } };
+    return { member, health, clusterReport, absence: { kind: "silent", text } };
   };
-  if (picture?.isRelayed === true) return notThere("its host responds, but does not run it");
+  if (clusterReport?.isRelayed === true) return notThere("its host responds, but does not run it");
   const details = parseSelfReport(detailsText);
-  const own = picture?.members.find(({ id }) => id === picture.collector)?.report;
+  const own = clusterReport?.members.find(({ id }) => id === clusterReport.collector)?.report;
   const foreign = foreignMember(clusterId, status, {
-    id: picture === undefined ? details?.clusterId : BigInt(`0x${picture.clusterId}`),
+    id: clusterReport === undefined ? details?.clusterId : BigInt(`0x${clusterReport.clusterId}`),
     hasFaults: (own?.faults ?? details?.faults ?? []).length > 0,
   });
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
     const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
     const absence = { kind: "foreign", text: foreign } as const;
-    return { member, health, absence, conflicts, foreignPicture: picture };
+    return { member, health, absence, conflicts, foreignReport: clusterReport };
   }
-  const responder = status?.header.memberId ?? (picture && BigInt(`0x${picture.collector}`));
+  const responder =
+    status?.header.memberId ?? (clusterReport && BigInt(`0x${clusterReport.collector}`));
   const other = members.find(({ id }) => id === responder && id !== member.id);
   if (other) return notThere(`member ${other.id.toString(16)} answers at its client URL`);
   const health =
@@ -70,12 +71,15 @@ export function memberPollOf(answers: MemberAnswers, { clusterId, members }: Lis
   const why = checked.verdict === "unreachable" ? NO_RESPONSE : "its /health fails";
   const failure = health.verdict === "unhealthy" ? (status?.errors[0] ?? why) : undefined;
   return {
-    ...{ member, health, status, metrics, picture, details },
+    ...{ member, health, status, metrics, clusterReport, details },
     report: own
       ? failing(own, failure)
       : fallbackReport({ ...member, status, metrics, details, failure }),
-    absence: fetched.picture === undefined ? absenceOf(fetched, status) : undefined,
-    repairEvents: parseRepairEvents(fetched.picture ? fetched.text : detailsText, member.name),
+    absence: fetched.clusterReport === undefined ? absenceOf(fetched, status) : undefined,
+    repairEvents: parseRepairEvents(
+      fetched.clusterReport ? fetched.text : detailsText,
+      member.name,
+    ),
   };
 }
 
@@ -118,7 +122,7 @@ function withoutPage(
 }
 
 export function absenceOf(
-  { absence, error }: Fetched & { picture?: undefined },
+  { absence, error }: Fetched & { clusterReport?: undefined },
   status: MemberStatus | undefined,
 ): Absence {
   if (error === undefined) return absence;

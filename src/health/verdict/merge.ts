@@ -1,14 +1,14 @@
 /** Joins what all endpoints and members have answered into one picture. Pure. */
-import type { Absence, Picture, PictureMember, PictureStandby } from "#assessment";
+import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "#assessment";
 import { diagnose, type Finding } from "#runbook";
-import type { MemberAlarm, PicturePage } from "./answers.ts";
+import type { MemberAlarm, ClusterReportPage } from "./answers.ts";
 import { differentClusters, type EndpointCluster } from "./endpoint-clusters.ts";
 import type { MemberPoll } from "./member-poll.ts";
 
 /** An endpoint that no member advertises, such as a standby or the near end of a tunnel. */
 export interface OtherEndpoint {
   readonly url: string;
-  readonly picture: PicturePage | undefined;
+  readonly clusterReport: ClusterReportPage | undefined;
   /** A second process of a member is in nobody's picture, so only it can say what it is. */
   readonly faults: readonly Finding[];
 }
@@ -17,7 +17,7 @@ export interface Answers {
   readonly polls: readonly MemberPoll[];
   readonly others: readonly OtherEndpoint[];
   /** Those of this cluster among the pictures of `polls` and `others`. */
-  readonly pictures: readonly PicturePage[];
+  readonly clusterReports: readonly ClusterReportPage[];
   readonly clusters: readonly EndpointCluster[];
   readonly alarms: readonly MemberAlarm[] | undefined;
   /** The client URLs that the caller should be able to reach. */
@@ -26,25 +26,27 @@ export interface Answers {
   readonly closedStandbys: readonly { name: string; url: string; absence: Absence }[];
 }
 
-export function mergeAnswers(answers: Answers): Picture {
+export function mergeAnswers(answers: Answers): ClusterReport {
   const { polls, others, alarms, expected } = answers;
-  const all = answers.pictures.toSorted((a, b) => reportsIn(b) - reportsIn(a));
+  const all = answers.clusterReports.toSorted((a, b) => reportsIn(b) - reportsIn(a));
   // A member without a leader may not know who has joined, left or been promoted since.
   const current = all.some(hasLeader) ? all.filter(hasLeader) : all;
-  const isListed = ({ collector }: PicturePage) =>
+  const isListed = ({ collector }: ClusterReportPage) =>
     polls.some(({ member }) => member.id.toString(16) === collector);
-  const pictures = all.filter((picture) => current.includes(picture) || isListed(picture));
-  const removed = all.filter((picture) => !pictures.includes(picture));
-  const members = polls.map((poll) => mergedMember(poll, polls, pictures));
+  const clusterReports = all.filter(
+    (clusterReport) => current.includes(clusterReport) || isListed(clusterReport),
+  );
+  const removed = all.filter((clusterReport) => !clusterReports.includes(clusterReport));
+  const members = polls.map((poll) => mergedMember(poll, polls, clusterReports));
   return {
     members,
-    standbys: mergedStandbys(current, pictures),
-    alarms: alarms?.map(alarmRow) ?? pictures[0]?.alarms ?? [],
+    standbys: mergedStandbys(current, clusterReports),
+    alarms: alarms?.map(alarmRow) ?? clusterReports[0]?.alarms ?? [],
     findings: [
       ...splitFindings(answers, members),
-      ...(pictures[0]?.findings ?? []),
+      ...(clusterReports[0]?.findings ?? []),
       ...others.flatMap((other) => endpointFindings(other, removed)),
-      ...polls.flatMap((poll, at) => reachFindings(poll, members[at] as PictureMember, expected)),
+      ...polls.flatMap((poll, at) => reachFindings(poll, members[at] as ReportedMember, expected)),
       ...answers.closedStandbys.map(({ name, url, absence }) =>
         absence.kind === "tls"
           ? diagnose("tls-rejected", { name, remedy: absence.text })
@@ -55,15 +57,18 @@ export function mergeAnswers(answers: Answers): Picture {
 }
 
 /** The two sides, if another fleet lists a host of this one, as after a cut-off recovery. */
-function sidesOfSplit({ polls, others, pictures: [ours] }: Answers): string[] {
+function sidesOfSplit({ polls, others, clusterReports: [ours] }: Answers): string[] {
   if (ours === undefined) return [];
-  const isShared = ({ name, peerUrls }: PictureMember): boolean =>
+  const isShared = ({ name, peerUrls }: ReportedMember): boolean =>
     ours.members.some((one) => one.name === name && one.peerUrls.join() === peerUrls.join());
-  const theirs = [...polls.map((poll) => poll.foreignPicture), ...others.map((one) => one.picture)]
-    .flatMap((picture) => picture ?? [])
+  const theirs = [
+    ...polls.map((poll) => poll.foreignReport),
+    ...others.map((one) => one.clusterReport),
+  ]
+    .flatMap((clusterReport) => clusterReport ?? [])
     .find(({ clusterId, members }) => clusterId !== ours.clusterId && members.some(isShared));
   if (theirs === undefined) return [];
-  const running = ({ members }: PicturePage) => members.filter(({ report }) => report?.agent);
+  const running = ({ members }: ClusterReportPage) => members.filter(({ report }) => report?.agent);
   const [near, far] = [running(ours), running(theirs)];
   // Agents that reach each other compare their histories, and report the result themselves.
   const areLinked = near.some(({ report }) =>
@@ -76,7 +81,7 @@ function sidesOfSplit({ polls, others, pictures: [ours] }: Answers): string[] {
   });
 }
 
-function splitFindings(answers: Answers, members: readonly PictureMember[]): Finding[] {
+function splitFindings(answers: Answers, members: readonly ReportedMember[]): Finding[] {
   const { polls, clusters } = answers;
   const faults = members.flatMap(({ report }) => report?.faults ?? []);
   if (faults.some(({ state }) => state === "incarnation-conflict")) return [];
@@ -91,26 +96,27 @@ function splitFindings(answers: Answers, members: readonly PictureMember[]): Fin
 }
 
 function endpointFindings(
-  { url, picture, faults }: OtherEndpoint,
-  removed: readonly PicturePage[],
+  { url, clusterReport, faults }: OtherEndpoint,
+  removed: readonly ClusterReportPage[],
 ): Finding[] {
   const duplicates = faults.filter(({ state }) => state === "duplicate-member");
-  if (picture === undefined || picture.isRelayed || !removed.includes(picture)) return duplicates;
-  const hosts = picture.members
-    .filter(({ id }) => id === picture.collector)
+  if (clusterReport === undefined || clusterReport.isRelayed || !removed.includes(clusterReport))
+    return duplicates;
+  const hosts = clusterReport.members
+    .filter(({ id }) => id === clusterReport.collector)
     .map(({ name }) => name);
   return [diagnose("endpoint-removed", { name: "", url, hosts }), ...duplicates];
 }
 
-export function hasLeader({ collector, members }: PicturePage): boolean {
+export function hasLeader({ collector, members }: ClusterReportPage): boolean {
   return members.find(({ id }) => id === collector)?.report?.member?.status?.leader !== undefined;
 }
 
-function reportsIn({ members, standbys }: Picture): number {
+function reportsIn({ members, standbys }: ClusterReport): number {
   return [...members, ...standbys].filter(({ report }) => report !== undefined).length;
 }
 
-function alarmRow({ memberId, alarm }: MemberAlarm): Picture["alarms"][number] {
+function alarmRow({ memberId, alarm }: MemberAlarm): ClusterReport["alarms"][number] {
   return { memberId: memberId.toString(16), alarm: alarm.toUpperCase() };
 }
 
@@ -118,13 +124,13 @@ function alarmRow({ memberId, alarm }: MemberAlarm): Picture["alarms"][number] {
 function mergedMember(
   { member, report: direct, absence: seen, details }: MemberPoll,
   polls: readonly MemberPoll[],
-  pictures: readonly PicturePage[],
-): PictureMember {
+  clusterReports: readonly ClusterReportPage[],
+): ReportedMember {
   const id = member.id.toString(16);
-  const rows = pictures.flatMap(({ members }) => members.filter((row) => row.id === id));
+  const rows = clusterReports.flatMap(({ members }) => members.filter((row) => row.id === id));
   const passedOn = rows.find((row) => row.report !== undefined)?.report;
   const report = direct?.isPartial === true ? (passedOn ?? direct) : (direct ?? passedOn);
-  const isReachedByPeer = pictures.some(
+  const isReachedByPeer = clusterReports.some(
     ({ collector, members }) =>
       collector !== id && members.some((row) => row.id === id && row.report !== undefined),
   );
@@ -147,7 +153,10 @@ function mergedMember(
 }
 
 /** `current` says which standbys there are. A member behind a partition may have their reports. */
-function mergedStandbys(current: readonly Picture[], all: readonly Picture[]): PictureStandby[] {
+function mergedStandbys(
+  current: readonly ClusterReport[],
+  all: readonly ClusterReport[],
+): ReportedStandby[] {
   const reported = all.flatMap(({ standbys }) => standbys).filter(({ report }) => report);
   const byName = Map.groupBy(
     current.flatMap(({ standbys }) => standbys),
@@ -160,8 +169,8 @@ function mergedStandbys(current: readonly Picture[], all: readonly Picture[]): P
 
 /** What is wrong between the caller and a member's client URL, whatever the member's health. */
 function reachFindings(
-  { member, health, absence, picture }: MemberPoll,
-  { report }: PictureMember,
+  { member, health, absence, clusterReport }: MemberPoll,
+  { report }: ReportedMember,
   expected: readonly string[],
 ): Finding[] {
   const name = member.name;
@@ -170,7 +179,7 @@ function reachFindings(
   if (report === undefined || health.verdict !== "unreachable") return [];
   const url = member.clientUrls.find((one) => expected.includes(one));
   // With a picture, another member has answered at that URL, which has a finding of its own.
-  if (url === undefined || picture !== undefined) return [];
+  if (url === undefined || clusterReport !== undefined) return [];
   return absence?.kind === "foreign"
     ? [diagnose("address-taken", { name, foreignMember: absence.text })]
     : [diagnose("endpoint-unreachable", { name, url })];

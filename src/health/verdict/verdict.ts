@@ -1,9 +1,9 @@
 /** Adds the verdict to the assessment of a poll: whether every member serves. */
 import {
-  assess as assessPicture,
-  type Assessment as Pictured,
+  assess as assessReport,
+  type Assessment as ReportAssessment,
   type MemberRow,
-  type Picture,
+  type ClusterReport,
 } from "#assessment";
 import { relationsOf } from "#runbook";
 import type { MemberAlarm } from "./answers.ts";
@@ -11,14 +11,14 @@ import { clusterVerdict, healthBy, type MemberHealth } from "./member-check.ts";
 import type { MemberPoll } from "./member-poll.ts";
 
 export interface ClusterPoll {
-  /** What each member answered at its client URLs, in the order of `picture.members`. */
+  /** What each member answered at its client URLs, in the order of `clusterReport.members`. */
   readonly members: readonly MemberPoll[];
   /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
-  readonly picture: Picture;
+  readonly clusterReport: ClusterReport;
 }
 
-export interface Assessment extends Pictured {
+export interface Assessment extends ReportAssessment {
   /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if that is not known. */
   readonly verdict: string;
   readonly isHealthy: boolean;
@@ -27,7 +27,7 @@ export interface Assessment extends Pictured {
 }
 
 export function assess(poll: ClusterPoll, minor: number): Assessment {
-  const found = assessPicture(poll.picture);
+  const found = assessReport(poll.clusterReport);
   const healths = found.rows.map((row, at) => healthOf(poll, row, at));
   const lines = healths.flatMap((one) => one.lines);
   const verdicts = healths.map(({ verdict }) => verdict);
@@ -42,7 +42,7 @@ export function assess(poll: ClusterPoll, minor: number): Assessment {
 
 /** A member that the caller cannot reach is as healthy as it has told its peers. */
 function healthOf(
-  { members, picture }: ClusterPoll,
+  { members, clusterReport }: ClusterPoll,
   { role, term }: MemberRow,
   at: number,
 ): MemberHealth {
@@ -53,7 +53,7 @@ function healthOf(
   }
   if (health.verdict !== "unreachable") return health;
   const unreached = `[${member.clientUrls.join(" ")}] cannot be checked from here`;
-  const state = picture.members[at]?.report?.member;
+  const state = clusterReport.members[at]?.report?.member;
   if (state !== undefined) {
     const verdict = state.failure === undefined ? "healthy" : "unhealthy";
     return healthBy(member, verdict, `got ${verdict} result from its report; ${unreached}`);

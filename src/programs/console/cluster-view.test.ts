@@ -20,7 +20,7 @@ function observation(atMs: number, ...pages: string[]): Observation {
   const poll = {
     members,
     alarms: [],
-    picture: { members: rows, standbys: [], alarms: [], findings: [] },
+    clusterReport: { members: rows, standbys: [], alarms: [], findings: [] },
   };
   const roundTrips = [{ from: "m0", to: "m1", seconds: 0.04 }];
   const voting = { failureTolerance: -1, voters: 3, answeringVoters: 1 };

@@ -26,9 +26,9 @@ export function clusterStateOf(
   const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
   const isHoldfast = poll.members.some(
-    ({ picture, details }) => (picture ?? details) !== undefined,
+    ({ clusterReport, details }) => (clusterReport ?? details) !== undefined,
   );
-  const statuses = poll.picture.members.map(({ report }) => report?.member?.status);
+  const statuses = poll.clusterReport.members.map(({ report }) => report?.member?.status);
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
@@ -56,7 +56,7 @@ export function clusterStateOf(
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };
     }),
-    alarms: [...new Set(poll.picture.alarms.map(({ alarm }) => alarm))],
+    alarms: [...new Set(poll.clusterReport.alarms.map(({ alarm }) => alarm))],
     revision: largest(statuses.map((status) => status?.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
     backupAtMs: milliseconds(backupSeconds) ?? (isHoldfast ? 0 : undefined),

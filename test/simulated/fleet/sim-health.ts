@@ -2,7 +2,7 @@
  * `holdfast health` on a simulated fleet. The members' states, the agents' findings, the collector,
  * the poll and the assessment are the shipped ones. Only the requests between them are simulated.
  */
-import { type Absence, PICTURE_PATH } from "#assessment";
+import { type Absence, CLUSTER_REPORT_PATH } from "#assessment";
 import { Collector, type HostHealth } from "#exchange";
 import { fakeLogger } from "#fakes";
 import { type ClusterReader, pollCluster } from "#health-report";
@@ -35,7 +35,8 @@ export async function healthOf(world: World, inReach = world.hosts): Promise<Ass
       const { hostname, pathname } = new URL(url);
       const host = serving.find(({ name }) => name === hostname);
       if (host === undefined) throw new Error("timed out");
-      if (pathname === PICTURE_PATH) return JSON.stringify(await pictureAt(host, world, reports));
+      if (pathname === CLUSTER_REPORT_PATH)
+        return JSON.stringify(await clusterReportAt(host, world, reports));
       return JSON.stringify({ health: reports.get(host)?.member?.failure === undefined });
     },
   };
@@ -84,7 +85,11 @@ function readerOf(node: SimulatedHost["node"], world: World): MemberStateReader 
   });
 }
 
-async function pictureAt(host: SimulatedHost, world: World, reports: Reports): Promise<object> {
+async function clusterReportAt(
+  host: SimulatedHost,
+  world: World,
+  reports: Reports,
+): Promise<object> {
   const { running: member, process } = host.node;
   const hostAt = ([url]: readonly string[]) =>
     world.hosts.find(({ node }) => node.peerUrls[0] === url);
@@ -115,7 +120,7 @@ async function pictureAt(host: SimulatedHost, world: World, reports: Reports): P
       },
     },
   });
-  const picture = await collector.picture(1, true);
+  const clusterReport = await collector.clusterReport(1, true);
   collector.close();
-  return { clusterId: member.clusterId.toString(16), collector: id, ...picture };
+  return { clusterId: member.clusterId.toString(16), collector: id, ...clusterReport };
 }

@@ -34,7 +34,7 @@ async function causeOf(fakes: readonly Fake[], changes?: Partial<ClusterReader>)
   return causes[0];
 }
 
-/** Adds fields to each picture, and an agent's state to each report in it. */
+/** Adds fields to each cluster report, and an agent's state to each report in it. */
 function inFleet(
   fakes: readonly Fake[],
   voterZones: string[],
@@ -209,7 +209,7 @@ test("health: a voter's disk hangs → no other may fail, and no recovery is adv
   assert.match(two.causes[0], /^b, c: /, "the same finding is shown once");
 });
 
-test("health: every picture is late beside a silent host → the survivors are not blamed", async () => {
+test("health: every cluster report is late beside a silent host → the survivors are not blamed", async () => {
   const fakes = members(3, "ac bc", { c: { state: "silent" } });
   let asked = 0;
   const get = (url: string) =>

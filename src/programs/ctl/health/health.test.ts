@@ -168,7 +168,7 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
   );
 });
 
-test("health: one client port can be reached → the whole picture, and no finding", async () => {
+test("health: one client port can be reached → the whole cluster report, and no finding", async () => {
   const { verdict, failureTolerance, findings, rows, lines } = await throughTunnel(PLAIN);
   assert.deepEqual([verdict, failureTolerance, findings], ["healthy", 1, []]);
   assert.deepEqual(

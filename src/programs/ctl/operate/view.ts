@@ -42,9 +42,9 @@ export interface ClusterView {
 
 /** Rejects when no endpoint can list the members. */
 export async function viewOf(reader: ClusterReader): Promise<ClusterView> {
-  const { members: polls, alarms, picture } = await pollCluster(reader);
+  const { members: polls, alarms, clusterReport } = await pollCluster(reader);
   const members = polls.map((poll, at) =>
-    memberView(poll, alarms, picture.members[at]?.isReplica === true),
+    memberView(poll, alarms, clusterReport.members[at]?.isReplica === true),
   );
   const leaders = members.filter(({ status, member }) => status?.leader === member.id);
   const leader = leaders.sort((a, b) => termOf(b) - termOf(a))[0];

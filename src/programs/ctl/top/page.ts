@@ -53,7 +53,7 @@ export function topPage({ now, before, seconds, minor, title, columns }: TopPage
   const term = Math.max(0, ...found.rows.map((row) => row.term ?? 0));
   const revision = Math.max(
     0,
-    ...now.picture.members.map(({ report }) => report?.member?.status?.revision ?? 0),
+    ...now.clusterReport.members.map(({ report }) => report?.member?.status?.revision ?? 0),
   );
   const lead = found.leader === undefined ? "no leader" : `${found.leader} leads`;
   const head = `${title}  cluster is ${found.verdict}; ${lead}; term ${term}, revision ${revision}`;

@@ -194,7 +194,7 @@ export class ProcessHost implements MemberHost {
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
     const relay = new Relay(peerPorts.http, () => agent().overview().memberUrls(), keptChainOf);
-    const withHealth = relay.withPicture(relay.unlessRefused(routes));
+    const withHealth = relay.withClusterReport(relay.unlessRefused(routes));
     clientListener.answer(withAccessControl({ corsOrigins, hostWhitelist }, withHealth));
     metricsListener.answer(relay.unlessRefused(routes));
     for (const listener of [clientListener, metricsListener])

@@ -1,5 +1,5 @@
 /** Connects a running member to the exchange of health reports. */
-import { type AgentState, assess, type Picture } from "#assessment";
+import { type AgentState, assess, type ClusterReport } from "#assessment";
 import type { Audit } from "#audit";
 import { peerAddressOf, scaledTimeoutMs } from "#base";
 import { DataDirectoryError, formatId, pathsOf } from "#datadir";
@@ -16,7 +16,7 @@ import {
 import { hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, waitAtMost } from "#io";
 import type { AuthSettings } from "#member";
-import { MemberStateReader, pictureRoute } from "#metrics-and-probes";
+import { MemberStateReader, clusterReportRoute } from "#metrics-and-probes";
 import { releaseText } from "#peer-api";
 import { diagnose, type Finding } from "#runbook";
 import { alarmName } from "#wire";
@@ -88,8 +88,8 @@ export function startHealth(options: MemberHealthOptions): Feature<Collector> {
   const { member, peers, peerPorts, revocations } = options;
   const health = new MemberHealth(options);
   const trustsCertificates = options.config.flags["client-cert-auth"];
-  const page = pictureRoute({ member, trustsCertificates }, (waitMs, isRoot) =>
-    health.collector.picture(waitMs, isRoot),
+  const page = clusterReportRoute({ member, trustsCertificates }, (waitMs, isRoot) =>
+    health.collector.clusterReport(waitMs, isRoot),
   );
   if (peers !== undefined) {
     const routes = reportRoutes(health.reporter, peers.handle);
@@ -168,7 +168,7 @@ class MemberHealth {
           .alarms()
           .map((row) => ({ memberId: formatId(row.memberId), alarm: alarmName(row.alarm) })),
       exchange: openExchange(options, revocations, REQUEST_TIMEOUT_MS),
-      onRound: (picture) => this.#onRound(picture),
+      onRound: (clusterReport) => this.#onRound(clusterReport),
       clock: systemClock,
       timers,
       logger,
@@ -201,16 +201,16 @@ class MemberHealth {
     };
   }
 
-  #onRound(picture: Picture): void {
+  #onRound(clusterReport: ClusterReport): void {
     const { member, standbys, revocations, onFatal } = this.#options;
-    this.clusterFindings = assess(picture).findings;
+    this.clusterFindings = assess(clusterReport).findings;
     revocations.endRound(member.leader !== 0n);
-    revocations.setHosts([...picture.members, ...standbys()].map(({ peerUrls }) => peerUrls));
+    revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
     const self = formatId(member.id);
     // One round later, the others have noticed if their files were deleted at the same time.
     const isReplaceable =
       this.#wasLost &&
-      picture.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);
+      clusterReport.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);
     this.#wasLost = member.files.isLost;
     if (!isReplaceable) return;
     const text = "the data directory was deleted, moved or replaced while the member ran";

@@ -49,7 +49,7 @@ export function serveClientApi(
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
     findings: parts.findings,
-    picture: (waitMs, isRoot) => health.picture(waitMs, isRoot),
+    clusterReport: (waitMs, isRoot) => health.clusterReport(waitMs, isRoot),
     load,
     profiles,
   });

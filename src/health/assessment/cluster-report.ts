@@ -17,7 +17,7 @@ import {
 } from "#schema";
 
 /** On the client port. It is below /health, where a member without a leader responds too. */
-export const PICTURE_PATH = "/health/cluster";
+export const CLUSTER_REPORT_PATH = "/health/cluster";
 
 /** The reason in a standby's /health. Tools know a standby by it, so it must not change. */
 export const STANDBY_REASON = "this host is a standby and has no member";
@@ -141,8 +141,8 @@ const HOST = {
   absence: ABSENCE.optional(),
 };
 
-export type PictureMember = Infer<typeof PICTURE_MEMBER>;
-const PICTURE_MEMBER = object({
+export type ReportedMember = Infer<typeof REPORTED_MEMBER>;
+const REPORTED_MEMBER = object({
   ...HOST,
   id: hexId,
   peerUrls: array(string),
@@ -151,8 +151,8 @@ const PICTURE_MEMBER = object({
   isReplica: boolean.optional(),
 });
 
-export type PictureStandby = Infer<typeof PICTURE_STANDBY>;
-const PICTURE_STANDBY = object({
+export type ReportedStandby = Infer<typeof REPORTED_STANDBY>;
+const REPORTED_STANDBY = object({
   ...HOST,
   /** Since 0.7.0. */
   peerUrls: array(string).optional(),
@@ -162,10 +162,10 @@ const PICTURE_STANDBY = object({
   skew: object({ peer: string, seconds: number }).optional(),
 });
 
-export type Picture = Infer<typeof PICTURE>;
-export const PICTURE = object({
-  members: array(PICTURE_MEMBER),
-  standbys: array(PICTURE_STANDBY),
+export type ClusterReport = Infer<typeof CLUSTER_REPORT>;
+export const CLUSTER_REPORT = object({
+  members: array(REPORTED_MEMBER),
+  standbys: array(REPORTED_STANDBY),
   /** `memberId` is "0" for all members, and `alarm` a name such as NOSPACE. */
   alarms: array(object({ memberId: hexId, alarm: string })),
   /** What the collector found by comparing things that the picture leaves out, such as settings. */

@@ -1,5 +1,5 @@
 /** GET /health/cluster: the reports of all hosts, as far as the caller may read them. */
-import type { Picture } from "#assessment";
+import type { ClusterReport } from "#assessment";
 import type { Member } from "#member";
 import type { Audience } from "./audience.ts";
 
@@ -7,12 +7,12 @@ import type { Audience } from "./audience.ts";
 const WAIT_MS_DEFAULT = 2_500;
 const WAIT_MS_MAX = 10_000;
 
-export type PictureSource = (waitMs: number, isRoot: boolean) => Promise<Picture>;
+export type ClusterReportSource = (waitMs: number, isRoot: boolean) => Promise<ClusterReport>;
 
 /** As over gRPC, the members need a user. A stranger causes no request to any peer. */
-export async function picturePage(
+export async function clusterReportPage(
   member: Member,
-  source: PictureSource,
+  source: ClusterReportSource,
   audience: Audience,
   query: URLSearchParams,
 ): Promise<object> {
