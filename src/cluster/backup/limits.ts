@@ -20,7 +20,7 @@ export const CHECK_MS = 30_000;
 /** How many older files each check compares with their recorded sizes. */
 export const CHECK_FILES = 500;
 /** How often it compares whole histories, while the location has a new directory or a copy's. */
-export const SURVEY_MS = 120_000;
+export const SCAN_PERIOD_MS = 120_000;
 /** A short listing starts this much earlier than needed, since clocks differ. */
 const CLOCK_MARGIN_MS = 60_000;
 /** The `after` of a listing that has the files from `timeMs` on. */

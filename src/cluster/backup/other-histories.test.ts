@@ -8,7 +8,7 @@ import {
   INCARNATION,
   SETTINGS,
 } from "../../../test/support/fixtures/backup.ts";
-import { CHECK_MS, SURVEY_MS } from "./limits.ts";
+import { CHECK_MS, SCAN_PERIOD_MS } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 
 async function archive(fixture: Fixture, writes: number): Promise<Fixture> {
@@ -77,12 +77,12 @@ for (const [writes, reason] of [
   test(`OtherHistories: the lost members return long after a recovery, and take ${writes} writes → reported`, async () => {
     const old = await archive(await Fixture.open(), 10);
     const recovered = await archive(await copyOf(old, RECOVERED), 5);
-    await recovered.pass(2 * SURVEY_MS);
+    await recovered.pass(2 * SCAN_PERIOD_MS);
     assert.equal(reasonOf(recovered), undefined);
     assert.equal((await locatePlan(old.location, {})).directory, "/backups/bb-8e9e");
     await old.member.write(writes);
     await old.pass(CHECK_MS + 1_000);
-    await recovered.pass(SURVEY_MS + CHECK_MS);
+    await recovered.pass(SCAN_PERIOD_MS + CHECK_MS);
     assert.equal(reasonOf(recovered), reason);
     await assert.rejects(locatePlan(old.location, {}), /ran at the same time/);
   });

@@ -9,7 +9,7 @@ import { countLacking, coverage, EMPTY_LINEAGE } from "#lineage";
 import { type Chain, chainOf, hasFiles, newestFileOf } from "./chain.ts";
 import { historyOf, memberIdOf, readHistoryName } from "./directory-names.ts";
 import { groupByHistory, linkContinued } from "./incarnations.ts";
-import { listedAfter, SURVEY_MS } from "./limits.ts";
+import { listedAfter, SCAN_PERIOD_MS } from "./limits.ts";
 import { catchUp } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
 import { historiesOf } from "./read-histories.ts";
@@ -64,7 +64,7 @@ export class OtherHistories {
       const fields = { location: location.store.describe(""), error: errorText(error) };
       logger.warn("cannot check the backups of other histories", fields);
     }
-    this.#dueMs = clock.monotonicMs() + SURVEY_MS;
+    this.#dueMs = clock.monotonicMs() + SCAN_PERIOD_MS;
   }
 
   /** Ends the report as soon as an operator has waived the writes. It makes no request. */

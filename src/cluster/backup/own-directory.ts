@@ -14,7 +14,7 @@ import { historyOf, memberIdOf, nameHistory, readHistoryName } from "./directory
 import { DirectoryLeft } from "./errors.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
 import { type Choice, choose, type FoundHistory, type Match } from "./history-choice.ts";
-import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
+import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SCAN_PERIOD_MS } from "./limits.ts";
 import { readLineage } from "./lineage-files.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
@@ -32,14 +32,14 @@ type Parts = Pick<
 };
 
 /** How long a survey of all histories holds, unless the location's directories change. */
-const SURVEY_HOLDS_MS = {
+const SCAN_VALID_MS = {
   /** Another history of this incarnation has a directory, and no file in it yet. */
   awaitingFiles: 0,
   /** A directory is new, a copy's backups are there, or the histories could not be compared. */
-  unsettled: SURVEY_MS,
+  unsettled: SCAN_PERIOD_MS,
   settled: Infinity,
 };
-type Outlook = keyof typeof SURVEY_HOLDS_MS;
+type Outlook = keyof typeof SCAN_VALID_MS;
 
 interface Listed extends FoundHistory {
   readonly chains: readonly MemberChain[];
@@ -54,7 +54,7 @@ export class OwnDirectory {
   #choice: Choice = { state: "unchosen" };
   /** The last listing of the location's root. */
   #root = { names: "", atMs: Number.NEGATIVE_INFINITY };
-  #surveyed: { readonly outlook: Outlook; readonly atMs: number } = { outlook: "settled", atMs: 0 };
+  #scanned: { readonly outlook: Outlook; readonly atMs: number } = { outlook: "settled", atMs: 0 };
   #claimedMs = Number.NEGATIVE_INFINITY;
 
   /** Create it when the member has published its attributes, and so has replayed its log. */
@@ -82,9 +82,9 @@ export class OwnDirectory {
     if (this.#choice.state === "using" && nowMs - this.#root.atMs < CHECK_MS) return this.#inUse;
     const { directories } = await location.store.list("");
     const isChanged = directories.join() !== this.#root.names;
-    const isDue = nowMs - this.#surveyed.atMs >= SURVEY_HOLDS_MS[this.#surveyed.outlook];
+    const isDue = nowMs - this.#scanned.atMs >= SCAN_VALID_MS[this.#scanned.outlook];
     if (this.#choice.state !== "using" || isChanged || isDue) {
-      this.#surveyed = { outlook: await this.#survey(directories, isChanged), atMs: nowMs };
+      this.#scanned = { outlook: await this.#scan(directories, isChanged), atMs: nowMs };
     }
     if (this.#choice.state === "using") await this.#others.check(directories);
     this.#root = { names: directories.join(), atMs: nowMs };
@@ -163,12 +163,12 @@ export class OwnDirectory {
   }
 
   /** Chooses the history, unless those of this incarnation cannot be compared yet. */
-  async #survey(directories: readonly string[], isChanged: boolean): Promise<Outlook> {
+  async #scan(directories: readonly string[], isChanged: boolean): Promise<Outlook> {
     const { entropy } = this.#parts;
     const incarnation = this.#incarnation;
     const found = await this.#list(incarnation, directories);
     if (found === undefined) {
-      return this.#surveyed.outlook === "awaitingFiles" ? "awaitingFiles" : "unsettled";
+      return this.#scanned.outlook === "awaitingFiles" ? "awaitingFiles" : "unsettled";
     }
     const { number } = (this.#choice = choose(this.#choice, found, entropy));
     const own = found.find((one) => one.number === number)?.chains ?? [];

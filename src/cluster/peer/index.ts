@@ -4,6 +4,6 @@ export {
   fetchIdentity,
   fetchVersions,
 } from "./fetch.ts";
-export { callerOf, surveyPeers } from "./report.ts";
+export { callerOf, fetchPeerReports } from "./report.ts";
 export { openPeers } from "./peers.ts";
 export type { PeerOptions, Peers } from "./types.ts";

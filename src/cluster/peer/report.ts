@@ -20,7 +20,7 @@ export function reportHeaders(report: PeerReport): HttpHeaders {
 }
 
 /** Asks all peer URLs at once. A URL that does not respond, or knows no members, has no report. */
-export async function surveyPeers(
+export async function fetchPeerReports(
   options: FetchOptions,
   urls: readonly string[],
 ): Promise<PeerReport[]> {

@@ -59,7 +59,7 @@ export {
   type StartDecision,
   worksWithout,
 } from "./start/decision.ts";
-export { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./start/empty-start.ts";
+export { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./start/empty-start.ts";
 export { isElectionSettled } from "./start/force-check.ts";
 export { clusterToRejoin, isOtherOrigin, isRelated } from "./start/rejoin-choice.ts";
 export {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Caller, FileSummary, SecretReport } from "#host/pki";
 import { obstaclesOf } from "./rotation.ts";
-import { peerUrlOf, type Survey, unlisted } from "./survey.ts";
+import { peerUrlOf, type HostResponses, unlisted } from "./query-hosts.ts";
 
 const STEADY = { current: "old", revocations: "none" };
 const ADDED = { ...STEADY, next: "new" };
 const SWITCHED = { ...STEADY, current: "new", previous: "old" };
 
-function surveyOf(...hosts: (FileSummary & Partial<SecretReport>)[]): Survey {
+function responsesOf(...hosts: (FileSummary & Partial<SecretReport>)[]): HostResponses {
   const reports = hosts.map((host, at) => ({
     name: `h${at}`,
     peerUrls: [],
@@ -20,18 +20,18 @@ function surveyOf(...hosts: (FileSummary & Partial<SecretReport>)[]): Survey {
 }
 
 test("obstaclesOf: a step needs every host to have the file of the step before", () => {
-  const hosts = (survey: Survey, file: FileSummary): string =>
-    obstaclesOf(survey, file).hosts.join();
-  assert.equal(hosts(surveyOf(ADDED, ADDED), ADDED), "");
-  assert.equal(hosts(surveyOf(ADDED, STEADY), ADDED), "h1 has another file (current old)");
-  assert.match(hosts(surveyOf(SWITCHED, ADDED), SWITCHED), /^h1 has another file/);
-  assert.match(hosts(surveyOf(SWITCHED), STEADY), /^h0 has another file/);
-  assert.match(hosts(surveyOf({ ...ADDED, revocations: "x" }), ADDED), /other revocations/);
-  assert.match(hosts(surveyOf({ ...ADDED, failure: "short" }), ADDED), /cannot use its file/);
-  assert.match(hosts({ ...surveyOf(ADDED), isComplete: false }, ADDED), /no host has listed/);
+  const hosts = (responses: HostResponses, file: FileSummary): string =>
+    obstaclesOf(responses, file).hosts.join();
+  assert.equal(hosts(responsesOf(ADDED, ADDED), ADDED), "");
+  assert.equal(hosts(responsesOf(ADDED, STEADY), ADDED), "h1 has another file (current old)");
+  assert.match(hosts(responsesOf(SWITCHED, ADDED), SWITCHED), /^h1 has another file/);
+  assert.match(hosts(responsesOf(SWITCHED), STEADY), /^h0 has another file/);
+  assert.match(hosts(responsesOf({ ...ADDED, revocations: "x" }), ADDED), /other revocations/);
+  assert.match(hosts(responsesOf({ ...ADDED, failure: "short" }), ADDED), /cannot use its file/);
+  assert.match(hosts({ ...responsesOf(ADDED), isComplete: false }, ADDED), /no host has listed/);
   const silent = [{ name: "h9", peerUrls: [], error: "refused" }];
-  assert.equal(hosts({ ...surveyOf(ADDED), silent }, ADDED), "h9 cannot be asked: refused");
-  assert.equal(hosts({ ...surveyOf(STEADY), silent }, STEADY), "h9 cannot be asked: refused");
+  assert.equal(hosts({ ...responsesOf(ADDED), silent }, ADDED), "h9 cannot be asked: refused");
+  assert.equal(hosts({ ...responsesOf(STEADY), silent }, STEADY), "h9 cannot be asked: refused");
 });
 
 test("obstaclesOf: an old certificate counts until it is disconnected and replaced", () => {
@@ -47,7 +47,7 @@ test("obstaclesOf: an old certificate counts until it is disconnected and replac
   };
   const renewed = { ...old, secretId: "new", serial: "2", idleMs: 1_000 };
   const count = (...clients: Caller[]): number =>
-    obstaclesOf(surveyOf(...clients.map((one) => ({ ...SWITCHED, clients: [one] }))), SWITCHED)
+    obstaclesOf(responsesOf(...clients.map((one) => ({ ...SWITCHED, clients: [one] }))), SWITCHED)
       .clients.length;
   assert.equal(count(old, old), 1);
   assert.equal(count(old, renewed), 0);

@@ -7,7 +7,7 @@ import {
   type SecretFile,
   type SecretReport,
 } from "#host/pki";
-import type { HostAddress, Survey } from "./survey.ts";
+import type { HostAddress, HostResponses } from "./query-hosts.ts";
 
 /** Hosts first accept the new secret, then use it, and at last refuse the old one. */
 export type Step = "add" | "switch" | "drop";
@@ -45,7 +45,10 @@ export function differenceOf(host: SecretReport, file: FileSummary): string | un
 }
 
 /** One line for each host that is not known to have `file`. */
-export function hostsBehind({ reports, silent, isComplete }: Survey, file: FileSummary): string[] {
+export function hostsBehind(
+  { reports, silent, isComplete }: HostResponses,
+  file: FileSummary,
+): string[] {
   const lines = [
     ...reports.flatMap((host) => {
       const difference = differenceOf(host, file);
@@ -58,7 +61,7 @@ export function hostsBehind({ reports, silent, isComplete }: Survey, file: FileS
 }
 
 /** Each certificate once, with its connections to all hosts and its latest address. */
-export function clientsOf({ reports }: Survey): Caller[] {
+export function clientsOf({ reports }: HostResponses): Caller[] {
   const merged = new Map<string, Caller>();
   for (const client of reports.flatMap(({ clients }) => clients)) {
     const other = merged.get(client.serial);
@@ -75,8 +78,8 @@ export function clientsOf({ reports }: Survey): Caller[] {
  * The issued certificates that dropping the previous secret would cut off. One that is not
  * connected counts until its name has connected from its address with a newer certificate.
  */
-export function clientsBehind(survey: Survey, { previous }: FileSummary): Caller[] {
-  const issued = clientsOf(survey).filter(({ isIssued }) => isIssued);
+export function clientsBehind(responses: HostResponses, { previous }: FileSummary): Caller[] {
+  const issued = clientsOf(responses).filter(({ isIssued }) => isIssued);
   const isReplaced = (old: Caller): boolean =>
     issued.some(
       ({ secretId, name, address, idleMs }) =>
@@ -96,10 +99,10 @@ export interface Obstacles {
 }
 
 /** What stands against the next step. Even the first must not start from an outdated file. */
-export function obstaclesOf(survey: Survey, file: FileSummary): Obstacles {
-  const clients = clientsBehind(survey, file).map(
+export function obstaclesOf(responses: HostResponses, file: FileSummary): Obstacles {
+  const clients = clientsBehind(responses, file).map(
     ({ name, address, secretId, serial }) =>
       `client "${name}" at ${address} still uses secret ${secretId} (certificate ${serial})`,
   );
-  return { hosts: hostsBehind(survey, file), clients };
+  return { hosts: hostsBehind(responses, file), clients };
 }

@@ -111,7 +111,7 @@ export interface PeerReport {
 }
 
 /** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */
-export type PeerSurvey = (urls: readonly string[]) => Promise<PeerReport[]>;
+export type PeerQuery = (urls: readonly string[]) => Promise<PeerReport[]>;
 
 /** The sender of a peer request, as its headers describe it. */
 export interface PeerCaller {

@@ -1,6 +1,6 @@
 export { PAGE_BYTES, PAGE_HEADER_BYTES } from "./bbolt-format.ts";
 export { BboltFile } from "./bbolt-reader.ts";
-export { BboltPages, type BboltSurvey } from "./bbolt-survey.ts";
+export { BboltPages, type BboltScan } from "./bbolt-scan.ts";
 export {
   type BboltPlan,
   BboltPlanner,

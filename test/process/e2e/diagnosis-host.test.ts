@@ -59,7 +59,7 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
   const stranger = await start("holdfast", { ports: m3.server.ports });
   t.after(() => stranger.dispose());
   operator.endpoints = three.members;
-  // The stranger surveys a caller of another incarnation within a second, and must see no conflict.
+  // The stranger queries a caller of another incarnation within a second, and must see no conflict.
   await m1.server.says(/incarnation mismatch/);
   await delay(2_000);
   await prove(operator, ["m3 address-taken", "different-clusters"], {

@@ -29,7 +29,7 @@ import { isUndeclared } from "../../support/fixtures/declared-entries.ts";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
 import { openNodeRpc } from "./node-rpc.ts";
-import { startAfterWipe, survey } from "./start-after-wipe.ts";
+import { startAfterWipe, queryPeers } from "./start-after-wipe.ts";
 
 export type ClusterMember = RaftMember;
 
@@ -243,7 +243,7 @@ export class ClusterNode {
     const discovery: Discovery = {
       peerUrls: this.peerUrls,
       hints: () => this.listedUrls,
-      survey: (urls) => survey(network, this.host, process, urls),
+      queryPeers: (urls) => queryPeers(network, this.host, process, urls),
     };
     const given: OpenMemberOptions = {
       auth: { hasher: plainHasher(), ...this.#context.auth },

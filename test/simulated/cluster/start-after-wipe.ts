@@ -34,16 +34,16 @@ export async function startAfterWipe(
   throw new Error(`an empty member cannot start: ${start.kind}`);
 }
 
-const SURVEY_MS = 5;
+const QUERY_MS = 5;
 
-/** `PeerSurvey` for a process on `host`, which need not listen yet. */
-export async function survey(
+/** `PeerQuery` for a process on `host`, which need not listen yet. */
+export async function queryPeers(
   network: SimulatedNetwork,
   host: string,
   process: SimulatedProcess,
   urls: readonly string[],
 ): Promise<PeerReport[]> {
-  await process.sleep(SURVEY_MS);
+  await process.sleep(QUERY_MS);
   return urls.flatMap((url) => {
     const target = network.listener([url]);
     if (target === undefined || target.process.isPaused || network.isCut(host, target.host))

@@ -214,7 +214,11 @@ function openMembership(replication: Replication): Membership {
   const { name, place, discovery, tokenId, onReplaced, onRemoved } = owner;
   const stateRepair = new StateRepair({ ...replication, damage: recovered.storeLoss });
   const { consistency } = stateRepair;
-  const cluster = new ClusterService({ ...replication, consistency, survey: discovery?.survey });
+  const cluster = new ClusterService({
+    ...replication,
+    consistency,
+    queryPeers: discovery?.queryPeers,
+  });
   const releaser = new LogReleaser({
     ...replication,
     snapshotIndex: recovered.snapshotIndex,

@@ -22,7 +22,7 @@ import type { PeerReport } from "#peer-api";
 import {
   bestReport,
   type DiskFacts,
-  type EmptySurvey,
+  type EmptyStartFacts,
   type ForeignWalFacts,
   hasServed,
   haveOthersQuorum,
@@ -42,9 +42,9 @@ import { ForeignWal } from "./foreign-wal.ts";
 import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
-import { surveyUntil } from "./survey.ts";
+import { queryPeersUntil } from "./query-peers.ts";
 
-const NO_SURVEY: EmptySurvey = { related: [], bootstrap: undefined };
+const NO_RESPONSES: EmptyStartFacts = { related: [], bootstrap: undefined };
 
 /** The facts, with the open store and the WAL that they were read from. */
 export interface Gathered extends ReadableFacts {
@@ -92,7 +92,7 @@ export async function gather(
   opening: Opening,
   isWalNew: boolean,
 ): Promise<Gathered | LostWalFacts | ForeignWalFacts> {
-  const { disk, paths, name, discovery, surveyEmpty, clock } = opening;
+  const { disk, paths, name, discovery, queryForEmptyStart, clock } = opening;
   const recordedLoss = await knownLoss(disk, paths);
   let recovery: Recovery | undefined;
   try {
@@ -108,10 +108,10 @@ export async function gather(
     const mustAsk = isChanging || found.isForced || restoredAs !== undefined;
     const reports = mustAsk ? await askPeers(recovery, found) : [];
     const isEmpty = !isChanging && !found.hasWal && found.rejoin === undefined;
-    const survey = isEmpty && surveyEmpty ? await surveyEmpty() : NO_SURVEY;
+    const responses = isEmpty && queryForEmptyStart ? await queryForEmptyStart() : NO_RESPONSES;
     const known = found.known ?? (log && (await peersInPlaceOfFile(recovery, log)));
     const self = { name, restoredAs, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
-    return { kind: "readable", ...found, ...survey, ...self, known, reports, recovery, log };
+    return { kind: "readable", ...found, ...responses, ...self, known, reports, recovery, log };
   } catch (cause) {
     await recovery?.local.close(true);
     if (cause instanceof ForeignWal) return gatherForeignWal(opening, cause);
@@ -127,7 +127,7 @@ export async function gather(
     const mayReturn = cause instanceof LogLost && !isAccepted;
     const reports =
       mayReplace && mayReturn && known !== undefined && haveOthersQuorum(known)
-        ? await surveyUntil(opening, known.members, (all) => worksWithout(known, all))
+        ? await queryPeersUntil(opening, known.members, (all) => worksWithout(known, all))
         : [];
     return { kind: "wal-lost", cause, known, mayReplace, mayReturn, reports };
   }
@@ -149,7 +149,7 @@ async function gatherForeignWal(opening: Opening, cause: ForeignWal): Promise<Fo
     walWrites: await readWalWrites(disk, paths.wal),
     peerUrls: discovery?.peerUrls ?? [],
     wallMs: clock.wallMs(),
-    reports: await surveyUntil(opening, mismatch.known.members, hasLeader),
+    reports: await queryPeersUntil(opening, mismatch.known.members, hasLeader),
   };
 }
 
@@ -231,7 +231,7 @@ async function peersInPlaceOfFile(
   if (recovery.loss?.base === undefined) return undefined;
   const isOwn = (report: PeerReport): boolean =>
     report.clusterId === clusterId && report.members.length > 0;
-  const reports = await surveyUntil(recovery, [], (all) => all.some(isOwn));
+  const reports = await queryPeersUntil(recovery, [], (all) => all.some(isOwn));
   const report = bestReport(reports.filter(isOwn));
   if (report !== undefined) return { clusterId, id, members: report.members };
   throw new DataDirectoryError(
@@ -244,5 +244,5 @@ function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
   const { knownMembers, known, isForced } = found;
   const isEnough = (all: readonly PeerReport[]): boolean =>
     !isForced || isElectionSettled(all, known?.clusterId);
-  return surveyUntil(recovery, knownMembers, isEnough);
+  return queryPeersUntil(recovery, knownMembers, isEnough);
 }

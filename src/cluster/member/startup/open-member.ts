@@ -23,7 +23,7 @@ import { markConsentUsed } from "./consent.ts";
 import { warnOfSilentPeers } from "./force-new-cluster.ts";
 import { gather, type Gathered, openDirectory } from "./gather.ts";
 import type { Opening, OpenMemberOptions } from "./options.ts";
-import { surveyUntil } from "./survey.ts";
+import { queryPeersUntil } from "./query-peers.ts";
 
 /** The outcomes of an attempt after which the start begins again. */
 export type Repeat =
@@ -121,6 +121,6 @@ async function waitForPeers(facts: Gathered, reason: string): Promise<void> {
   const mustWait = (reports: readonly PeerReport[]): boolean =>
     decideStart({ ...facts, reports }).kind === "wait";
   logger.warn(reason);
-  while (mustWait(await surveyUntil(facts.recovery, facts.knownMembers, mustWait)))
+  while (mustWait(await queryPeersUntil(facts.recovery, facts.knownMembers, mustWait)))
     await sleep(timers, settings.electionTimeoutMs);
 }

@@ -3,7 +3,7 @@ import type { Backend } from "#backend";
 import type { DataDirectory, Rejoin, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";
-import type { EmptyStart, EmptySurvey, StartMode } from "#recovery";
+import type { EmptyStart, EmptyStartFacts, StartMode } from "#recovery";
 import type { MaintenancePacer } from "#scheduler";
 import type { WalOptions, WalSnapshot } from "#wal";
 import type { MemberOwner } from "../core/inputs.ts";
@@ -17,7 +17,7 @@ export interface OpenMemberOptions
   readonly walDirectory: string | undefined;
   readonly clientUrls: readonly string[];
   /** Asks the peers of an empty member. An agent has done so already, and leaves it out. */
-  readonly surveyEmpty?: (() => Promise<EmptySurvey>) | undefined;
+  readonly queryForEmptyStart?: (() => Promise<EmptyStartFacts>) | undefined;
   /** How an empty member carries out the decision. Rejects if that is a refusal. */
   readonly startMode: (
     decided: EmptyStart,

@@ -7,7 +7,7 @@ import type { Lineage, Permit } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
 import { type ForeignWalFacts, planRejoin } from "./added-again.ts";
-import { decideEmptyStart, type EmptyStart, type EmptySurvey } from "./empty-start.ts";
+import { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
 import { reasonToDelay } from "./repeated-restore.ts";
@@ -51,7 +51,7 @@ export interface DiskFacts {
   readonly isForced: boolean;
 }
 
-export interface ReadableFacts extends DiskFacts, EmptySurvey {
+export interface ReadableFacts extends DiskFacts, EmptyStartFacts {
   readonly kind: "readable";
   readonly name: string;
   readonly peerUrls: readonly string[];

@@ -15,7 +15,7 @@ export interface EmptyMember {
     | undefined;
 }
 
-export interface EmptySurvey extends Pick<EmptyMember, "bootstrap"> {
+export interface EmptyStartFacts extends Pick<EmptyMember, "bootstrap"> {
   /** The reports of running clusters that have an ID, a peer URL or a name of the flags. */
   readonly related: readonly PeerReport[];
 }

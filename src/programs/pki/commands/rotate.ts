@@ -1,7 +1,7 @@
 import { CliError, type Command, switchFlag } from "#cli";
 import { newSecret, readSecretFile, replaceSecretFile, summaryOf } from "#host/pki";
 import { afterStep, nextStep, obstaclesOf, RESTART_ADVICE, type Step } from "../rotation.ts";
-import { indented, SECRET_FILE_FLAG, secretPathOf, SURVEY_FLAGS, surveyOf } from "./shared.ts";
+import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } from "./shared.ts";
 
 const REMEDIES = {
   hosts: "Give every host the same file and start those that are down, or use --force.",
@@ -24,7 +24,7 @@ export const rotate: Command = {
   ],
   flags: [
     SECRET_FILE_FLAG,
-    ...SURVEY_FLAGS,
+    ...QUERY_FLAGS,
     switchFlag("ignore-clients", "drop the old secret although clients still use it"),
     switchFlag("force", "take the step without asking the hosts"),
   ],
@@ -34,7 +34,7 @@ export const rotate: Command = {
     const file = await readSecretFile(path);
     const summary = summaryOf(file);
     if (!flags.on("force")) {
-      const obstacles = obstaclesOf(await surveyOf(file, flags), summary);
+      const obstacles = obstaclesOf(await responsesOf(file, flags), summary);
       const kinds = flags.on("ignore-clients")
         ? (["hosts"] as const)
         : (["hosts", "clients"] as const);

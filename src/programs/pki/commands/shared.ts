@@ -9,7 +9,7 @@ import {
   pathFlag,
 } from "#cli";
 import type { SecretFile } from "#host/pki";
-import { peerUrlOf, type Survey, survey } from "../survey.ts";
+import { peerUrlOf, type HostResponses, queryHosts } from "../query-hosts.ts";
 
 export const SECRET_FILE_FLAG = pathFlag(
   "cluster-secret-file",
@@ -17,7 +17,7 @@ export const SECRET_FILE_FLAG = pathFlag(
   "the cluster secret file; by default ETCDCTL_CLUSTER_SECRET_FILE",
 );
 
-export const SURVEY_FLAGS: readonly FlagSpec[] = [
+export const QUERY_FLAGS: readonly FlagSpec[] = [
   {
     name: "hosts",
     kind: "list",
@@ -27,11 +27,11 @@ export const SURVEY_FLAGS: readonly FlagSpec[] = [
   durationFlag("timeout", "5s", "time to wait for each host"),
 ];
 
-export function surveyOf(file: SecretFile, flags: Flags): Promise<Survey> {
+export function responsesOf(file: SecretFile, flags: Flags): Promise<HostResponses> {
   const timeoutMs = flags.durationMs("timeout");
   if (timeoutMs <= 0) throw badArgs("--timeout must be positive");
   const hosts = flags.list("hosts").map((text) => text.trim());
-  return survey({ file, urls: hosts.filter((text) => text !== "").map(peerUrlOf), timeoutMs });
+  return queryHosts({ file, urls: hosts.filter((text) => text !== "").map(peerUrlOf), timeoutMs });
 }
 
 export function indented(lines: readonly string[]): string {

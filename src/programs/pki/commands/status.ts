@@ -9,8 +9,8 @@ import {
   obstaclesOf,
   RESTART_ADVICE,
 } from "../rotation.ts";
-import type { Survey } from "../survey.ts";
-import { indented, SECRET_FILE_FLAG, secretPathOf, SURVEY_FLAGS, surveyOf } from "./shared.ts";
+import type { HostResponses } from "../query-hosts.ts";
+import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } from "./shared.ts";
 
 export const status: Command = {
   usage: "--cluster-secret-file <file> [options]",
@@ -27,7 +27,7 @@ export const status: Command = {
   ],
   flags: [
     SECRET_FILE_FLAG,
-    ...SURVEY_FLAGS,
+    ...QUERY_FLAGS,
     { ...textFlag("write-out", "simple", "simple or json", ["simple", "json"]), short: "w" },
   ],
   arity: [0, 0],
@@ -38,34 +38,34 @@ export const status: Command = {
     }
     const contents = await readSecretFile(secretPathOf(flags, io));
     const file = summaryOf(contents);
-    const survey = await surveyOf(contents, flags);
-    io.stdout(format === "json" ? jsonOf(survey, file) : textOf(survey, file));
-    if (hostsBehind(survey, file).length > 0) throw new CliExit(Exit.ERROR);
+    const responses = await responsesOf(contents, flags);
+    io.stdout(format === "json" ? jsonOf(responses, file) : textOf(responses, file));
+    if (hostsBehind(responses, file).length > 0) throw new CliExit(Exit.ERROR);
   },
 };
 
-function jsonOf(survey: Survey, file: FileSummary): string {
+function jsonOf(responses: HostResponses, file: FileSummary): string {
   const hosts = [
-    ...survey.reports.map((host) => ({ ...host, clients: undefined })),
-    ...survey.silent,
+    ...responses.reports.map((host) => ({ ...host, clients: undefined })),
+    ...responses.silent,
   ];
-  const obstacles = Object.values(obstaclesOf(survey, file)).flat();
-  const clients = clientsOf(survey);
+  const obstacles = Object.values(obstaclesOf(responses, file)).flat();
+  const clients = clientsOf(responses);
   return `${JSON.stringify({ file, hosts, clients, nextStep: nextStep(file), obstacles })}\n`;
 }
 
-function textOf(survey: Survey, file: FileSummary): string {
+function textOf(responses: HostResponses, file: FileSummary): string {
   const secretText = (id: string): string => (id === file.previous ? `${id} (old)` : id);
   const hosts = columns([
     ["HOST", "SECRET", "FILE"],
-    ...survey.reports.map((host) => [
+    ...responses.reports.map((host) => [
       labelOf(host),
       secretText(host.current),
       differenceOf(host, file) ?? "up to date",
     ]),
-    ...survey.silent.map((host) => [labelOf(host), "-", `cannot be asked: ${host.error}`]),
+    ...responses.silent.map((host) => [labelOf(host), "-", `cannot be asked: ${host.error}`]),
   ]);
-  const rows = clientsOf(survey).map((client) => [
+  const rows = clientsOf(responses).map((client) => [
     client.name || "-",
     secretText(client.secretId),
     client.isIssued ? client.serial : "(holds the secret)",
@@ -75,17 +75,17 @@ function textOf(survey: Survey, file: FileSummary): string {
   ]);
   const header = ["CLIENT", "SECRET", "CERTIFICATE", "EXPIRES", "ADDRESS", "SEEN"];
   const clients = rows.length === 0 ? [] : [columns([header, ...rows])];
-  return [hosts, ...clients, adviceOf(survey, file)].join("\n");
+  return [hosts, ...clients, adviceOf(responses, file)].join("\n");
 }
 
 function useOf({ connections, idleMs }: Caller): string {
   return connections > 0 ? "connected" : `${formatDuration(Math.round(idleMs / 1000) * 1000)} ago`;
 }
 
-function adviceOf(survey: Survey, file: FileSummary): string {
+function adviceOf(responses: HostResponses, file: FileSummary): string {
   const step = nextStep(file);
   if (step === "add") {
-    const behind = hostsBehind(survey, file);
+    const behind = hostsBehind(responses, file);
     const verdict =
       behind.length === 0
         ? "Every host has this file.\n"
@@ -96,7 +96,7 @@ function adviceOf(survey: Survey, file: FileSummary): string {
     step === "switch"
       ? `2 of 3, switch to secret ${file.next}`
       : `3 of 3, drop secret ${file.previous}`;
-  const obstacles = Object.values(obstaclesOf(survey, file)).flat() as string[];
+  const obstacles = Object.values(obstaclesOf(responses, file)).flat() as string[];
   const restart = step === "drop" ? `${RESTART_ADVICE}\n` : "";
   return obstacles.length === 0
     ? `${restart}Ready for step ${next}: run "holdfast pki rotate".\n`

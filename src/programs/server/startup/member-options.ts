@@ -18,7 +18,7 @@ import { openPeers, type Peers } from "#peer";
 import type { StartMode } from "#recovery";
 import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "../conversion/etcd-import.ts";
-import { discoveryOf, startModeOf, surveyEmpty } from "./start-mode.ts";
+import { discoveryOf, startModeOf, queryForEmptyStart } from "./start-mode.ts";
 import { advertised } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
@@ -69,7 +69,7 @@ export function memberOptions(
     name: config.name,
     place,
     clientUrls: advertised(config.advertiseClientUrls, ports.clientUrls),
-    surveyEmpty: agentMode ? undefined : () => surveyEmpty(discovering),
+    queryForEmptyStart: agentMode ? undefined : () => queryForEmptyStart(discovering),
     startMode: async (decided, reports) =>
       adoptKeptVersion(config, agentMode?.() ?? (await startModeOf(discovering, decided, reports))),
     clusterToken: config.clusterToken,

@@ -4,7 +4,7 @@ import { deriveMemberId } from "#datadir";
 import { systemDigests as digests } from "#host";
 import type { HttpClient } from "#io";
 import { decideEmptyStart, type StartMode } from "#recovery";
-import { startModeOf, type StartModeParts, surveyEmpty } from "./start-mode.ts";
+import { startModeOf, type StartModeParts, queryForEmptyStart } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 
 const A = "http://10.0.0.1:2380";
@@ -89,7 +89,7 @@ async function begin(
     resolve: async (host) => (host === "c.example" ? "10.0.0.3" : Promise.reject(new Error(host))),
     logger,
   };
-  const { related: reports, bootstrap } = await surveyEmpty(parts);
+  const { related: reports, bootstrap } = await queryForEmptyStart(parts);
   return startModeOf(parts, decideEmptyStart(reports, { peerUrls: [C], bootstrap }), reports);
 }
 

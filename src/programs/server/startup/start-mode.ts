@@ -5,7 +5,7 @@
 import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import { discover, type Discovery } from "#member";
-import { fetchCluster, fetchDowngradeEnabled, fetchVersions, surveyPeers } from "#peer";
+import { fetchCluster, fetchDowngradeEnabled, fetchVersions, fetchPeerReports } from "#peer";
 import { type Digests, type HttpClient, type Logger, sleep } from "#io";
 import { holdingTimers } from "#host";
 import type { PeerMember, PeerReport } from "#peer-api";
@@ -15,7 +15,7 @@ import {
   bestReport,
   decideEmptyStart,
   type EmptyStart,
-  type EmptySurvey,
+  type EmptyStartFacts,
   type JoinMode,
   type StartMode,
 } from "#recovery";
@@ -26,7 +26,7 @@ import { MINOR_VERSIONS } from "../config/versions.ts";
 import { differenceOf, type Resolve } from "../config/same-urls.ts";
 
 /** A peer that does not respond delays a start by this much, at the default election timeout. */
-const SURVEY_MS_MAX = 500;
+const QUERY_MS_MAX = 500;
 /** The wait for peers to dial in. They redial every 100 ms if their cluster lists this address. */
 const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
@@ -61,16 +61,16 @@ export interface StartModeParts {
 export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "http">): Discovery {
   const { config, http, callers } = parts;
   const listed = config.initialCluster.find(({ name }) => name === config.name)?.peerUrls ?? [];
-  const timeoutMs = scaledTimeoutMs(SURVEY_MS_MAX, config.flags["election-timeout"]);
+  const timeoutMs = scaledTimeoutMs(QUERY_MS_MAX, config.flags["election-timeout"]);
   return {
     peerUrls: [...new Set([...config.advertisePeerUrls, ...listed])],
     hints: () => [...otherUrls(config), ...callers()],
-    survey: (urls) => surveyPeers({ http, timeoutMs }, urls),
+    queryPeers: (urls) => fetchPeerReports({ http, timeoutMs }, urls),
   };
 }
 
 /** Asks the peers that the flags name, and those that dial in. Rejects with ConfigError. */
-export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
+export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptyStartFacts> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
   const isNew = config.initialClusterState === "new";
@@ -104,7 +104,7 @@ export async function surveyEmpty(parts: StartModeParts): Promise<EmptySurvey> {
 /** Whether a cluster with a leader or a quorum keeps this empty member from creating one. */
 export async function findsLiveCluster(parts: StartModeParts): Promise<boolean> {
   await waitForCallers(parts.config);
-  const { related, bootstrap } = await surveyEmpty(parts);
+  const { related, bootstrap } = await queryForEmptyStart(parts);
   const live = related.filter(
     ({ leader, clusterId }) =>
       leader !== 0n || areQuorum(related.filter((other) => other.clusterId === clusterId)),
@@ -193,7 +193,10 @@ function warnOfOtherCluster(
   );
 }
 
-function bootstrapIds({ config, digests }: StartModeParts): NonNullable<EmptySurvey["bootstrap"]> {
+function bootstrapIds({
+  config,
+  digests,
+}: StartModeParts): NonNullable<EmptyStartFacts["bootstrap"]> {
   const { clusterId, own } = deriveCluster(config.initialCluster, { ...config, digests });
   return { clusterId, id: own?.id ?? 0n, tokenId: deriveTokenId(config.clusterToken, digests) };
 }

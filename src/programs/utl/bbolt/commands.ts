@@ -25,7 +25,7 @@ async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): 
 /** Prints any faults, and then throws CliError if there were some. */
 export async function checkBbolt(path: string, io: CliOutput): Promise<void> {
   const { faults } = await withFile(path, async (file) => {
-    const found = await (await BboltPages.open(file)).survey();
+    const found = await (await BboltPages.open(file)).scan();
     if (found.faults.length === 0) await verifySnapshotFile(file, systemDigests.sha256());
     return found;
   });
@@ -49,7 +49,7 @@ export async function bucketsBbolt(path: string, io: CliOutput): Promise<void> {
 export async function statsBbolt(path: string, prefix: string, io: CliOutput): Promise<void> {
   await withFile(path, async (file) => {
     const pages = await BboltPages.open(file);
-    const { buckets, faults } = await pages.survey();
+    const { buckets, faults } = await pages.scan();
     const chosen = buckets.filter(({ name }) => name.startsWith(prefix));
     io.stdout(statsText(chosen, pages.pageBytes));
     if (faults.length > 0) {

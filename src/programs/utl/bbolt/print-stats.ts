@@ -1,7 +1,7 @@
 /** Prints statistics summed over the buckets of a bbolt file, as `bbolt stats` does. */
-import type { BboltSurvey } from "#snapshot";
+import type { BboltScan } from "#snapshot";
 
-type Bucket = BboltSurvey["buckets"][number];
+type Bucket = BboltScan["buckets"][number];
 
 export function statsText(buckets: readonly Bucket[], pageBytes: number): string {
   const sum = (of: (bucket: Bucket) => number): number =>

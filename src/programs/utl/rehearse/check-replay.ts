@@ -12,7 +12,7 @@ import {
 } from "./compare.ts";
 import type { EtcdStore } from "./etcd-store.ts";
 import { EMPTY_START, findStart, rebuild, type Start } from "./rebuild.ts";
-import { type Barrier, WalSurvey } from "./wal-survey.ts";
+import { type Barrier, WalScan } from "./wal-scan.ts";
 import type { Workshop } from "./workshop.ts";
 
 export interface ReplayCheck {
@@ -29,41 +29,41 @@ export interface EtcdFiles {
   readonly etcd: EtcdStore;
 }
 
-interface Surveyed extends EtcdFiles {
-  readonly survey: WalSurvey;
+interface ScannedFiles extends EtcdFiles {
+  readonly scan: WalScan;
 }
 
 export async function checkReplay(shop: Workshop, files: EtcdFiles): Promise<ReplayCheck> {
-  const { survey, firstIndex } = await surveyWal(shop, files);
-  const surveyed = { ...files, survey };
+  const { scan, firstIndex } = await scanWal(shop, files);
+  const scanned = { ...files, scan };
   const storedIndex = files.state.point.index;
-  let barrier = survey.limit && latest(survey.limit, survey.rebuildLimit);
+  let barrier = scan.limit && latest(scan.limit, scan.rebuildLimit);
   for (;;) {
     const after = barrier?.index;
     const start =
       after === undefined
         ? EMPTY_START
         : await shop.step("matching the WAL with the history", files.etcd.db.sizeBytes, () =>
-            findStart(files.etcd, survey, after),
+            findStart(files.etcd, scan, after),
           );
     if (start === undefined || start.index > storedIndex) {
       const notCompared = [omission(files, firstIndex, storedIndex, barrier)];
       return { entries: 0, differences: [], notCompared };
     }
-    const { differences, isDisputed } = await replayFrom(shop, surveyed, start);
+    const { differences, isDisputed } = await replayFrom(shop, scanned, start);
     if (!isDisputed) {
       const earlier = omission(files, firstIndex, start.index - 1, barrier);
       return {
         entries: storedIndex - start.index + 1,
         differences: differences.map(({ text }) => `after a replay of the WAL, ${text}`),
-        notCompared: start === EMPTY_START ? tablesOmitted(survey) : [earlier, REBUILT],
+        notCompared: start === EMPTY_START ? tablesOmitted(scan) : [earlier, REBUILT],
       };
     }
-    const index = survey.disputed.at(-1) as number;
+    const index = scan.disputed.at(-1) as number;
     const reason = "is of a kind that etcd's releases apply in different ways";
     barrier = latest(
       { index, reason: `${reason}, and a replay across such entries differed` },
-      survey.rebuildLimit,
+      scan.rebuildLimit,
     );
   }
 }
@@ -75,43 +75,43 @@ function latest(barrier: Barrier, other: Barrier | undefined): Barrier {
   return other !== undefined && other.index > barrier.index ? other : barrier;
 }
 
-async function surveyWal(shop: Workshop, { paths, walBytes, state, etcd }: EtcdFiles) {
+async function scanWal(shop: Workshop, { paths, walBytes, state, etcd }: EtcdFiles) {
   const storedIndex = state.point.index;
   const mayBeAhead = (state.minorVersion ?? 0) <= 4;
   const { compactRevision, rows } = etcd;
   const isAuthEnabled = rows.auth.some(({ key, value }) => isAuthSwitch(key) && value[0] === 1);
-  const survey = new WalSurvey({ storedIndex, compactRevision, isAuthEnabled, mayBeAhead });
+  const scan = new WalScan({ storedIndex, compactRevision, isAuthEnabled, mayBeAhead });
   const terms: { index: number; term: number }[] = [];
   const log = await shop.step("reading the WAL", walBytes, () =>
     readEtcdLog(shop.disk, paths.wal, (entry) => {
-      survey.take(entry);
+      scan.take(entry);
       if (entry.term !== terms.at(-1)?.term) terms.push({ index: entry.index, term: entry.term });
       return false;
     }),
   );
   const firstIndex = log.lastIndex < storedIndex ? storedIndex + 1 : log.firstIndex;
-  survey.stopAt(firstIndex - 1, "is no longer in the WAL");
+  scan.stopAt(firstIndex - 1, "is no longer in the WAL");
   for (const { index, term } of log.snapshots) {
     // No leader has term 1: only a restore writes such a snapshot, on top of existing data.
-    if (term === 1) survey.stopAt(index, "ends a restore from a snapshot");
+    if (term === 1) scan.stopAt(index, "ends a restore from a snapshot");
     const logged = terms.findLast((run) => run.index <= index)?.term ?? term;
-    if (logged !== term) survey.stopAt(index, "was replaced by the leader's snapshot");
+    if (logged !== term) scan.stopAt(index, "was replaced by the leader's snapshot");
   }
-  return { survey, firstIndex };
+  return { scan, firstIndex };
 }
 
 /** `isDisputed`: all differences come after an entry on which etcd's releases disagree. */
 async function replayFrom(
   shop: Workshop,
-  files: Surveyed,
+  files: ScannedFiles,
   start: Start,
 ): Promise<{ differences: Difference[]; isDisputed: boolean }> {
-  const { paths, state, etcd, survey } = files;
+  const { paths, state, etcd, scan } = files;
   const directory = `${paths.root}/replayed`;
   await shop.step("rebuilding an earlier state", etcd.db.sizeBytes, () =>
-    rebuild(shop, { path: state.storePath, etcd, survey }, start, directory),
+    rebuild(shop, { path: state.storePath, etcd, scan }, start, directory),
   );
-  const disputed = survey.disputed.find((index) => index >= start.index);
+  const disputed = scan.disputed.find((index) => index >= start.index);
   let undisputedRevision = Number.POSITIVE_INFINITY;
   const applyAll = async (replay: Replay): Promise<void> => {
     for await (const entries of etcdEntries(shop.disk, paths.wal, start.index, state.point.index)) {
@@ -122,11 +122,11 @@ async function replayFrom(
       }
       await replay.apply(entries);
     }
-    if (survey.ahead.compaction) replay.store.compact(etcd.compactRevision);
+    if (scan.ahead.compaction) replay.store.compact(etcd.compactRevision);
   };
   const differences = await shop.withStore(directory, async (replay) => {
     await shop.step("replaying the WAL", files.walBytes, () => applyAll(replay));
-    const rules = rulesFor(survey, start);
+    const rules = rulesFor(scan, start);
     return await shop.step("comparing", etcd.db.sizeBytes, () => compare(etcd, replay, rules));
   });
   const isCertain = differences.some(
@@ -138,7 +138,7 @@ async function replayFrom(
   };
 }
 
-function rulesFor({ ahead, hasPlainPasswords }: WalSurvey, start: Start): Rules {
+function rulesFor({ ahead, hasPlainPasswords }: WalScan, start: Start): Rules {
   const isWhole = start === EMPTY_START;
   return {
     lease: (ours, etcds, key) =>
@@ -169,7 +169,7 @@ function omission(
   );
 }
 
-function tablesOmitted({ ahead, hasPlainPasswords }: WalSurvey): string[] {
+function tablesOmitted({ ahead, hasPlainPasswords }: WalScan): string[] {
   const unsettled = [
     ...(ahead.leases.size > 0 ? [`${ahead.leases.size} of the leases`] : []),
     ...(ahead.auth ? ["users and roles"] : []),

@@ -7,7 +7,7 @@
 import { importStore } from "#datadir";
 import { decodeKeyValue, encodeLeaseRecord, marshal } from "#wire";
 import { alarmsIn, type EtcdStore, revisionOf } from "./etcd-store.ts";
-import type { WalSurvey } from "./wal-survey.ts";
+import type { WalScan } from "./wal-scan.ts";
 import type { Workshop } from "./workshop.ts";
 
 /** The first ties may join a write from before the WAL to a retry of it that failed. */
@@ -27,7 +27,7 @@ export async function findStart(
     db,
     compactRevision,
   }: Pick<EtcdStore, "compactRevision"> & { db: Pick<EtcdStore["db"], "rows"> },
-  survey: Pick<WalSurvey, "writerOf">,
+  scan: Pick<WalScan, "writerOf">,
   after: number,
 ): Promise<Start | undefined> {
   let start: Start | undefined;
@@ -38,7 +38,7 @@ export async function findStart(
       const revision = revisionOf(row);
       if (revision <= compactRevision || revision === last.revision) continue;
       const { key, value, version } = decodeKeyValue(row.value);
-      const index = version === 0 ? undefined : survey.writerOf(key, value);
+      const index = version === 0 ? undefined : scan.writerOf(key, value);
       if (index === undefined) continue;
       // Entries make revisions in order and one at most, or the ties so far were with older writes.
       if (index - last.index < revision - last.revision) [start, ties] = [undefined, 0];
@@ -53,16 +53,16 @@ export async function findStart(
 /** Creates the store in `directory` as it was at `start`, which is past the survey's limits. */
 export async function rebuild(
   shop: Workshop,
-  from: { readonly path: string; readonly etcd: EtcdStore; readonly survey: WalSurvey },
+  from: { readonly path: string; readonly etcd: EtcdStore; readonly scan: WalScan },
   start: Start,
   directory: string,
 ): Promise<void> {
-  const { etcd, survey } = from;
+  const { etcd, scan } = from;
   const refusesGrants = alarmsIn(etcd.rows.alarm).length > 0;
   const mayBeGranted = (id: bigint): boolean =>
-    !refusesGrants && (survey.grants.get(id) ?? 0) >= start.index;
+    !refusesGrants && (scan.grants.get(id) ?? 0) >= start.index;
   const isInDoubt = (id: bigint): boolean =>
-    (survey.mentions.get(id) ?? 0) >= start.index && !mayBeGranted(id);
+    (scan.mentions.get(id) ?? 0) >= start.index && !mayBeGranted(id);
   // A lease that is gone now existed if it had a key, or got one later. Otherwise it had no effect.
   const leaseOfKey = new Map<string, bigint>();
   const usedLater = new Set<bigint>();

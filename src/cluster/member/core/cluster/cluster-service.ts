@@ -5,7 +5,7 @@
 import { formatId } from "#datadir";
 import { errors } from "#errors";
 import type { Consistency } from "#integrity";
-import type { PeerMember, PeerNetwork, PeerSurvey } from "#peer-api";
+import type { PeerMember, PeerNetwork, PeerQuery } from "#peer-api";
 import { REPLICAS_MAX } from "#quorum";
 import { NONE } from "#raft";
 import type { ConfState } from "#wire";
@@ -37,7 +37,7 @@ export interface ClusterServiceOptions extends MemberEnvironment {
   readonly confStates: ConfStates;
   readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader" | "setPaused">;
   /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
-  readonly survey: PeerSurvey | undefined;
+  readonly queryPeers: PeerQuery | undefined;
   readonly consistency: Pick<Consistency, "areKnownToDiffer">;
   readonly negotiation: Pick<Negotiation, "hasEtcd">;
   readonly replicas: Pick<Replicas, "count">;
@@ -193,14 +193,14 @@ export class ClusterService implements MemberCluster {
 
   /** Waits until a quorum has applied a removal; undefined if the cluster's size needs no wait. */
   #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
-    const { id, state, survey, settings, clock, timers } = this.#options;
+    const { id, state, queryPeers, settings, clock, timers } = this.#options;
     const members = state.current.machine.members();
     const voters = members.filter((member) => !member.isLearner && member.id !== removed);
-    if (survey === undefined || !needsConfirmation(voters.length)) return undefined;
+    if (queryPeers === undefined || !needsConfirmation(voters.length)) return undefined;
     const { electionTimeoutMs } = settings;
     const options = {
       id,
-      survey,
+      queryPeers,
       electionTimeoutMs,
       clock,
       timers,

@@ -1,24 +1,24 @@
 /** Finds a member's place in a running cluster by asking peers, before it is part of it. */
-import type { PeerMember, PeerReport, PeerSurvey } from "#peer-api";
+import type { PeerMember, PeerReport, PeerQuery } from "#peer-api";
 
 export interface Discovery {
   /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
   /** Other members' peer URLs from outside the data directory, such as --initial-cluster. */
   readonly hints: () => readonly string[];
-  readonly survey: PeerSurvey;
+  readonly queryPeers: PeerQuery;
 }
 
 /** Queries `urls` and the configured peers, then, if no leader responded, the members they list. */
 export async function discover(
-  { peerUrls, hints, survey }: Discovery,
+  { peerUrls, hints, queryPeers }: Discovery,
   urls: readonly string[] = [],
 ): Promise<PeerReport[]> {
   const asked = new Set(peerUrls);
   const ask = (candidates: readonly string[]): Promise<PeerReport[]> => {
     const fresh = [...new Set(candidates)].filter((url) => !asked.has(url));
     for (const url of fresh) asked.add(url);
-    return survey(fresh);
+    return queryPeers(fresh);
   };
   const first = await ask([...urls, ...hints()]);
   if (first.some(({ isLeader }) => isLeader)) return first;

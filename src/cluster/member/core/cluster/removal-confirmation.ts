@@ -6,7 +6,7 @@
  * member's vote. So that member does not exit, and its operator is not told to stop it, until then.
  */
 import type { Clock, Timers } from "#io";
-import type { PeerMember, PeerSurvey } from "#peer-api";
+import type { PeerMember, PeerQuery } from "#peer-api";
 import { quorumSize } from "#quorum";
 
 /** How long to wait, in election timeouts: enough for the remaining voters to elect a leader. */
@@ -15,7 +15,7 @@ const POLL_MS = 20;
 
 export interface RemovalConfirmationOptions {
   readonly id: bigint;
-  readonly survey: PeerSurvey;
+  readonly queryPeers: PeerQuery;
   readonly electionTimeoutMs: number;
   readonly isStopped: () => boolean;
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export function confirmRemoval(
   removed: bigint,
   voters: readonly PeerMember[],
 ): Promise<boolean> {
-  const { id: self, survey, electionTimeoutMs, isStopped, clock, timers } = options;
+  const { id: self, queryPeers, electionTimeoutMs, isStopped, clock, timers } = options;
   const endMs = clock.monotonicMs() + WAIT_ELECTION_TIMEOUTS * electionTimeoutMs;
   const { promise, resolve } = Promise.withResolvers<boolean>();
   let missing = quorumSize(voters.length);
@@ -41,7 +41,7 @@ export function confirmRemoval(
     const { id, peerUrls } = voter;
     const isApplied = ({ members }: { members: readonly PeerMember[] }): boolean =>
       members.some((row) => row.id === id) && !members.some((row) => row.id === removed);
-    if (id === self || (await survey(peerUrls)).some(isApplied)) missing -= 1;
+    if (id === self || (await queryPeers(peerUrls)).some(isApplied)) missing -= 1;
     else if (isStopped() || clock.monotonicMs() >= endMs) return resolve(false);
     else if (missing > 0) timers.after(POLL_MS, () => void poll(voter));
     if (missing <= 0) resolve(true);

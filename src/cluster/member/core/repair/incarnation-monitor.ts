@@ -33,7 +33,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 import type { MemberEnvironment } from "../common/environment.ts";
 
-const SURVEY_PERIOD_MS = 1_000;
+const QUERY_PERIOD_MS = 1_000;
 /** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
 const CALLERS_MAX = 32;
 /** Unapplied entries larger than this in total are assumed to include a write. */
@@ -74,9 +74,9 @@ export class IncarnationMonitor {
   readonly #callers = new Map<bigint, readonly string[]>();
   /** Members of other incarnations found by the last survey. */
   #foreign: readonly PeerReport[] = [];
-  #surveyAtMs = Number.NEGATIVE_INFINITY;
-  #isSurveying = false;
-  #afterSurvey: (() => void) | undefined;
+  #queryAtMs = Number.NEGATIVE_INFINITY;
+  #isQuerying = false;
+  #afterQuery: (() => void) | undefined;
   /** The ID of another cluster incarnation that lists, or will list, our URLs as a new member. */
   #relistedBy: string | undefined;
   /** Since the last poll, a peer was refused because either it or we began from a backup. */
@@ -113,7 +113,7 @@ export class IncarnationMonitor {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#surveyAtMs || this.#isSurveying || this.#isDone) return;
+    if (nowMs < this.#queryAtMs || this.#isQuerying || this.#isDone) return;
     const { filter, own, raft } = this.#options;
     // A joining member sees its leader's incarnation before applying it, which is no conflict.
     const isJoining = own() === undefined && raft.leader !== NONE;
@@ -124,8 +124,8 @@ export class IncarnationMonitor {
       this.#foreign = [];
       return;
     }
-    this.#surveyAtMs = nowMs + SURVEY_PERIOD_MS;
-    this.#startSurvey();
+    this.#queryAtMs = nowMs + QUERY_PERIOD_MS;
+    this.#startQuery();
   }
 
   /**
@@ -135,24 +135,24 @@ export class IncarnationMonitor {
   checkRemoval(removed: () => void): void {
     const { own, filter } = this.#options;
     if (own() !== undefined && filter.others.length === 0) return removed();
-    if (this.#isSurveying) this.#afterSurvey = removed;
-    else this.#startSurvey(removed);
+    if (this.#isQuerying) this.#afterQuery = removed;
+    else this.#startQuery(removed);
   }
 
-  #startSurvey(then?: () => void): void {
+  #startQuery(then?: () => void): void {
     const { logger } = this.#options;
-    this.#isSurveying = true;
+    this.#isQuerying = true;
     this.#hasRefusedOrigin = false;
-    this.#afterSurvey = then;
-    void this.#survey()
+    this.#afterQuery = then;
+    void this.#queryPeers()
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
-        this.#isSurveying = false;
-        if (this.#relistedBy === undefined && !this.#isDone) this.#afterSurvey?.();
+        this.#isQuerying = false;
+        if (this.#relistedBy === undefined && !this.#isDone) this.#afterQuery?.();
       });
   }
 
-  async #survey(): Promise<void> {
+  async #queryPeers(): Promise<void> {
     const { id: self, discovery, filter, own, state } = this.#options;
     if (discovery === undefined) return;
     const members = state.current.machine.members();

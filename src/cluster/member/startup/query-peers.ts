@@ -8,7 +8,7 @@ const ELECTION_TIMEOUTS = 3;
 const POLL_MS = 200;
 
 /** Asks `members` and the peers of the flags until `isEnough`, or for a few election timeouts. */
-export async function surveyUntil(
+export async function queryPeersUntil(
   { discovery, settings, clock, timers }: Opening,
   members: readonly PeerMember[],
   isEnough: (reports: readonly PeerReport[]) => boolean,

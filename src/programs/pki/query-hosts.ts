@@ -53,14 +53,14 @@ export interface SilentHost extends HostAddress {
   readonly error: string;
 }
 
-export interface Survey {
+export interface HostResponses {
   readonly reports: readonly SecretReport[];
   readonly silent: readonly SilentHost[];
   /** Some host has listed the cluster's members. If not, there may be hosts that were not asked. */
   readonly isComplete: boolean;
 }
 
-export interface SurveyOptions {
+export interface QueryOptions {
   readonly file: SecretFile;
   /** Peer URLs to start from. If there are none, the host that the command runs on is asked. */
   readonly urls: readonly string[];
@@ -80,7 +80,7 @@ export function peerUrlOf(text: string): string {
   return `https://${host}:${port}`;
 }
 
-export async function survey({ file, urls, timeoutMs }: SurveyOptions): Promise<Survey> {
+export async function queryHosts({ file, urls, timeoutMs }: QueryOptions): Promise<HostResponses> {
   const get = getterOf(file, timeoutMs);
   const reports = new Map<string, SecretReport>();
   const silent: SilentHost[] = [];

@@ -33,7 +33,7 @@ export interface BucketPages {
   depth: number;
 }
 
-export interface BboltSurvey {
+export interface BboltScan {
   readonly buckets: readonly BucketPages[];
   /** One line per fault; empty if the file is intact. */
   readonly faults: readonly string[];
@@ -108,22 +108,22 @@ export class BboltPages {
       const free = new Set(this.freeIdsOf(listed));
       return (id) => free.has(id);
     }
-    const survey = new Survey(this.#pages);
-    await survey.run();
-    return (id) => !survey.isUsed(id);
+    const scan = new PageScan(this.#pages);
+    await scan.run();
+    return (id) => !scan.isUsed(id);
   }
 
   /** Reads every page in use. Corruption is returned in `faults`; disk errors reject. */
-  async survey(): Promise<BboltSurvey> {
-    const survey = new Survey(this.#pages);
-    await survey.run();
-    await survey.attempt(async () => {
+  async scan(): Promise<BboltScan> {
+    const scan = new PageScan(this.#pages);
+    await scan.run();
+    await scan.attempt(async () => {
       const listed = await this.#listed();
       if (listed === undefined) return;
-      survey.use(listed, "the freelist");
-      survey.compare(this.freeIdsOf(listed));
+      scan.use(listed, "the freelist");
+      scan.compare(this.freeIdsOf(listed));
     });
-    return survey;
+    return scan;
   }
 
   /** Undefined: the file was written without a freelist. */
@@ -136,7 +136,7 @@ export class BboltPages {
   }
 }
 
-class Survey implements BboltSurvey {
+class PageScan implements BboltScan {
   readonly buckets: BucketPages[] = [];
   readonly faults: string[] = [];
   readonly #pages: PageSource;
