@@ -7,7 +7,7 @@ import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { KnownStandby } from "#exchange";
 import { type Timer, waitAtMost } from "#io";
-import { type Holdings, type Permit, permitWithoutData } from "#lineage";
+import { type StoredWrites, type Permit, permitWithoutData } from "#lineage";
 import {
   areInStep,
   type Choice,
@@ -82,7 +82,7 @@ export class Agent {
   #stored: StoredMember | undefined;
   #orphanedWal: string | undefined;
   /** The writes of the stopped member. Undefined until they have been read. */
-  #holdings: Holdings | undefined;
+  #storedWrites: StoredWrites | undefined;
   #isRemoved = false;
   #isOpening = false;
   #setAside: readonly string[] = [];
@@ -169,7 +169,7 @@ export class Agent {
       ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),
       member: local?.report(others),
       ...((this.#hasData || this.#orphanedWal !== undefined) &&
-        lineageFields(withLineage ? (local?.holdings ?? this.#holdings) : undefined)),
+        lineageFields(withLineage ? (local?.storedWrites ?? this.#storedWrites) : undefined)),
       ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
       ...(this.#isRemoved && { isRemoved: true }),
       pledge: this.#memory.state.pledge?.ticket,
@@ -400,7 +400,7 @@ export class Agent {
         await this.#stopMember();
         return this.#memory.save({ replacedBy: decision.by });
       case "inspect":
-        this.#holdings = await host.readHoldings();
+        this.#storedWrites = await host.readStoredWrites();
         return;
       case "leave":
         if (decision.reason !== "wal") return this.#leave(decision.reason, decision.permit);
@@ -446,7 +446,7 @@ export class Agent {
       assert(this.#memory.state.pledge === undefined, "bootstrap by a host that has pledged");
     }
     this.#hasData = true;
-    this.#holdings = undefined;
+    this.#storedWrites = undefined;
     this.#isRemoved = false;
     this.#ticket = this.#random();
     let hosted: HostedMember;
@@ -491,7 +491,7 @@ export class Agent {
     this.#running = undefined;
     if (running === undefined) return;
     await running.hosted.close();
-    this.#holdings = running.hosted.member.fleet.writes.all();
+    this.#storedWrites = running.hosted.member.fleet.writes.all();
     this.#stored = await this.#storage.storedMember();
   }
 
@@ -499,7 +499,7 @@ export class Agent {
     const { clock, logger } = this.#options;
     const incarnation = this.#cluster()?.incarnation;
     assert(this.#running === undefined, "data is given up only after its member has stopped");
-    const { committed } = await this.#options.host.readHoldings();
+    const { committed } = await this.#options.host.readStoredWrites();
     const directory = await this.#storage.setAside(
       reason,
       incarnation,
@@ -520,8 +520,8 @@ export class Agent {
     const orphanedWal = hasData ? undefined : await this.#storage.findWal();
     if (orphanedWal !== undefined) {
       const writes = await this.#storage.readWalWrites();
-      this.#holdings = { committed: writes, logged: writes };
-    } else if (this.#orphanedWal !== undefined) this.#holdings = undefined;
+      this.#storedWrites = { committed: writes, logged: writes };
+    } else if (this.#orphanedWal !== undefined) this.#storedWrites = undefined;
     this.#orphanedWal = orphanedWal;
     this.#hasData = hasData;
   }

@@ -1,8 +1,8 @@
 /** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
 import { formatId } from "#datadir";
 import { errors } from "#errors";
-import type { Holdings } from "#lineage";
-import { holdingsOf, memberFacts, promised } from "#member";
+import type { StoredWrites } from "#lineage";
+import { storedWritesOf, memberFacts, promised } from "#member";
 import {
   type Choice,
   type ClusterRef,
@@ -51,8 +51,8 @@ export class LocalMember {
     return this.#member.fleet.logPosition().committed;
   }
 
-  get holdings(): Holdings {
-    return holdingsOf(this.#member);
+  get storedWrites(): StoredWrites {
+    return storedWritesOf(this.#member);
   }
 
   get storeBytes(): number {

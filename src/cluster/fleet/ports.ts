@@ -1,6 +1,6 @@
 /** What an agent needs from its process. server/agent/ and the simulator implement it. */
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
-import type { Holdings } from "#lineage";
+import type { StoredWrites } from "#lineage";
 import type { RaftMember } from "#member";
 import type { Choice, StartMode } from "#recovery";
 import type { FleetCommand } from "./plan/commands.ts";
@@ -83,7 +83,7 @@ export interface MemberHost {
   /** Rejects with NothingToResume, RestoreWithdrawn, or with a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
   /** Which writes the stopped member holds. They are unknown if its files are corrupt. */
-  readHoldings(): Promise<Holdings>;
+  readStoredWrites(): Promise<StoredWrites>;
   /** No member runs for now. May be called repeatedly. */
   standBy(): Promise<void>;
   /** What is known now. It does not wait for the backup location. */

@@ -1,6 +1,6 @@
 /** Reads the facts of a running member. IDs are in hex on this side. */
 import { formatId } from "#datadir";
-import type { Holdings } from "#lineage";
+import type { StoredWrites } from "#lineage";
 import { NONE } from "#raft";
 import { type HostFacts, type MemberFacts, parseId } from "#recovery";
 import type { RaftMember } from "./raft-member.ts";
@@ -40,7 +40,7 @@ export function liveLeaderOf({ leader, isLearner, serving, fleet }: Following): 
 }
 
 /** With a leader, the rest of the log is about to be applied, and is not read. */
-export function holdingsOf(running: Running): Holdings {
+export function storedWritesOf(running: Running): StoredWrites {
   const { fleet } = running;
   if (liveLeaderOf(running) === NONE || fleet.hasLostData()) return fleet.writes.recent();
   const { applied } = fleet.writes;

@@ -29,7 +29,7 @@ export type { MemberMemory } from "./features/memory/memory-guard.ts";
 export type { MemberPriority } from "./features/priority/priorities.ts";
 export type { QuotaStatus } from "./features/quotas/quota-service.ts";
 export { discover, type Discovery } from "./core/cluster/discovery.ts";
-export { holdingsOf, memberFacts } from "./facts.ts";
+export { storedWritesOf, memberFacts } from "./facts.ts";
 export { takeNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";
 export type { CallingPeer } from "./core/cluster/peer-calls.ts";

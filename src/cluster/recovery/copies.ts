@@ -4,7 +4,7 @@
  */
 import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
 import type { HostFacts, MemberFacts } from "./facts.ts";
-import { holdingsIn } from "./forks.ts";
+import { storedWritesIn } from "./forks.ts";
 import { isLeader, isSameCluster, isTakenForCopy, preferredHost, sharesUrl } from "./hosts.ts";
 
 export type CopyDecision =
@@ -75,7 +75,7 @@ function newestMember(hosts: readonly HostFacts[]): MemberFacts | undefined {
   const running = hosts.filter(({ member }) => member !== undefined);
   return running
     .filter((host) =>
-      running.every((other) => standing(holdingsIn(host), holdingsIn(other)) !== "behind"),
+      running.every((other) => standing(storedWritesIn(host), storedWritesIn(other)) !== "behind"),
     )
     .flatMap(({ member }) => member ?? [])
     .sort((a, b) => b.applied - a.applied)[0];

@@ -13,7 +13,13 @@ import {
   revisionOf,
 } from "./disaster-sides.ts";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts } from "./facts.ts";
-import { areRivals, hasOwnWrites, holdingsIn, stakeOf, withoutForks } from "./forks.ts";
+import {
+  areRivals,
+  hasOwnWrites,
+  storedWritesIn,
+  writesToPreserve,
+  withoutForks,
+} from "./forks.ts";
 import {
   isLeader,
   isSameCluster,
@@ -170,7 +176,7 @@ function refusalOf(hosts: Hosts): string | undefined {
   const peers = peersOf(hosts);
   if (peers.some(isLeader)) return HAS_LEADER;
   const recovered = hosts.filter((host) => {
-    const found = coverage(host.lineage, stakeOf(self));
+    const found = coverage(host.lineage, writesToPreserve(self));
     // A host that has stopped for a leaderless successor may have writes that cannot be compared.
     const mayLack = found === "unknown" && self.replacedBy !== undefined && !isLeader(host);
     return found !== "lacks" && !mayLack && succeeds(host, self.cluster);
@@ -294,7 +300,7 @@ function lastHeardText({ name, member }: HostFacts, wallMs: number): string[] {
  * alone would mislead after a rollback or a copy, which elects leaders of its own.
  */
 export function isAhead(host: HostFacts, than: HostFacts): boolean {
-  const [theirs, ours] = [holdingsIn(host), holdingsIn(than)];
+  const [theirs, ours] = [storedWritesIn(host), storedWritesIn(than)];
   // A rolled-back member may have acknowledged the entries that it lacks.
   if (host.member?.hasLostData === true && coverage(theirs.logged, ours.logged) === "lacks")
     return false;

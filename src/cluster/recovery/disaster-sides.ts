@@ -10,7 +10,7 @@ import {
 } from "#lineage";
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
-import { holdingsIn } from "./forks.ts";
+import { storedWritesIn } from "./forks.ts";
 import { isLeader, isSameCluster } from "./hosts.ts";
 
 /** The newest state of one history in the host's backup location. */
@@ -34,7 +34,7 @@ export interface OtherSides {
 }
 
 export function revisionOf(host: HostFacts): number {
-  return host.member?.revision ?? holdingsIn(host).logged?.revision ?? 0;
+  return host.member?.revision ?? storedWritesIn(host).logged?.revision ?? 0;
 }
 
 /**
@@ -56,7 +56,7 @@ export function newerBackups<Side extends BackupSide>(
 }
 
 export function logOf(host: HostFacts): Progress {
-  return { lineage: holdingsIn(host).logged, revision: revisionOf(host) };
+  return { lineage: storedWritesIn(host).logged, revision: revisionOf(host) };
 }
 
 export function highestRevision(
@@ -71,7 +71,7 @@ export function otherSides(
   hosts: readonly HostFacts[],
   backups: readonly BackupSide[],
 ): OtherSides {
-  const own = holdingsIn(self).logged;
+  const own = storedWritesIn(self).logged;
   const lacked = (theirs: Lineage | undefined): string =>
     own === undefined || theirs === undefined || coverage(own, theirs) === "unknown"
       ? `writes that ${self.name} may lack`
@@ -80,11 +80,11 @@ export function otherSides(
         : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
   const foreign = hosts.filter((host) => isUnreplaced(host, self));
   const losers = hosts.filter(
-    (host) => foreign.includes(host) || coverage(own, holdingsIn(host).logged) === "lacks",
+    (host) => foreign.includes(host) || coverage(own, storedWritesIn(host).logged) === "lacks",
   );
   const hostLine = (host: HostFacts): string =>
     `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
-    `${revisionOf(host)}, with ${lacked(holdingsIn(host).logged)}.`;
+    `${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
     `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
   const clusters = foreign.flatMap(({ cluster }) => cluster ?? []);
@@ -92,7 +92,7 @@ export function otherSides(
     lines: [...losers.map(hostLine).sort(), ...backups.map(backupLine)],
     names: losers.map(({ name }) => name),
     shown: [
-      ...losers.flatMap((host) => holdingsIn(host).logged ?? []),
+      ...losers.flatMap((host) => storedWritesIn(host).logged ?? []),
       ...backups.flatMap(({ lineage }) => lineage ?? []),
     ],
     replaces: clusters.filter(

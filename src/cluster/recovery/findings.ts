@@ -2,7 +2,7 @@
 import { coverage, forkSides } from "#lineage";
 import { diagnose, type Finding } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
-import { areRelated, hasOwnWrites, stakeOf } from "./forks.ts";
+import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, withReplacedStopped } from "./hosts.ts";
 
 /**
@@ -43,7 +43,7 @@ export function forkFindings(hosts: Hosts): Finding[] {
         : lacks(self, other),
     ),
   ].flatMap((host) => {
-    const lineage = stakeOf(host);
+    const lineage = writesToPreserve(host);
     return lineage === undefined ? [] : [{ name: host.name, lineage }];
   });
   if (own === undefined || apart.length === 0) return [];

@@ -1,18 +1,18 @@
 /** Compares the data of hosts by their reports. Pure. */
-import { areForked, coverage, type Holdings, knowsPartOf, type Lineage } from "#lineage";
+import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
 import { isAt, isLeader, isSameCluster, lists, sharesUrl, succeeds, voterRows } from "./hosts.ts";
 
-/** The fields of a report that `holdingsIn` reads. */
+/** The fields of a report that `storedWritesIn` reads. */
 export function lineageFields(
-  holdings: Holdings | undefined,
+  storedWrites: StoredWrites | undefined,
 ): Pick<HostFacts, "lineage" | "logged" | "omitsLineage"> {
-  if (holdings === undefined) return { omitsLineage: true };
-  const { committed, logged } = holdings;
+  if (storedWrites === undefined) return { omitsLineage: true };
+  const { committed, logged } = storedWrites;
   return { lineage: committed, logged: logged === committed ? undefined : logged };
 }
 
-export function holdingsIn({ lineage, logged }: HostFacts): Holdings {
+export function storedWritesIn({ lineage, logged }: HostFacts): StoredWrites {
   return { committed: lineage, logged: logged ?? lineage };
 }
 
@@ -20,8 +20,8 @@ export function holdingsIn({ lineage, logged }: HostFacts): Holdings {
  * The writes that a host must not give up unasked. In a cluster that was replaced, no leader will
  * ever say which of the last entries were acknowledged, so they all count.
  */
-export function stakeOf(host: HostFacts): Lineage | undefined {
-  return host.replacedBy === undefined ? host.lineage : holdingsIn(host).logged;
+export function writesToPreserve(host: HostFacts): Lineage | undefined {
+  return host.replacedBy === undefined ? host.lineage : storedWritesIn(host).logged;
 }
 
 /** Whether both follow one leader. Raft then keeps their data alike, and nothing is compared. */
@@ -98,8 +98,8 @@ export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
   const { cluster, member, lineage } = other;
   // A host stops for its successor a moment before it reports that it was replaced.
   const isReplaced = member === undefined && succeeds(host, cluster);
-  const stake = isReplaced ? holdingsIn(other).logged : stakeOf(other);
-  if (coverage(host.lineage, stake) !== "lacks" || !areRelated(host, other)) return false;
+  const toPreserve = isReplaced ? storedWritesIn(other).logged : writesToPreserve(other);
+  if (coverage(host.lineage, toPreserve) !== "lacks" || !areRelated(host, other)) return false;
   if (member === undefined || member.hasLostData === true) return true;
   return (
     !isSameCluster(cluster, host.cluster) ||

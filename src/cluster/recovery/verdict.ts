@@ -16,7 +16,7 @@ import {
 import { writesText } from "#runbook";
 import { type CopyDecision, copyText, decideCopy } from "./copies.ts";
 import { type ClusterRef, type HostFacts, type Hosts, stateOf } from "./facts.ts";
-import { stakeOf, withoutForks } from "./forks.ts";
+import { writesToPreserve, withoutForks } from "./forks.ts";
 import { isLeader, isSameCluster, leaderAmong, succeeds, withReplacedStopped } from "./hosts.ts";
 import { type Fenced, fenceOf } from "./split.ts";
 
@@ -61,7 +61,8 @@ function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | un
     ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
   ];
   const heir =
-    chosen.find(({ lineage }) => coverage(lineage, stakeOf(self)) !== "lacks") ?? chosen[0];
+    chosen.find(({ lineage }) => coverage(lineage, writesToPreserve(self)) !== "lacks") ??
+    chosen[0];
   if (heir !== undefined && isSameCluster(self.replacedBy, heir.cluster))
     return leaveFor(heir, self, "disaster");
   const by = heir?.cluster ?? (self.replacedBy ? undefined : leaderlessSuccessor(self, others));
@@ -180,7 +181,7 @@ function removerOf(self: HostFacts, own: readonly HostFacts[]): HostFacts | unde
 }
 
 function leaveFor(heir: HostFacts | undefined, self: HostFacts, reason: LeaveReason): Verdict {
-  const own = stakeOf(self);
+  const own = writesToPreserve(self);
   // Members without an agent send no report, and tell of a removal only if they have the writes.
   const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
   // Without lineages, the removal or the operator's choice is the evidence, as it was up to 0.5.0.

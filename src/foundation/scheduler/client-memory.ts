@@ -37,22 +37,22 @@ export interface Holding {
 
 interface Account {
   bytes: number;
-  holdings: number;
+  holdingCount: number;
 }
 
 class Accounts {
   readonly #byName = new Map<string, Account>();
 
   open(name: string): Account {
-    const account = this.#byName.get(name) ?? { bytes: 0, holdings: 0 };
-    if (account.holdings === 0) this.#byName.set(name, account);
-    account.holdings += 1;
+    const account = this.#byName.get(name) ?? { bytes: 0, holdingCount: 0 };
+    if (account.holdingCount === 0) this.#byName.set(name, account);
+    account.holdingCount += 1;
     return account;
   }
 
   close(name: string, account: Account): void {
-    account.holdings -= 1;
-    if (account.holdings === 0) this.#byName.delete(name);
+    account.holdingCount -= 1;
+    if (account.holdingCount === 0) this.#byName.delete(name);
   }
 }
 

@@ -20,7 +20,7 @@ export const LISTS = object({
 });
 
 /** What one host's files revoke. A port without TLS has no list. */
-export interface Holdings {
+export interface RevocationState {
   readonly secretId: string | undefined;
   readonly serials: ReadonlySet<string>;
   readonly names: ReadonlyMap<string, number>;
@@ -29,7 +29,10 @@ export interface Holdings {
 }
 
 /** The revocations of `lists` that each of a host's files lacks. */
-export function lacking(lists: Lists, has: Holdings): Record<(typeof FILES)[number], string[]> {
+export function lacking(
+  lists: Lists,
+  has: RevocationState,
+): Record<(typeof FILES)[number], string[]> {
   const { secretIds, serials, names, client, peer } = lists;
   const ofSecret = [
     ...serials.filter((serial) => !has.serials.has(serial)),
@@ -43,7 +46,10 @@ export function lacking(lists: Lists, has: Holdings): Record<(typeof FILES)[numb
 }
 
 /** `like` stands in for what the lists do not say: which files the host has. */
-export function holdingsOf(lists: Lists | undefined, like: Holdings): Holdings {
+export function revocationStateOf(
+  lists: Lists | undefined,
+  like: RevocationState,
+): RevocationState {
   return {
     secretId: lists === undefined ? like.secretId : lists.secretIds[0],
     serials: new Set(lists?.serials),
@@ -57,7 +63,7 @@ interface Compared {
   readonly name: string;
   /** Undefined if the host revokes nothing. */
   readonly lists: Lists | undefined;
-  readonly has: Holdings;
+  readonly has: RevocationState;
 }
 
 /** What a host lacks of `all`. Only root learns which certificates they are. */
@@ -74,7 +80,8 @@ export function missingFrom(
     const hosts = [...new Set(from.map(({ other }) => other.host))];
     const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
     const hasOwn = from.some(
-      ({ other }) => lists !== undefined && lacking(lists, holdingsOf(other, has))[file].length > 0,
+      ({ other }) =>
+        lists !== undefined && lacking(lists, revocationStateOf(other, has))[file].length > 0,
     );
     const facts = { name, file, count: missing.length, hosts, revoked };
     return diagnose("revocations-missing", { ...facts, ...(hasOwn && { hasOwn }) });

@@ -117,7 +117,7 @@ test("holdfast disaster: a surviving majority or invalid arguments are refused w
 });
 
 async function committedIn(directory: string) {
-  return (await readSurvivor({ directory, walDirectory: undefined })).holdings.committed;
+  return (await readSurvivor({ directory, walDirectory: undefined })).storedWrites.committed;
 }
 
 test("holdfast disaster: the backups are newer → it says so, and a recovery waives them and exceeds their revisions", async (t) => {
@@ -168,7 +168,8 @@ test("holdfast disaster: two survivors have forked → it shows that, and its co
   const recovery = await disaster(...words);
   assert.equal(recovery.code, 0);
   assert.match(recovery.stdout, /utl diff DATA-OF-A-LOST-HOST$/m, "they parted before any --since");
-  const { logged } = (await readSurvivor({ directory: first, walDirectory: undefined })).holdings;
+  const { logged } = (await readSurvivor({ directory: first, walDirectory: undefined }))
+    .storedWrites;
   assert.equal(coverage(await committedIn(second), logged), "waived");
 });
 

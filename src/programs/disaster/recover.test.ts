@@ -45,7 +45,7 @@ async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
   const found = await intact(place);
   await recover(found, {
     disk,
-    permit: permitByConsent(found.holdings.logged, []),
+    permit: permitByConsent(found.storedWrites.logged, []),
     onStep: () => {},
   });
 }

@@ -95,7 +95,7 @@ export async function recoverByConsent(
   survivor: IntactSurvivor,
   { shown, ...options }: Omit<RecoverOptions, "disk" | "permit"> & Pick<DisasterPlan, "shown">,
 ): Promise<{ recovered: IntactSurvivor; text: string }> {
-  const { logged } = survivor.holdings;
+  const { logged } = survivor.storedWrites;
   await recover(survivor, { ...options, disk: hostDisk, permit: permitByConsent(logged, shown) });
   const recovered = await readRecovered(survivor);
   const isForked = shown.some((other) => isWithout(other, logged));
@@ -136,7 +136,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     if (made !== undefined) giveOwner(place.paths.member, made);
   }
   onStep("installing the recovered data");
-  await moveMemberAside(place, move, options.permit, survivor.holdings.logged);
+  await moveMemberAside(place, move, options.permit, survivor.storedWrites.logged);
 }
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */

@@ -4,19 +4,26 @@ import { type HostFacts, lineageFields } from "#recovery";
 import type { Survivor } from "./survivor.ts";
 
 /** The directory takes the place of the host's name. */
-export function factsOf({ directory, log, store, holdings, members, repair }: Survivor): HostFacts {
+export function factsOf({
+  directory,
+  log,
+  store,
+  storedWrites,
+  members,
+  repair,
+}: Survivor): HostFacts {
   return {
     name: directory,
     peerUrls: [],
     servers: [],
     hasData: true,
     cluster: log && { id: formatId(log.clusterId), incarnation: store?.incarnation },
-    ...lineageFields(holdings),
+    ...lineageFields(storedWrites),
     member: log && {
       ...log,
       id: formatId(log.memberId),
       applied: store?.applied.index ?? 0,
-      revision: Math.max(holdings.logged?.revision ?? 0, store?.revision ?? 0),
+      revision: Math.max(storedWrites.logged?.revision ?? 0, store?.revision ?? 0),
       isServing: false,
       hasLostData: repair.quarantine !== undefined,
       members: members.map((row) => ({ ...row, id: formatId(row.id) })),

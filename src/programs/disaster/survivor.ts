@@ -15,7 +15,7 @@ import {
   type DataDirectory,
   findDataDirectory,
   formatId,
-  holdingsOf,
+  storedWritesOf,
   isRecoveryInterrupted,
   pathsOf,
   readBootEpoch,
@@ -33,7 +33,7 @@ import {
   lockMemberDirectories,
   systemTimers,
 } from "#host";
-import { type Holdings, LineageRecorder, UNKNOWN_HOLDINGS } from "#lineage";
+import { type StoredWrites, LineageRecorder, UNKNOWN_STORED_WRITES } from "#lineage";
 import { openStore } from "#mvcc";
 import { listSegments, readWal, walExists, WalReader } from "#wal";
 import { AlarmAction, type AlarmRequest, AlarmType, type Entry, RECORDS } from "#wire";
@@ -97,7 +97,7 @@ export interface Survivor extends Place {
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
   /** Which writes it has. Unknown if its store or WAL cannot be read. */
-  readonly holdings: Holdings;
+  readonly storedWrites: StoredWrites;
   readonly repair: RepairFacts;
   /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
@@ -167,7 +167,7 @@ function unread(place: Place, ...faults: string[]): Survivor {
     isUnfinished: false,
     log: undefined,
     store: undefined,
-    holdings: UNKNOWN_HOLDINGS,
+    storedWrites: UNKNOWN_STORED_WRITES,
     repair: NOTHING_KNOWN,
     members: [],
     replicas: [],
@@ -192,7 +192,7 @@ class Inspection {
   #store: StoreFacts | undefined;
   #log: LogFacts | undefined;
   #recorder: LineageRecorder | undefined;
-  #holdings = UNKNOWN_HOLDINGS;
+  #storedWrites = UNKNOWN_STORED_WRITES;
   #repair = NOTHING_KNOWN;
   #storeDirectory: string | undefined;
 
@@ -223,7 +223,7 @@ class Inspection {
       faults: this.#faults,
       log: this.#log,
       store: this.#store,
-      holdings: this.#holdings,
+      storedWrites: this.#storedWrites,
       repair: this.#repair,
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
       divergent: [...this.#divergent],
@@ -302,9 +302,9 @@ class Inspection {
     for await (const batch of reader.batches()) for (const entry of batch) entries.push(entry);
     for (const entry of entries) this.#followMembers(entry);
     const recorder = this.#store && this.#recorder;
-    this.#holdings = recorder
-      ? holdingsOf(recorder, entries, reader.hardState.commit)
-      : UNKNOWN_HOLDINGS;
+    this.#storedWrites = recorder
+      ? storedWritesOf(recorder, entries, reader.hardState.commit)
+      : UNKNOWN_STORED_WRITES;
     if (reader.metadata === undefined)
       throw new Error(`the WAL in ${wal} has no member and cluster ID`);
     const files = segments.map(({ path }) => statSync(path));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberRecord } from "#apply";
-import { UNKNOWN_HOLDINGS } from "#lineage";
+import { UNKNOWN_STORED_WRITES } from "#lineage";
 import { verdictText } from "./report.ts";
 import type { Survivor } from "./survivor.ts";
 import { assessSurvivors, type Missing, type RecoveryAssessment } from "./verdict.ts";
@@ -31,7 +31,7 @@ function survivor(given: Given): Survivor {
     directory: `/data/m${id}`,
     walDirectory: undefined,
     faults: given.faults ?? [],
-    holdings: UNKNOWN_HOLDINGS,
+    storedWrites: UNKNOWN_STORED_WRITES,
     isLocked: false,
     isUnfinished: false,
     repair: { committed: given.committed ?? 0, quarantine: given.quarantine, isRejoining: false },

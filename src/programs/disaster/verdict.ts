@@ -139,9 +139,9 @@ export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor |
 }
 
 function isBehind(one: Survivor, other: Survivor): boolean {
-  if (standing(one.holdings, other.holdings) === "behind") return true;
+  if (standing(one.storedWrites, other.storedWrites) === "behind") return true;
   // Without lineages only the logs count: a stopped member's store may lack its last writes.
-  if (coverage(one.holdings.logged, other.holdings.logged) === "unknown") return false;
+  if (coverage(one.storedWrites.logged, other.storedWrites.logged) === "unknown") return false;
   return isAhead(factsOf(other), factsOf(one));
 }
 
@@ -151,7 +151,7 @@ export function sameHistory(
   among: readonly IntactSurvivor[],
 ): IntactSurvivor[] {
   return among.filter((one) => {
-    const found = standing(one.holdings, chosen.holdings);
+    const found = standing(one.storedWrites, chosen.storedWrites);
     return found !== "forked" && (found !== "behind" || compareProgress(one.log, chosen.log) <= 0);
   });
 }
@@ -246,8 +246,8 @@ function warningsOf(
   divergent: ReadonlySet<bigint>,
 ): string[] {
   const warnings: string[] = [];
-  for (const { directory, log, isIncomplete, holdings } of survivors) {
-    if (["behind", "forked"].includes(standing(holdings, chosen.holdings))) continue;
+  for (const { directory, log, isIncomplete, storedWrites } of survivors) {
+    if (["behind", "forked"].includes(standing(storedWrites, chosen.storedWrites))) continue;
     // Only a survivor that is damaged, incomplete or marked as corrupt can be ahead.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;

@@ -81,10 +81,10 @@ export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
 export { FILE_COPY_WARNING, isEtcdGuard } from "./etcd-guard.ts";
 export {
-  holdingsOf,
-  inspectHoldings,
-  type KnownHoldings,
-  readHoldings,
+  storedWritesOf,
+  inspectStoredWrites,
+  type KnownStoredWrites,
+  readStoredWrites,
   readWalWrites,
-} from "./holdings.ts";
+} from "./stored-writes.ts";
 export { readUsedFlags, writeUsedFlags } from "./used-flags.ts";

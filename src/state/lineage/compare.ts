@@ -105,18 +105,21 @@ export function countLacking(holder: Lineage, other: Lineage): number {
 }
 
 /** A member's data: the writes that it knows to be committed, and those of its whole log. */
-export interface Holdings {
+export interface StoredWrites {
   readonly committed: Lineage | undefined;
   readonly logged: Lineage | undefined;
 }
 
-export const UNKNOWN_HOLDINGS: Holdings = { committed: undefined, logged: undefined };
+export const UNKNOWN_STORED_WRITES: StoredWrites = { committed: undefined, logged: undefined };
 
 /**
  * How `a` stands to `b` as the source of a recovery, which takes the whole log. "level": neither is
  * known to lack a committed write of the other.
  */
-export function standing(a: Holdings, b: Holdings): "ahead" | "behind" | "forked" | "level" {
+export function standing(
+  a: StoredWrites,
+  b: StoredWrites,
+): "ahead" | "behind" | "forked" | "level" {
   const isAhead = coverage(b.logged, a.committed) === "lacks";
   if (coverage(a.logged, b.committed) === "lacks") return isAhead ? "forked" : "behind";
   return isAhead ? "ahead" : "level";

@@ -3,12 +3,12 @@ export {
   countLacking,
   coverage,
   coverageOfBackup,
-  type Holdings,
+  type StoredWrites,
   isWithout,
   knowsPartOf,
   overrules,
   standing,
-  UNKNOWN_HOLDINGS,
+  UNKNOWN_STORED_WRITES,
 } from "./compare.ts";
 export { forkSides } from "./fork-sides.ts";
 export {

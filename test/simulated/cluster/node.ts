@@ -1,6 +1,6 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
 import type { Backend } from "#backend";
-import { inspectHoldings, pathsOf } from "#datadir";
+import { inspectStoredWrites, pathsOf } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { assert, Prng } from "#base";
 import type { ServerCall } from "#grpc";
@@ -523,8 +523,8 @@ export class ClusterNode {
   }
 
   /** The writes on the disk of the stopped member. */
-  readHoldings(disk: Disk): ReturnType<typeof inspectHoldings> {
-    return inspectHoldings({ disk, paths: pathsOf(DATA) }, async (directory) => {
+  readStoredWrites(disk: Disk): ReturnType<typeof inspectStoredWrites> {
+    return inspectStoredWrites({ disk, paths: pathsOf(DATA) }, async (directory) => {
       const storage = this.#storages[(await storageIn(disk, `${directory}/${STORAGE_FILE}`)) ?? -1];
       if (storage === undefined) throw Object.assign(new Error("no store"), { code: "ENOENT" });
       return new MemoryBackend({ storage });

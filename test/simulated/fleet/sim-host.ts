@@ -98,7 +98,7 @@ export class SimulatedHost {
       },
       host: {
         startMember: (start) => this.#startMember(start, process),
-        readHoldings: () => this.node.readHoldings(disk),
+        readStoredWrites: () => this.node.readStoredWrites(disk),
         standBy: async () => undefined,
         findBackups: () => ({ backups: "none" }),
         restart: () => void this.#restart(agent, process).catch(fail),

@@ -8,7 +8,7 @@
  */
 import {
   type DataDirectory,
-  inspectHoldings,
+  inspectStoredWrites,
   type KnownPeers,
   readBootEpoch,
   setLogAside,
@@ -27,7 +27,7 @@ export async function abandonLog(options: Opening, known: KnownPeers, cause: Err
   const lost = bootEpoch.lost ?? cause.message;
   // The member is replaced only by a leader that has the writes of the store.
   const hasStore = await disk.exists(paths.store);
-  const found = hasStore ? await inspectHoldings(options, options.openBackend) : undefined;
+  const found = hasStore ? await inspectStoredWrites(options, options.openBackend) : undefined;
   const heldWrites = bootEpoch.heldWrites ?? found?.committed;
   await writeBootEpoch(disk, paths.bootEpoch, { ...bootEpoch, lost, heldWrites });
   eventLog.note({

@@ -8,7 +8,7 @@ import {
   isForceLeftOver,
   type KnownPeers,
   openDataDirectory,
-  readHoldings,
+  readStoredWrites,
   readPeers,
   readWalWrites,
   recordFormat,
@@ -188,7 +188,7 @@ async function readDiskFacts(recovery: Recovery): Promise<DiskFacts> {
   const { backend, machine, store } = recovery.local;
   const known = await readPeers(disk, paths);
   const lineage = isForced
-    ? (await readHoldings(disk, paths.wal, backend, store.currentRevision)).logged
+    ? (await readStoredWrites(disk, paths.wal, backend, store.currentRevision)).logged
     : machine.lineage.current;
   return {
     hasWal: await walExists(disk, paths.wal),

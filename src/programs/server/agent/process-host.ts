@@ -15,11 +15,11 @@ import {
   type Start,
 } from "#fleet";
 import { withLocation } from "#backup";
-import { inspectHoldings, isRestoreUnfinished, pathsOf } from "#datadir";
+import { inspectStoredWrites, isRestoreUnfinished, pathsOf } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { hostDisk, keptChainOf, systemClock, systemEntropy } from "#host";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
-import type { Holdings } from "#lineage";
+import type { StoredWrites } from "#lineage";
 import type { StartMode } from "#recovery";
 import type { Finding } from "#runbook";
 import { isS3Url } from "#s3/location";
@@ -231,9 +231,9 @@ export class ProcessHost implements MemberHost {
     this.#standbyPorts = undefined;
   }
 
-  readHoldings(): Promise<Holdings> {
+  readStoredWrites(): Promise<StoredWrites> {
     const { dataDirectory, walDirectory } = this.#options.config;
-    return inspectHoldings(
+    return inspectStoredWrites(
       { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) },
       (directory) => openStoreReadOnly(directory, "structure"),
     );

@@ -11,8 +11,8 @@
 import { errorText, ignoring } from "#base";
 import { readWhole, writeWhole } from "#datadir";
 import {
-  type Holdings,
-  holdingsOf,
+  type RevocationState,
+  revocationStateOf,
   lacking,
   type Lists,
   LISTS,
@@ -222,7 +222,7 @@ export class SharedRevocations {
   setHosts(peerUrls: readonly (readonly string[])[]): void {
     this.#present = peerUrls.map((urls) => urls.join());
     const isLacking = (lists: Lists): boolean =>
-      Object.values(lacking(lists, this.#holdings)).flat().length > 0;
+      Object.values(lacking(lists, this.#revocationState)).flat().length > 0;
     const kept = this.#learned.filter((one) => !this.#hasLeft(one) || one.lists.some(isLacking));
     if (kept.length < this.#learned.length) this.#change(kept);
   }
@@ -231,13 +231,17 @@ export class SharedRevocations {
   findings(isRoot: boolean): Finding[] {
     const others = this.#learned.flatMap(({ lists }) => lists);
     const [lists] = this.#own.published.lists;
-    return missingFrom({ name: this.#options.name, lists, has: this.#holdings }, others, isRoot);
+    return missingFrom(
+      { name: this.#options.name, lists, has: this.#revocationState },
+      others,
+      isRoot,
+    );
   }
 
   /** What the files of a standby that has just reported lack. It fetches no lists itself. */
   findingsOf(name: string, peerUrls: readonly string[], isRoot: boolean): Finding[] {
     const [lists] = this.#learned.find(({ sender }) => sender === peerUrls.join())?.lists ?? [];
-    const has = holdingsOf(lists, this.#holdings);
+    const has = revocationStateOf(lists, this.#revocationState);
     return missingFrom({ name, lists, has }, this.#own.published.lists, isRoot);
   }
 
@@ -254,7 +258,7 @@ export class SharedRevocations {
     return this.#present?.includes(sender) === false;
   }
 
-  get #holdings(): Holdings {
+  get #revocationState(): RevocationState {
     const { secret, clientTls, peerTls } = this.#options;
     const { current, revokedSerials, revokedNames } = secret?.file ?? {};
     return {

@@ -8,7 +8,7 @@ import { asideLabel, formatId, writeRejoin } from "#datadir";
 import { holdingTimers, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, sleep, type Timer } from "#io";
 import { permitToGiveUp } from "#lineage";
-import { holdingsOf, memberFacts, promised, type RaftMember } from "#member";
+import { storedWritesOf, memberFacts, promised, type RaftMember } from "#member";
 import type { PeerCaller } from "#peer-api";
 import {
   areInStep,
@@ -127,7 +127,7 @@ export class RecoveryMonitor {
       cluster: { id: formatId(running.clusterId), incarnation },
       hasData: true,
       member: { ...member, members },
-      ...lineageFields(holdingsOf(running)),
+      ...lineageFields(storedWritesOf(running)),
       replacedBy: this.#options.replaced.by,
       servers: this.#seen.servers,
     };

@@ -1,5 +1,5 @@
 /** Which writes a running member holds, including those that it has not applied yet. */
-import { holdingsOf, type KnownHoldings } from "#datadir";
+import { storedWritesOf, type KnownStoredWrites } from "#datadir";
 import type { Lineage } from "#lineage";
 import type { RawNode } from "#raft";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -32,12 +32,12 @@ export class OwnWrites {
   }
 
   /** Takes little time, but may leave out the end of a long backlog. */
-  recent(): KnownHoldings {
+  recent(): KnownStoredWrites {
     return this.#read(RECENT_BYTES_MAX);
   }
 
   /** For the gate. */
-  all(): KnownHoldings {
+  all(): KnownStoredWrites {
     return this.#read(Number.POSITIVE_INFINITY);
   }
 
@@ -51,7 +51,7 @@ export class OwnWrites {
     this.#held = writes;
   }
 
-  #read(bytesMax: number): KnownHoldings {
+  #read(bytesMax: number): KnownStoredWrites {
     const { state, log } = this.#options;
     if (this.#held !== undefined) return { committed: this.#held, logged: this.#held };
     const { appliedIndex, lineage } = state.current.machine;
@@ -59,6 +59,6 @@ export class OwnWrites {
     const found = appliedIndex < last ? log.slice(appliedIndex + 1, last + 1, bytesMax) : [];
     const commit = this.#countsWholeLog ? last : log.committed;
     // Unapplied entries are in memory, unless they do not follow the store, which was lost.
-    return holdingsOf(lineage, typeof found === "string" ? [] : found, commit);
+    return storedWritesOf(lineage, typeof found === "string" ? [] : found, commit);
   }
 }

@@ -4,10 +4,10 @@ import { closing, codeOf } from "#base";
 import type { Disk } from "#io";
 import {
   EMPTY_LINEAGE,
-  type Holdings,
+  type StoredWrites,
   type Lineage,
   LineageRecorder,
-  UNKNOWN_HOLDINGS,
+  UNKNOWN_STORED_WRITES,
 } from "#lineage";
 import { readFirstPoint, readWal, WalCorrupt, walExists } from "#wal";
 import type { Entry } from "#wire";
@@ -15,17 +15,17 @@ import { currentStore } from "./install-store.ts";
 import type { DataPlace } from "./journal.ts";
 import { requestOf } from "./replay.ts";
 
-export interface KnownHoldings {
+export interface KnownStoredWrites {
   readonly committed: Lineage;
   readonly logged: Lineage;
 }
 
 /** `entries` follow those that `applied` has recorded, and are committed up to `commit`. */
-export function holdingsOf(
+export function storedWritesOf(
   applied: Pick<LineageRecorder, "copy">,
   entries: readonly Entry[],
   commit: number,
-): KnownHoldings {
+): KnownStoredWrites {
   const recorder = applied.copy();
   let committed: Lineage | undefined;
   for (const entry of entries) {
@@ -37,38 +37,38 @@ export function holdingsOf(
 }
 
 /** For a member that is not running. Rejects with WalCorrupt or a disk error. */
-export async function readHoldings(
+export async function readStoredWrites(
   disk: Disk,
   walDirectory: string,
   store: Pick<Backend, "applied" | "get">,
   revision?: number,
-): Promise<KnownHoldings> {
+): Promise<KnownStoredWrites> {
   const applied = LineageRecorder.open(store, revision);
-  if (!(await walExists(disk, walDirectory))) return holdingsOf(applied, [], 0);
+  if (!(await walExists(disk, walDirectory))) return storedWritesOf(applied, [], 0);
   const reader = await readWal(disk, walDirectory, store.applied);
   const entries: Entry[] = [];
   for await (const batch of reader.batches()) for (const entry of batch) entries.push(entry);
-  return holdingsOf(applied, entries, reader.hardState.commit);
+  return storedWritesOf(applied, entries, reader.hardState.commit);
 }
 
-/** As `readHoldings`, but opens the store, and returns as much as corrupt files allow. */
-export async function inspectHoldings(
+/** As `readStoredWrites`, but opens the store, and returns as much as corrupt files allow. */
+export async function inspectStoredWrites(
   { disk, paths }: DataPlace,
   openReadOnly: (directory: string) => Promise<Backend>,
-): Promise<Holdings> {
+): Promise<StoredWrites> {
   try {
     const directory = await currentStore({ disk, paths, openBackend: openReadOnly }).catch(
       (error: unknown) => (error instanceof WalCorrupt ? paths.store : Promise.reject(error)),
     );
     return await closing(openReadOnly(directory), (store) =>
-      readHoldings(disk, paths.wal, store).catch((error: unknown) => {
+      readStoredWrites(disk, paths.wal, store).catch((error: unknown) => {
         if (!(error instanceof WalCorrupt)) throw error;
-        return holdingsOf(LineageRecorder.open(store), [], 0);
+        return storedWritesOf(LineageRecorder.open(store), [], 0);
       }),
     );
   } catch (error) {
     if (codeOf(error) !== "ENOENT" && !isStoreDamage(error)) throw error;
-    return UNKNOWN_HOLDINGS;
+    return UNKNOWN_STORED_WRITES;
   }
 }
 
