@@ -136,7 +136,7 @@ test("locatePlan: a recorded parent decides, whatever the revisions and the cloc
   // A small bump, and an incarnation in between that left no backups.
   const near = snapshot(200, 600_000);
   assert.equal(await located({ "/b/bb-1": [near, "ancestors_cc-aa"] }), "/b/bb-1");
-  // A second restore from the same parent, after the first was given up.
+  // A second restore from the same parent, after the first was discarded.
   const again = [snapshot(300, 700_000), "ancestors_aa"];
   assert.equal(await located({ "/b/bb-1": [near, "ancestors_aa"], "/b/cc-1": again }), "/b/cc-1");
   // The parent has run on without a quorum, and its early files have expired.

@@ -27,7 +27,7 @@ async function copyOf(
   return new Fixture(copy, { ...SETTINGS, periodMs: 20_000, retentionMs: 20_000 }, disk);
 }
 
-function waive({ member }: Fixture, other: Fixture): Promise<void> {
+function discard({ member }: Fixture, other: Fixture): Promise<void> {
   const shown = [other.member.lineageRecorder.current];
   const waived = JSON.stringify(
     permitToBegin(member.lineageRecorder.current, shown, shown)?.waived,
@@ -52,7 +52,7 @@ test("OtherHistories: a cluster begins empty beside backups → reported at once
   assert.equal(reasonOf(empty), undefined);
 });
 
-test("OtherHistories: a rollback that the log no longer shows → the lost writes are reported until waived, and never pruned", async () => {
+test("OtherHistories: a rollback that the log no longer shows → the lost writes are reported until discarded, and never pruned", async () => {
   const lost = await archive(await Fixture.open(), 10);
   const back = await copyOf(lost);
   await archive(lost, 10);
@@ -62,7 +62,7 @@ test("OtherHistories: a rollback that the log no longer shows → the lost write
   await archive(back, 5);
   assert.equal(reasonOf(back), "missing-writes");
   await assert.rejects(locatePlan(back.location, {}), /diverging histories/);
-  await waive(back, lost);
+  await discard(back, lost);
   await back.pass(1_000);
   assert.equal(reasonOf(back), undefined);
   await back.pass(70_000);

@@ -154,10 +154,10 @@ test("restoreBackups: uses newer files if retention removes the chosen ones mean
   assert.equal(await disk.exists("/new/restore.scratch"), false);
 });
 
-test("restoreBackups: the new cluster holds the restored writes, and waives those after a target", async () => {
+test("restoreBackups: the new cluster holds the restored writes, and discards those after a target", async () => {
   for (const [back, wanted] of [
     [0, "holds"],
-    [7, "waived"],
+    [7, "discarded"],
   ] as const) {
     const fixture = await backedUp();
     const old = fixture.member.lineageRecorder.current;

@@ -20,7 +20,7 @@ function choice(...all: BackupHistory[]): string | undefined {
 const [EARLY, LATE] = [lineageOf("a:5"), lineageOf("a:9")];
 const ORIGINAL = history("aa", LATE);
 
-test("chooseHistory: chooses only one that holds or has waived the writes of all others", () => {
+test("chooseHistory: chooses only one that holds or has discarded the writes of all others", () => {
   assert.equal(choice(ORIGINAL, history("bb", chosenOver(LATE))), "bb");
   assert.equal(choice(ORIGINAL, history("bb", chosenOver(EARLY, LATE))), "bb");
   assert.equal(choice(ORIGINAL, history("bb", chosenOver(EARLY))), "forked");

@@ -36,8 +36,8 @@ const BY_DISTANCE = Object.keys(OBJECTIONS) as Objection[];
 export function objectionTo(heir: BackupHistory, other: BackupHistory): Objection | undefined {
   const found = coverageOfBackup(heir.lineage, other.lineage);
   // A clone holds all writes of its idle original, so only an operator can choose between them.
-  if (heir.incarnation === other.incarnation) return found === "waived" ? undefined : "diverged";
-  if (found === "waived" && wasChosenLater(heir.lineage, other.lineage)) return undefined;
+  if (heir.incarnation === other.incarnation) return found === "discarded" ? undefined : "diverged";
+  if (found === "discarded" && wasChosenLater(heir.lineage, other.lineage)) return undefined;
   if (hasMarker(heir, "copies", other)) return "beside";
   const ranBeside = hasMarker(other, "beside", heir) && !hasMarker(heir, "replaces", other);
   if (found === "unknown") return inferObjection(heir, other, ranBeside);
@@ -58,8 +58,8 @@ function wasChosenLater(heir: Lineage | undefined, other: Lineage | undefined): 
   if (heir === undefined || other === undefined) return false;
   const shared = new Set(other.spans.map(({ name }) => name));
   const lastShared = heir.spans.findLastIndex(({ name }) => shared.has(name));
-  const waiver = heir.waived.find(({ name }) => name === other.spans.at(-1)?.name);
-  return lastShared >= 0 && waiver?.by !== heir.spans[lastShared + 1]?.name;
+  const discardRecord = heir.waived.find(({ name }) => name === other.spans.at(-1)?.name);
+  return lastShared >= 0 && discardRecord?.by !== heir.spans[lastShared + 1]?.name;
 }
 
 /** Those of `others` that `heir` does not succeed. */
@@ -98,9 +98,11 @@ export function chooseHistory<T extends BackupHistory>(
     );
   const heirs = histories.filter((one) => rivalsOf(one).length === 0);
   // Several heirs have the same writes, unless one restore was repeated to undo later ones.
-  const isWaived = (one: T): boolean =>
-    heirs.some((other) => coverage(other.lineage, one.lineage) === "waived");
-  const chosen = heirs.sort((a, b) => a.name.localeCompare(b.name)).find((one) => !isWaived(one));
+  const isDiscarded = (one: T): boolean =>
+    heirs.some((other) => coverage(other.lineage, one.lineage) === "discarded");
+  const chosen = heirs
+    .sort((a, b) => a.name.localeCompare(b.name))
+    .find((one) => !isDiscarded(one));
   if (chosen !== undefined) return { chosen };
   const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(objectionTo(a, b) ?? "forked");
   const ranks = histories.flatMap((one) =>

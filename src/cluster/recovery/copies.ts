@@ -11,7 +11,7 @@ export type CopyDecision =
   /** Stops the member and keeps its data. */
   | { readonly kind: "suspend"; readonly reason: string }
   /** Moves the data aside. */
-  | { readonly kind: "give-up-copy" }
+  | { readonly kind: "discard-copy" }
   | { readonly kind: "wait"; readonly reason: string };
 
 function memberIdOf({ member, stored }: HostFacts): string | undefined {
@@ -58,7 +58,7 @@ export function decideCopy(
     sharesUrl(self.peerUrls, storedUrls) &&
     mayHaveWrittenAlone(preferred.lineage, self.lineage, voters);
   const isSettled = isServing && leader !== undefined && sharesUrl(preferred.peerUrls, listedUrls);
-  return isSettled && !mayHaveOwnWrites ? { kind: "give-up-copy" } : { kind: "wait", reason };
+  return isSettled && !mayHaveOwnWrites ? { kind: "discard-copy" } : { kind: "wait", reason };
 }
 
 /** A cluster that works does not stop for a copy that cannot take its place. */

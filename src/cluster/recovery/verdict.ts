@@ -11,7 +11,7 @@ import {
   EMPTY_LINEAGE,
   overrules,
   type Permit,
-  permitToGiveUp,
+  permitToDiscard,
 } from "#lineage";
 import { writesText } from "#runbook";
 import { type CopyDecision, copyText, decideCopy } from "./copies.ts";
@@ -26,7 +26,7 @@ export type Verdict =
   /** Nothing speaks against this host's data. */
   | { readonly kind: "run" }
   | Fenced
-  | Exclude<CopyDecision, { kind: "give-up-copy" }>
+  | Exclude<CopyDecision, { kind: "discard-copy" }>
   /** Stops the member, and sets `isRemoved` in the host's facts. */
   | { readonly kind: "stop-removed" }
   /** Stops serving, and stores `replacedBy`. Undefined lets the member serve again. */
@@ -104,7 +104,7 @@ function byState(self: HostFacts, others: readonly HostFacts[]): Verdict {
     case "stopped": {
       // A copy that is alone with its writes does not start beside its original.
       const copy = decideCopy(self, leader === undefined ? others : withoutForks(self, others));
-      if (copy?.kind !== "give-up-copy") return copy ?? RUN;
+      if (copy?.kind !== "discard-copy") return copy ?? RUN;
       const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
       return leaveFor(leader ?? twin, self, "copy");
     }
@@ -136,7 +136,7 @@ export function successorOf(self: HostFacts, others: readonly HostFacts[]): Clus
 /** Nothing but the comparison says that the cluster has the writes of such a WAL. */
 function withWalOnly(self: HostFacts, directory: string, heir: HostFacts | undefined): Verdict {
   if (heir === undefined) return RUN;
-  const permit = permitToGiveUp(self.lineage, heir.lineage, "refuse");
+  const permit = permitToDiscard(self.lineage, heir.lineage, "refuse");
   if (permit !== undefined) return { kind: "leave", reason: "wal", permit, heir };
   const [found, otherwise] =
     coverage(heir.lineage, self.lineage) === "lacks"
@@ -185,7 +185,7 @@ function leaveFor(heir: HostFacts | undefined, self: HostFacts, reason: LeaveRea
   // Members without an agent send no report, and tell of a removal only if they have the writes.
   const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
   // Without lineages, the removal or the operator's choice is the evidence, as it was up to 0.5.0.
-  const permit = permitToGiveUp(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage, "allow");
+  const permit = permitToDiscard(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage, "allow");
   if (permit !== undefined) return { kind: "leave", reason, permit, heir };
   // The report of a cluster that has only just removed this member may be older than its last
   // write. So may a follower's, since a leader commits writes beyond its own removal.

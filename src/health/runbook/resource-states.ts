@@ -284,13 +284,13 @@ export const RESOURCE_STATES = {
             "cluster a --backup-location of its own; this finding ends within 30 s",
         );
       }
-      const waive = place?.isFleet ? "run `holdfast disaster` on one of its hosts, or " : "";
+      const discard = place?.isFleet ? "run `holdfast disaster` on one of its hosts, or " : "";
       return warning(
         `it backs up to ${own}, and ${others} holds writes that its cluster lacks`,
         "those writes were lost in a rollback or a recovery, or are a copy's; an unattended restore stops",
         "if this cluster is a copy, give it a --backup-location of its own; otherwise, " +
           `if you need the writes in those backups, ${restore}; to keep this cluster instead, stop ` +
-          `any copy ${stopCopy}, then ${waive}${move} and keep the files; this finding ends within 30 s`,
+          `any copy ${stopCopy}, then ${discard}${move} and keep the files; this finding ends within 30 s`,
       );
     },
   ),

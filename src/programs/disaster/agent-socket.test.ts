@@ -13,7 +13,7 @@ test("agent socket: the check throws → a refusal, and nothing is uncaught", as
   assert.deepEqual(await askAgent(directory, "check"), { text: "", refusal: "broken" });
 });
 
-test("agent socket: the other side writes while the operator reads → only what was shown is given up", async (t) => {
+test("agent socket: the other side writes while the operator reads → only what was shown is discarded", async (t) => {
   const directory = temporaryDirectory("agent-socket");
   let checks = 0;
   const server = await serveAgentSocket(directory, {

@@ -120,7 +120,7 @@ async function committedIn(directory: string) {
   return (await readSurvivor({ directory, walDirectory: undefined })).storedWrites.committed;
 }
 
-test("holdfast disaster: the backups are newer → it says so, and a recovery waives them and exceeds their revisions", async (t) => {
+test("holdfast disaster: the backups are newer → it says so, and a recovery discards them and exceeds their revisions", async (t) => {
   const root = temporary(t);
   const [directory, location] = [`${root}/m1`, `${root}/backups`];
   await makeMember(directory);
@@ -155,7 +155,7 @@ test("holdfast disaster: a survivor has a later term but fewer writes → the ot
   assert.ok(stdout.endsWith(`recover ${root}/m1 --yes\n`), stdout);
 });
 
-test("holdfast disaster: two survivors have forked → it shows that, and its command waives the other's writes", async (t) => {
+test("holdfast disaster: two survivors have forked → it shows that, and its command discards the other's writes", async (t) => {
   const [first, second] = [temporary(t), temporary(t)];
   await makeMember(first);
   await makeMember(second, { id: 2n, term: 9 });

@@ -77,14 +77,14 @@ export function verdictText({
   const lines: string[] = [];
   if (chosen !== undefined && missing !== undefined && leftOut !== undefined) {
     const { log } = chosen;
-    const givenUp = leftOutLines(leftOut);
-    const isNewest = givenUp.length === 0;
+    const discarded = leftOutLines(leftOut);
+    const isNewest = discarded.length === 0;
     const possible = isNewest || missing.mayBeMissing ? missingLines({ chosen, missing }) : [];
     lines.push(
       `${isNewest ? "Most advanced" : "Would recover"}: ${chosen.directory} (last term ${log.lastTerm}, index ${log.lastIndex})`,
       "",
       "Possible data loss:",
-      ...[...givenUp, ...possible].map((line) => `  ${line}`),
+      ...[...discarded, ...possible].map((line) => `  ${line}`),
       "",
     );
   }

@@ -126,7 +126,7 @@ test("resumeRejoin: never deletes moved-aside data of another cluster incarnatio
   assert.ok(await disk.exists(`/w/0.wal.quarantine-${oldest}`));
 });
 
-test("resumeRejoin: waived data, with a crash at any step → it and its WAL are never pruned", async () => {
+test("resumeRejoin: discarded data, with a crash at any step → it and its WAL are never pruned", async () => {
   for (let crashAt = 0, isDone = false; !isDone; crashAt += 1) {
     const disk = await newDisk();
     const waived = asideLabel(0, "time-travel");

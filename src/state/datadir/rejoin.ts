@@ -25,7 +25,8 @@ import { readWhole, writeWhole } from "./whole-file.ts";
 /** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
 /** The file `waived` exempts a moved-aside `member` and its WAL from that limit. */
-const WAIVED_TEXT = "This data may hold writes that its cluster lacks. Only you delete it.\n";
+const DISCARD_MARKER_TEXT =
+  "This data may hold writes that its cluster lacks. Only you delete it.\n";
 
 export interface Rejoin {
   /** `moving`: the old data may not have been moved aside yet. */
@@ -92,7 +93,7 @@ export async function resumeRejoin(
   const found = await readRejoin(disk, root);
   if (found === undefined || found.stage === "joining") return found;
   if (found.isWaived === true && !(await isVacant(disk, place.paths.member))) {
-    await writeWhole(disk, place.paths.waived, Buffer.from(WAIVED_TEXT));
+    await writeWhole(disk, place.paths.waived, Buffer.from(DISCARD_MARKER_TEXT));
   }
   await resumeMove(place, { kind: "rejoin", label: found.label });
   if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
@@ -117,9 +118,9 @@ async function removeOldest(
     name.slice(name.indexOf(QUARANTINE_MARK) + QUARANTINE_MARK.length);
   const names: string[] = [];
   for (const name of (await disk.list(directory)).filter(isAside)) {
-    const waiver = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}/${entryName("waived")}`;
+    const discardMarker = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}/${entryName("waived")}`;
     // An operator may have packed a copy into a file with such a name.
-    const isWaived = await disk.exists(waiver).catch(ignoring("ENOTDIR"));
+    const isWaived = await disk.exists(discardMarker).catch(ignoring("ENOTDIR"));
     if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);
   }
   const labels = new Set(names.map(labelOf));

@@ -36,10 +36,10 @@ test("coverage: a restore numbers the log from the start → its writes are stil
   assert.equal(coverage(abridged(restored, 1), of("b:7")), "lacks");
 });
 
-test("coverage: a waiver covers the writes that were shown and hosts that lag, but no later write", () => {
+test("coverage: a discard record covers the writes that were shown and hosts that lag, but no later write", () => {
   const kept = chosenOver(of("a:5 b:9"), of("a:6 c:8 d:10"));
   for (const shown of ["a:6", "a:6 c:7", "a:6 c:8 d:10"])
-    assert.equal(coverage(kept, of(shown)), "waived");
+    assert.equal(coverage(kept, of(shown)), "discarded");
   assert.equal(coverage(kept, of("a:6 c:8 d:11")), "lacks");
   assert.equal(countLacking(kept, of("a:6 c:8 d:11 e:13")), 3);
   assert.equal(countLacking(of("a:5 b:9"), of("a:6 c:8 d:10")), 5);
@@ -53,7 +53,7 @@ test("coverage: both sides were chosen → neither covers the other, until one i
     ["lacks", "lacks"],
   );
   const again = chosenOver(keptWest, keptEast);
-  assert.equal(coverage(again, keptEast), "waived");
+  assert.equal(coverage(again, keptEast), "discarded");
   assert.deepEqual([overrules(again, keptEast), overrules(keptEast, again)], [true, false]);
 });
 

@@ -2,10 +2,10 @@
 import { type Lineage, type Span, SPANS_MAX } from "./lineage.ts";
 
 /**
- * "waived": an operator was shown the missing writes, and gave them up. "unknown": etcd or a
+ * "discarded": an operator was shown the missing writes, and gave them up. "unknown": etcd or a
  * release before 0.6.0 applied them, they are older than the lineage, or the data is unreadable.
  */
-export type Coverage = "holds" | "waived" | "lacks" | "unknown";
+export type Coverage = "holds" | "discarded" | "lacks" | "unknown";
 
 /** The furthest span of each name. */
 function byName(spans: readonly Span[]): Map<string, Span> {
@@ -26,7 +26,7 @@ export function coverage(holder: Lineage | undefined, other: Lineage | undefined
   if (mark === undefined) return other?.unnamedUpTo === 0 ? "holds" : "unknown";
   if (holder === undefined) return "unknown";
   if (reaches(holder.spans, mark)) return "holds";
-  if (reaches(holder.waived, mark)) return "waived";
+  if (reaches(holder.waived, mark)) return "discarded";
   return mark.index > holder.unnamedUpTo || knowsPartOf(holder, other) ? "lacks" : "unknown";
 }
 
@@ -52,7 +52,7 @@ export function coverageOfBackup(
 /** Whether `holder` is known not to have all writes of `other`, be they waived or not. */
 export function isWithout(holder: Lineage | undefined, other: Lineage | undefined): boolean {
   const found = coverage(holder, other);
-  return found === "lacks" || found === "waived";
+  return found === "lacks" || found === "discarded";
 }
 
 /** Each has writes that the other does not, so their logs must never be mixed. */
@@ -83,7 +83,7 @@ function spansBeyond(holder: Lineage, other: Lineage): Span[] {
 }
 
 /** What `holder` must waive to cover `others`, and with them every host that lags behind those. */
-export function spansToWaive(holder: Lineage, others: readonly Lineage[]): Span[] {
+export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): Span[] {
   const known = byName([...holder.spans, ...holder.waived]);
   const all = [
     ...others.flatMap(({ waived }) => waived),

@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chosenOver, lineageOf as of } from "../../../test/support/fixtures/lineage.ts";
-import { permitToBegin, permitToGiveUp, permitWithoutData } from "./gate.ts";
+import { permitToBegin, permitToDiscard, permitWithoutData } from "./gate.ts";
 
-test("permitToGiveUp: only for a side that holds the writes, or has waived them", () => {
+test("permitToDiscard: only for a side that holds the writes, or has discarded them", () => {
   const own = of("a:5");
-  assert.equal(permitToGiveUp(own, of("a:5 b:9"), "refuse")?.losesWrites, false);
-  assert.equal(permitToGiveUp(own, chosenOver(of("a:4"), own), "refuse")?.losesWrites, true);
-  assert.equal(permitToGiveUp(own, of("a:4 b:9"), "allow"), undefined);
+  assert.equal(permitToDiscard(own, of("a:5 b:9"), "refuse")?.losesWrites, false);
+  assert.equal(permitToDiscard(own, chosenOver(of("a:4"), own), "refuse")?.losesWrites, true);
+  assert.equal(permitToDiscard(own, of("a:4 b:9"), "allow"), undefined);
 });
 
-test("permitToGiveUp: the sides cannot be compared → as the caller says", () => {
-  assert.equal(permitToGiveUp(of("a:5"), undefined, "allow")?.losesWrites, false);
-  assert.equal(permitToGiveUp(of("a:5"), undefined, "refuse"), undefined);
+test("permitToDiscard: the sides cannot be compared → as the caller says", () => {
+  assert.equal(permitToDiscard(of("a:5"), undefined, "allow")?.losesWrites, false);
+  assert.equal(permitToDiscard(of("a:5"), undefined, "refuse"), undefined);
 });
 
-test("permitToGiveUp: an operator's consent does not extend to later writes", () => {
-  assert.equal(permitToGiveUp(of("a:5"), of("a:4"), "allow", of("a:5"))?.losesWrites, true);
-  assert.equal(permitToGiveUp(of("a:6"), of("a:4"), "allow", of("a:5")), undefined);
+test("permitToDiscard: an operator's consent does not extend to later writes", () => {
+  assert.equal(permitToDiscard(of("a:5"), of("a:4"), "allow", of("a:5"))?.losesWrites, true);
+  assert.equal(permitToDiscard(of("a:6"), of("a:4"), "allow", of("a:5")), undefined);
 });
 
 test("permit: used for other data than was compared → an assertion fails", () => {
-  const permit = permitToGiveUp(of("a:5"), of("a:6"), "refuse")!;
+  const permit = permitToDiscard(of("a:5"), of("a:6"), "refuse")!;
   permit.assertCovers(of("a:6"));
   assert.throws(() => permit.assertCovers(of("a:7")), /a permit covers/);
   assert.throws(() => permitWithoutData().assertCovers(of("a:1")), /a permit covers/);

@@ -9,7 +9,7 @@
  * 5. A permit names the data that it covers, and whatever moves data asserts that.
  */
 import { assert } from "#base";
-import { coverage, spansToWaive } from "./compare.ts";
+import { coverage, spansToDiscard } from "./compare.ts";
 import { EMPTY_LINEAGE, type Lineage, type Span } from "./lineage.ts";
 
 class Permit {
@@ -43,14 +43,15 @@ export type { Permit };
  * compared: "allow" needs other evidence, such as Raft's or an operator's decision. `shown` is the
  * data of which an operator has said that it may go.
  */
-export function permitToGiveUp(
+export function permitToDiscard(
   own: Lineage | undefined,
   heir: Lineage | undefined,
   ifUnknown: "allow" | "refuse",
   shown?: Lineage,
 ): Permit | undefined {
   const found = coverage(heir, own);
-  if (found === "holds" || found === "waived") return new Permit([own, heir], found === "waived");
+  if (found === "holds" || found === "discarded")
+    return new Permit([own, heir], found === "discarded");
   if (found === "unknown" && ifUnknown === "allow") return new Permit([own, heir], false);
   const isShown = shown !== undefined && coverage(shown, own) === "holds";
   return isShown ? new Permit([shown], true) : undefined;
@@ -83,7 +84,7 @@ export function permitToBegin(
 
 /** As `permitToBegin`, where the operator was shown all that is in sight. */
 export function permitByConsent(own: Lineage | undefined, shown: readonly Lineage[]): Permit {
-  const waived = own === undefined ? [] : spansToWaive(own, shown);
+  const waived = own === undefined ? [] : spansToDiscard(own, shown);
   return new Permit([own], waived.length > 0, waived);
 }
 

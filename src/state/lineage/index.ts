@@ -17,7 +17,7 @@ export {
   permitOnRecord,
   permitToBegin,
   permitToBeginAlone,
-  permitToGiveUp,
+  permitToDiscard,
   permitWithoutData,
 } from "./gate.ts";
 export {

@@ -4,7 +4,7 @@ import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts
 import { areForked, coverageOfBackup } from "./compare.ts";
 import { abridged, withDecision } from "./lineage.ts";
 
-test("abridged: a span that was held in part and waived in part is dropped → a member that lags is no fork", () => {
+test("abridged: a span that was held in part and discarded in part is dropped → a member that lags is no fork", () => {
   const kept = abridged(chosenOver(lineageOf("a:5 b:9 c:12"), lineageOf("a:7")), 2);
   for (const behind of ["a:4", "a:5 b:8"]) assert.equal(areForked(kept, lineageOf(behind)), false);
 });

@@ -91,19 +91,19 @@ test("LineageRecorder: a member is away for more terms than the lineage has → 
   assert.equal(coverage(member.recorder.current, away), "unknown");
 });
 
-test("LineageRecorder: a waiver is replicated, and counts as a write", () => {
+test("LineageRecorder: a discard record is replicated, and counts as a write", () => {
   const [kept, other] = [store(), store(1_000).apply(2, PUT)];
   const before = kept.apply(2, PUT);
   kept.apply(2, { ...PUBLISH, fleet: "{}", waived: JSON.stringify(other.spans) });
   const after = kept.reopen().recorder.current;
-  assert.deepEqual([coverage(after, other), coverage(before, after)], ["waived", "lacks"]);
+  assert.deepEqual([coverage(after, other), coverage(before, after)], ["discarded", "lacks"]);
 });
 
-test("LineageRecorder: a downgrade and an upgrade → the waivers stay, and a lagging peer is no fork", () => {
+test("LineageRecorder: a downgrade and an upgrade → the discard records stay, and a lagging peer is no fork", () => {
   const kept = store();
   kept.apply(2, PUT);
   const other = kept.reopen().apply(2, PUT);
   const peer = kept.apply(3, { ...PUBLISH, fleet: "{}", waived: JSON.stringify(other.spans) }, PUT);
   const upgraded = kept.reopen(0, 1).apply(3, PUT, PUBLISH, PUT);
-  assert.deepEqual([coverage(upgraded, other), coverage(upgraded, peer)], ["waived", "unknown"]);
+  assert.deepEqual([coverage(upgraded, other), coverage(upgraded, peer)], ["discarded", "unknown"]);
 });

@@ -134,7 +134,7 @@ export class LineageRecorder {
     if (revision === undefined && (counts || operation.kind === "leaseRevoke")) this.#revision += 1;
     if (counts) return this.#write(request);
     if (operation.kind !== "memberAttributesSet") return;
-    if (operation.waived !== undefined) this.#waive(request, operation.waived);
+    if (operation.waived !== undefined) this.#discard(request, operation.waived);
     // Each start publishes the member. One that was just upgraded can name the writes after that.
     else if (operation.fleet === undefined) this.#next = "begins";
   }
@@ -154,7 +154,7 @@ export class LineageRecorder {
     }
   }
 
-  #waive(request: RaftRequest, json: string): void {
+  #discard(request: RaftRequest, json: string): void {
     const waived = parseAs(SPANS, json) ?? [];
     const decision = { seed: this.#seedOf(request), index: this.#index, waived };
     this.#past = withDecision(this.current, decision);

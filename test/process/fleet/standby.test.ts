@@ -79,7 +79,7 @@ test("fleet: hosts without a member", async (t) => {
   });
 
   await t.test(
-    "clone: a cloned host gives up its copy of the data, is reported, and blocks a drain",
+    "clone: a cloned host discards its copy of the data, is reported, and blocks a drain",
     async () => {
       await Promise.all([standby.destroy(), voter.server?.stop()]);
       cpSync(voter.directory, standby.directory, { recursive: true });

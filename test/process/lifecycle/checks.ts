@@ -269,7 +269,7 @@ async function remedy(site: Site, mishap: Mishap, all: readonly Mishap[]): Promi
   return named;
 }
 
-/** A restore cannot waive backups that it does not see. The finding says to move them. */
+/** A restore cannot discard backups that it does not see. The finding says to move them. */
 async function moveLeftOutBackups(site: Site, findings: readonly Finding[]): Promise<void> {
   if (!site.application.hasJustLostWrites) return;
   const named = findings

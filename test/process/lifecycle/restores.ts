@@ -170,7 +170,7 @@ export async function recoverByAgent(site: Site, survivor: number, section: stri
   });
 }
 
-/** Waits until the returning hosts have joined, and gives up their last writes if `health` asks. */
+/** Waits until the returning hosts have joined, and discards their last writes if `health` asks. */
 export async function takeBack(site: Site, survivor: number, hosts: readonly number[]) {
   const ask = `${site.endpoints([survivor])} holdfast`;
   const choose = `host run h${survivor} holdfast disaster ${site.directories(survivor)} --yes`;

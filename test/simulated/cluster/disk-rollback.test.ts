@@ -442,7 +442,7 @@ test("disk rollback: --rollback-protection=strict, one of five is down, and the 
   await cluster.close();
 });
 
-test("disk rollback: the operator accepts the loss, then the old leader returns → it reports its writes, and is replaced once those are given up too", async () => {
+test("disk rollback: the operator accepts the loss, then the old leader returns → it reports its writes, and is replaced once those are discarded too", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);

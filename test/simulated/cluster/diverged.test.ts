@@ -200,7 +200,7 @@ test("rollback of a majority: the intact member has also lost its WAL → it is 
   await cluster.close();
 });
 
-test("--accept-rollback: left in place since an earlier start → gives up no later write", async () => {
+test("--accept-rollback: left in place since an earlier start → discards no later write", async () => {
   const { cluster, intact, restart } = await outgrown(9, { hasFlag: true });
   const { id } = intact;
   await restart(intact, { acceptsRollback: true });

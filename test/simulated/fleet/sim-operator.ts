@@ -28,7 +28,7 @@ export function assertNoOperatorNeeded({ cluster, hosts }: World): void {
 }
 
 export class Operator {
-  /** The keys of the writes that the operator has agreed to give up. */
+  /** The keys of the writes that the operator has agreed to discard. */
   readonly shown = new Set<string>();
   /** The keys that the chosen hosts had. */
   readonly chosen = new Set<string>();

@@ -160,7 +160,7 @@ export class TwoSites implements World {
 
   /**
    * Stops the clients. Every host must have the lease, and at its own revision each write that the
-   * operator has not given up.
+   * operator has not discarded.
    */
   async finish(): Promise<void> {
     const { cluster, clients } = this;

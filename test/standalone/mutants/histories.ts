@@ -12,7 +12,7 @@ export const HISTORIES: readonly Mutant[] = [
     patches: [
       {
         file: GATE,
-        search: 'if (found === "holds" || found === "waived") return',
+        search: 'if (found === "holds" || found === "discarded") return',
         replace: "if (heir?.spans.length !== 0) return",
       },
     ],

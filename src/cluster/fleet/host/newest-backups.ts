@@ -111,7 +111,7 @@ function succeeds(heir: HostBackups, other: HostBackups): boolean {
   // The hosts have listed one location at different times.
   if (isSame && heir.directory === other.directory) return true;
   const found = coverageOfBackup(heir.lineage, other.lineage);
-  if (found === "lacks" || found === "waived") return found === "waived";
+  if (found === "lacks" || found === "discarded") return found === "discarded";
   if (isSame) return found === "holds" || byState(heir, other) <= 0;
   // A declared copy holds its original's writes, but does not name it as earlier.
   const isEmpty = found === "holds" && other.lineage?.spans.length === 0;

@@ -19,18 +19,18 @@ function step(self: HostReport, ...others: HostReport[]): string {
 }
 
 test("nextStep: the cluster was replaced → stops, and leaves only once its whole log is covered", () => {
-  const [lacking, waiving] = [
+  const [lacking, discarding] = [
     successor("c", chosenOver(EARLY)),
     successor("c", chosenOver(EARLY, LATE)),
   ];
   const held = stopped(voter("a", LATE), { replacedBy: lacking.cluster });
   assert.equal(step(voter("a", LATE), lacking), "set-replaced");
-  assert.equal(step({ ...held, ...OMITTED }, waiving), "inspect");
+  assert.equal(step({ ...held, ...OMITTED }, discarding), "inspect");
   assert.equal(step(held), "wait");
   assert.equal(step(held, lacking), "wait");
-  assert.equal(step(held, { ...waiving, ...OMITTED }), "wait");
-  assert.equal(step({ ...held, logged: lineageOf("a:10") }, waiving), "wait");
-  assert.equal(step(held, waiving), "leave");
+  assert.equal(step(held, { ...discarding, ...OMITTED }), "wait");
+  assert.equal(step({ ...held, logged: lineageOf("a:10") }, discarding), "wait");
+  assert.equal(step(held, discarding), "leave");
 });
 
 test("nextStep: the successor has no leader → stops all the same, and keeps its data", () => {

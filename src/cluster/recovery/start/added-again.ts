@@ -1,6 +1,6 @@
 /** Decides whether a host takes the new member that its cluster lists at its address. Pure. */
 import { asideLabel, type KnownPeers } from "#datadir";
-import { type Lineage, permitToGiveUp } from "#lineage";
+import { type Lineage, permitToDiscard } from "#lineage";
 import type { PeerReport } from "#peer-api";
 import {
   bestReport,
@@ -32,7 +32,7 @@ export function planNewRegistration(
   // Only Holdfast can replace a member that has served.
   if (hasServed(row) && !report.isHoldfast) return undefined;
   // etcd has no lineage. The cluster's own change of its members is the evidence then.
-  const permit = permitToGiveUp(self.lineage, progressOf(report).lineage, "allow");
+  const permit = permitToDiscard(self.lineage, progressOf(report).lineage, "allow");
   const note = rejoinNote(joinAs(report, row), asideLabel(wallMs, "added-again"));
   return permit && { note, permit };
 }
@@ -67,8 +67,8 @@ export function planRejoin(facts: ForeignWalFacts): RejoinPlan | undefined {
     (other) => other !== row && (other.id === owner.nodeId || other.id === known.id),
   );
   const theirs = progressOf(leader).lineage;
-  const permit = permitToGiveUp(lineage, theirs, "refuse");
-  if (isOfPeer || permitToGiveUp(walWrites, theirs, "refuse")?.losesWrites !== false)
+  const permit = permitToDiscard(lineage, theirs, "refuse");
+  if (isOfPeer || permitToDiscard(walWrites, theirs, "refuse")?.losesWrites !== false)
     return undefined;
   const note = rejoinNote(joinAs(leader, row), asideLabel(wallMs, "added-again"));
   return permit && { note, permit };

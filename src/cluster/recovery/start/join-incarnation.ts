@@ -4,7 +4,7 @@
  */
 import { assert, ctlLine } from "#base";
 import { asideLabel, DataDirectoryError, formatId } from "#datadir";
-import { isMissingWrites, type Lineage, permitToGiveUp } from "#lineage";
+import { isMissingWrites, type Lineage, permitToDiscard } from "#lineage";
 import type { PeerReport } from "#peer-api";
 import { bestReport, joinAs, progressOf, rejoinNote, type RejoinPlan, rowAt } from "./reports.ts";
 
@@ -56,7 +56,7 @@ export function planJoinIncarnation(
   }
   const mode = isVoteNeeded ? ({ ...join, recovery: "accept-loss" } as const) : join;
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";
-  const permit = permitToGiveUp(lineage, progressOf(report).lineage, "allow", lineage);
+  const permit = permitToDiscard(lineage, progressOf(report).lineage, "allow", lineage);
   assert(permit !== undefined, "an operator may give up the writes that a stopped member has");
   return { note: rejoinNote(mode, asideLabel(wallMs, reason)), permit };
 }

@@ -7,7 +7,7 @@ import { AssertionError, errorText, scaledTimeoutMs } from "#base";
 import { asideLabel, formatId, writeRejoin } from "#datadir";
 import { holdingTimers, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, sleep, type Timer } from "#io";
-import { permitToGiveUp } from "#lineage";
+import { permitToDiscard } from "#lineage";
 import { storedWritesOf, memberFacts, promised, type RaftMember } from "#member";
 import type { PeerCaller } from "#peer-api";
 import {
@@ -267,7 +267,7 @@ export class RecoveryMonitor {
     this.#leaving.resolve(async () => {
       // A write that was in flight when the member was fenced may have arrived since the verdict.
       const { logged } = member.fleet.writes.all();
-      const permit = permitToGiveUp(logged, heir.lineage, "allow");
+      const permit = permitToDiscard(logged, heir.lineage, "allow");
       if (permit === undefined) return;
       await writeRejoin(hostDisk, config.dataDirectory, note, permit, logged);
       logger.warn("moving the data aside to join the side that an operator chose", {

@@ -32,8 +32,8 @@ function chosen(world: World, log: Log, losers: readonly Log[]): Partial<Log> {
   const others = losers.filter((one) => !isOneCluster(one, log));
   return {
     writes: log.writes | nextBit(world, "mishaps"),
-    givenUp:
-      losers.reduce((bits, one) => bits | one.writes | one.givenUp, log.givenUp) & ~log.writes,
+    discarded:
+      losers.reduce((bits, one) => bits | one.writes | one.discarded, log.discarded) & ~log.writes,
     replaced: [...new Set([...log.replaced, ...others.map(({ cluster }) => cluster.incarnation)])],
   };
 }
@@ -132,7 +132,7 @@ export function restores(world: World, host: Host): Move[] {
       record: readRecord(undefined, id),
     });
     const isLost = (one: Log): boolean =>
-      (one.writes & ~next.writes & ~next.givenUp & CLIENT_WRITES) !== 0;
+      (one.writes & ~next.writes & ~next.discarded & CLIENT_WRITES) !== 0;
     return {
       text: `${host.name} restores revision ${log.revision} ${isNamed ? "by name" : "unattended"}`,
       hosts: [started(host, next, id)],
@@ -178,7 +178,7 @@ export function acceptRollback(sight: Sight, host: Holder): Move[] {
     .flatMap((leader) => replacement(host, leader, true));
 }
 
-/** The flag is the operator's consent to give up all that the member has. */
+/** The flag is the operator's consent to discard all that the member has. */
 export function joinIncarnation(sight: Sight, host: Holder): Move[] {
   const {
     name,

@@ -17,8 +17,8 @@ type Entry =
 interface Truth {
   /** A bit for each write of a client, and for each decision of an operator. */
   readonly writes: number;
-  /** The writes that an operator was shown, and gave up for this log. */
-  readonly givenUp: number;
+  /** The writes that an operator was shown, and discarded for this log. */
+  readonly discarded: number;
   /** The incarnations that an operator has replaced with this one. */
   readonly replaced: readonly string[];
   /** Equal for all logs of what an operator takes for one cluster. */
@@ -59,7 +59,7 @@ export function newCluster(id: string, incarnation: string, seats: readonly Seat
   return cached(logs, JSON.stringify([id, incarnation, seats]), () => ({
     ...{ serial: logs.size, parent: undefined, entry: { kind: "housekeeping" } },
     ...{ index: 1, term: 1, revision: 1, seats, removed: [] },
-    ...{ writes: 0, givenUp: 0, replaced: [], family: incarnation },
+    ...{ writes: 0, discarded: 0, replaced: [], family: incarnation },
     cluster: { id, incarnation },
     record: readRecord(undefined, incarnation),
   }));
@@ -91,9 +91,9 @@ export function holds(holder: Log, other: Log): boolean {
   return (other.writes & ~holder.writes) === 0;
 }
 
-/** Whether each write of `other` is in `holder`, or was given up for it by an operator. */
+/** Whether each write of `other` is in `holder`, or was discarded for it by an operator. */
 export function covers(holder: Log, other: Log): boolean {
-  return (other.writes & ~holder.writes & ~holder.givenUp) === 0;
+  return (other.writes & ~holder.writes & ~holder.discarded) === 0;
 }
 
 /** The lineage of a store that was upgraded when it had applied `upgradedAt`, if ever. */

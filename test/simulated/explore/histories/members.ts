@@ -1,6 +1,6 @@
 /** What a running member does by itself when it meets peers, with or without an agent. */
 import { ForkFilter } from "#integrity";
-import { type Lineage, permitToGiveUp } from "#lineage";
+import { type Lineage, permitToDiscard } from "#lineage";
 import { clusterToRejoin, planNewRegistration } from "#recovery";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { ForkMonitor } from "../../../../src/cluster/member/core/repair/fork-monitor.ts";
@@ -139,7 +139,7 @@ function register(sight: Sight, host: Holder, peer: Holder): Move {
 export function replacement(host: Holder, leader: Holder, isAccepted: boolean): Move[] {
   const own = lineageOn(host);
   if (own === undefined && !isAccepted) return [];
-  if (permitToGiveUp(own, lineageOn(leader), "allow", isAccepted ? own : undefined) === undefined)
+  if (permitToDiscard(own, lineageOn(leader), "allow", isAccepted ? own : undefined) === undefined)
     return [];
   const text = `${leader.name} replaces ${host.name}${isAccepted ? ", which has --accept-rollback" : ""}`;
   const breach = isAccepted ? undefined : checkLeaving(host, [leader], "diverged");

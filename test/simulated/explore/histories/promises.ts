@@ -27,7 +27,7 @@ function lastWriteIndex({ entry, index, parent }: Log): number {
   return entry.kind === "housekeeping" ? lastWriteIndex(parent) : index;
 }
 
-/** `host` gives up its data for one of `heirs`. */
+/** `host` discards its data for one of `heirs`. */
 export function checkLeaving(
   host: Holder,
   heirs: readonly Holder[],
@@ -57,7 +57,7 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
     .some(
       ({ data }) =>
         data.log.replaced.includes(log.cluster.incarnation) ||
-        (data.log.givenUp & log.writes & ~data.log.writes) !== 0,
+        (data.log.discarded & log.writes & ~data.log.writes) !== 0,
     );
   if (isReplaced || holders.some((one) => isBeyondComparison(one, host))) return undefined;
   if (lists(leader, host) && holders.every(({ data }) => isPrefix(data.log, log)))
@@ -76,7 +76,7 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
 export function checkReplaced({ hosts, quorums }: Sight): string | undefined {
   const isAgent = ({ hasAgent, release }: Host): boolean => hasAgent && release === "current";
   const agents = hosts.filter(isRunning).filter(isAgent);
-  // `replaced` also counts a cluster of which only backups were given up, with no stop promised.
+  // `replaced` also counts a cluster of which only backups were discarded, with no stop promised.
   const successorsOf = ({ data: { log } }: Holder): Holder[] =>
     agents.filter(({ data }) =>
       data.log.record.predecessors.some(({ id }) => id === log.cluster.id),

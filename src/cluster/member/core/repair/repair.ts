@@ -10,7 +10,7 @@ import {
   parseHistory,
   type RollbackDetector,
 } from "#integrity";
-import { type Permit, permitToGiveUp } from "#lineage";
+import { type Permit, permitToDiscard } from "#lineage";
 import type { PeerCaller } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import type { Entry, Message } from "#wire";
@@ -139,7 +139,7 @@ export class Repair {
     // Entries beyond the snapshot stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
     // etcd and earlier releases send no lineage. By Raft's rules, their snapshot has these writes.
-    const permit = permitToGiveUp(own, heir, "allow");
+    const permit = permitToDiscard(own, heir, "allow");
     // An install deletes the old store, so even waived writes take the way that keeps them.
     if (heir === undefined || permit?.losesWrites === false) return permit;
     this.#rollback.leaderLacksWrites(heir);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { permitToGiveUp } from "#lineage";
+import { permitToDiscard } from "#lineage";
 import { lineageOf } from "../../../../../test/support/fixtures/lineage.ts";
 import { requestReplacement } from "./replacement-request.ts";
 
@@ -19,7 +19,7 @@ async function outcomeWith(...histories: (string | undefined)[]): Promise<string
     },
     histories.map((_, at) => BigInt(at)),
     { id: 9n, peerUrls: [], isLearner: false },
-    (heir) => permitToGiveUp(lineageOf("a:5"), heir, "allow"),
+    (heir) => permitToDiscard(lineageOf("a:5"), heir, "allow"),
   );
   return outcome.blockage ?? outcome.kind;
 }

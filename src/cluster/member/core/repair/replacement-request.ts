@@ -64,7 +64,7 @@ export async function isCoveredByLeader(
 ): Promise<boolean> {
   return [...(await historiesOf(network, peers, [])).values()].some(
     (theirs) =>
-      theirs?.hasLeader === true && ["holds", "waived"].includes(coverage(theirs.lineage, own)),
+      theirs?.hasLeader === true && ["holds", "discarded"].includes(coverage(theirs.lineage, own)),
   );
 }
 

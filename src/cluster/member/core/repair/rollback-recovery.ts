@@ -18,7 +18,7 @@ import {
 } from "#datadir";
 import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
 import type { Clock, Logger } from "#io";
-import { countLacking, coverage, type Lineage, type Permit, permitToGiveUp } from "#lineage";
+import { countLacking, coverage, type Lineage, type Permit, permitToDiscard } from "#lineage";
 import type { PeerMember, PeerNetwork } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import { writesText } from "#runbook";
@@ -362,7 +362,7 @@ export class RollbackRecovery {
 
   /** Without lineages, a member that is proven to have lost data yields to a working quorum. */
   #permit(own: Lineage, heir: Lineage | undefined): Permit | undefined {
-    return permitToGiveUp(own, heir, "allow", this.#shown);
+    return permitToDiscard(own, heir, "allow", this.#shown);
   }
 
   /** The logs differ only in the cluster's own entries, or an operator has chosen the leader's. */
