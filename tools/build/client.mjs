@@ -6,7 +6,7 @@
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { CLIENT_TOOLS, clientObstacle, THIS_MACHINE } from "./requirements.mjs";
+import { CLIENT_TOOLS, clientUnsupportedReason, THIS_MACHINE } from "./requirements.mjs";
 import { compile, fail, filesBelow, NPM_CI, npm, ROOT, say, writeClient } from "./setup.mjs";
 
 const COPY = `.cache/client-${process.pid}`;
@@ -55,8 +55,8 @@ function removeCopy() {
 
 const manifest = readJson("package.json");
 const lock = readJson("package-lock.json");
-const obstacle = clientObstacle(THIS_MACHINE, lock.packages);
-if (obstacle !== undefined) fail(obstacle);
+const refusal = clientUnsupportedReason(THIS_MACHINE, lock.packages);
+if (refusal !== undefined) fail(refusal);
 
 process.on("exit", removeCopy);
 copySources();

@@ -25,7 +25,7 @@ function tooOld(node, wanted) {
 }
 
 /** Returns why the machine cannot build the server, or undefined. */
-export function serverObstacle({ platform, arch, node, hasGlibc }) {
+export function serverUnsupportedReason({ platform, arch, node, hasGlibc }) {
   const clientOnly = 'to build only the client library, run "npm run package:client"';
   if (platform === "win32") return `the server does not run on Windows: use WSL 2; ${clientOnly}`;
   if (!isOlder(node, NODE_MAJOR_WANTED)) return undefined;
@@ -39,7 +39,7 @@ export function serverObstacle({ platform, arch, node, hasGlibc }) {
 }
 
 /** Returns why the machine cannot build the client, or undefined. `packages` is the lock file's. */
-export function clientObstacle({ platform, arch, node }, packages) {
+export function clientUnsupportedReason({ platform, arch, node }, packages) {
   // The releases in between lack `process.getBuiltinModule`.
   const [first, next] = packages[""].engines.node.match(/[\d.]+/g);
   const oldest = Number.parseInt(node, 10) > Number.parseInt(first, 10) ? next : first;

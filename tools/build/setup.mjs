@@ -19,7 +19,7 @@ import {
 } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
-import { NODE_MAJOR_WANTED, serverObstacle, THIS_MACHINE } from "./requirements.mjs";
+import { NODE_MAJOR_WANTED, serverUnsupportedReason, THIS_MACHINE } from "./requirements.mjs";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const BIN = join(ROOT, "node_modules", ".bin");
@@ -223,8 +223,8 @@ export function build() {
 
 /** Installs the packages without building, for programs that run from the sources. */
 export function setUpPackages() {
-  const obstacle = serverObstacle(THIS_MACHINE);
-  if (obstacle !== undefined) fail(obstacle);
+  const refusal = serverUnsupportedReason(THIS_MACHINE);
+  if (refusal !== undefined) fail(refusal);
   install();
   // The lock file's Node.js needs glibc. On musl it must not hide the one on PATH.
   if (existsSync(bin("node")) && spawnSync(bin("node"), ["--version"]).error?.code === "ENOENT") {

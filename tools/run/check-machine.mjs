@@ -1,6 +1,6 @@
 /** Runs before `npm start`, whose `exec` would fail on Windows without saying why. */
-import { serverObstacle, THIS_MACHINE } from "../build/requirements.mjs";
+import { serverUnsupportedReason, THIS_MACHINE } from "../build/requirements.mjs";
 import { fail } from "../build/setup.mjs";
 
-const obstacle = serverObstacle(THIS_MACHINE);
-if (obstacle !== undefined) fail(obstacle);
+const refusal = serverUnsupportedReason(THIS_MACHINE);
+if (refusal !== undefined) fail(refusal);

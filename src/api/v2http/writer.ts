@@ -67,13 +67,13 @@ export class V2Writer {
   }
 
   #checkMembers(): EtcdError | undefined {
-    const [obstacle] = this.#options.member.negotiation.obstacles("v2");
-    if (obstacle === undefined) return undefined;
+    const [blockingMember] = this.#options.member.negotiation.blockingMembers("v2");
+    if (blockingMember === undefined) return undefined;
     const problem =
-      obstacle.release === undefined
+      blockingMember.release === undefined
         ? "has not been reached yet; the first v2 write needs all members"
         : "cannot apply v2 writes; upgrade or remove it";
-    const message = `member ${obstacle.id.toString(16)} ${problem}`;
+    const message = `member ${blockingMember.id.toString(16)} ${problem}`;
     /** A member cannot apply v2 writes, or has not been reached. Sent as v2 error 300. */
     return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
   }

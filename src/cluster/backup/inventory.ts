@@ -5,7 +5,7 @@ import { groupByHistory, groupByIncarnation } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 import { historiesOf } from "./read-histories.ts";
-import { chooseHistory, OBJECTIONS } from "./succession.ts";
+import { chooseHistory, AMBIGUITY_REASONS } from "./succession.ts";
 
 export interface HistoryInventory extends Coverage {
   readonly incarnation: string;
@@ -36,6 +36,6 @@ export async function readInventory(location: BackupLocation): Promise<Inventory
         ...coverageOf(joinChains(own)),
       })),
   );
-  const { objection } = chooseHistory(await historiesOf(location.store, listed));
-  return { histories, ambiguity: objection && OBJECTIONS[objection] };
+  const { ambiguity } = chooseHistory(await historiesOf(location.store, listed));
+  return { histories, ambiguity: ambiguity && AMBIGUITY_REASONS[ambiguity] };
 }

@@ -34,9 +34,9 @@ import { missingEndOf, shortfallOf } from "./shortfall.ts";
 import {
   type BackupHistory,
   chooseHistory,
-  type Objection,
-  OBJECTIONS,
-  objectionTo,
+  type Ambiguity,
+  AMBIGUITY_REASONS,
+  ambiguityBetween,
 } from "./succession.ts";
 
 /** A result of `listBackups`. The functions that are given one do not list the location again. */
@@ -69,11 +69,11 @@ export async function locatePlan(
     return historiesOf(location.store, wanted);
   });
   const eligible = withChains(histories, wanted);
-  const { chosen: heir, objection } = chooseHistory(eligible);
+  const { chosen: heir, ambiguity } = chooseHistory(eligible);
   // Related incarnations have revisions of their own, so a revision chooses among them.
   const isNamed =
-    target.revision !== undefined && (objection === "forked" || objection === "beside");
-  if (objection !== undefined && !isNamed) throw await askToChoose(location, eligible, objection);
+    target.revision !== undefined && (ambiguity === "forked" || ambiguity === "beside");
+  if (ambiguity !== undefined && !isNamed) throw await askToChoose(location, eligible, ambiguity);
   const { candidates, refused } = planEachHistory(eligible, target);
   const [latest] = refused;
   if (candidates.length === 0 && latest !== undefined) {
@@ -81,7 +81,7 @@ export async function locatePlan(
   }
   const chosen = await chooseCandidate(location, candidates, target);
   const later = refused.filter(
-    (one) => one.name === heir?.name || objectionTo(one, chosen) === undefined,
+    (one) => one.name === heir?.name || ambiguityBetween(one, chosen) === undefined,
   );
   // A gap in a later history must not silently select an earlier one.
   const gap = later.find(({ error }) => error instanceof BackupGap);
@@ -124,8 +124,8 @@ async function chooseCandidate(
   if (revision !== undefined && new Set(candidates.map((one) => one.incarnation)).size > 1) {
     throw await askToChoose(location, candidates, "overlap");
   }
-  const { chosen, objection } = chooseHistory(candidates);
-  if (objection !== undefined) throw await askToChoose(location, candidates, objection);
+  const { chosen, ambiguity } = chooseHistory(candidates);
+  if (ambiguity !== undefined) throw await askToChoose(location, candidates, ambiguity);
   return chosen;
 }
 
@@ -165,15 +165,15 @@ function startsFirst<T extends { readonly chain: Chain }>(
 async function askToChoose(
   location: BackupLocation,
   histories: readonly History[],
-  objection: Objection,
+  ambiguity: Ambiguity,
 ): Promise<BackupRefused> {
   const chains = histories.flatMap(({ own }) => own);
   const [groups, id] =
-    objection === "diverged"
+    ambiguity === "diverged"
       ? [groupByHistory(chains), "<id>.<n>"]
       : [groupByIncarnation(chains), "<id>"];
   return new BackupRefused(
-    `${location.store.describe("")} holds backups of ${OBJECTIONS[objection]}:\n` +
+    `${location.store.describe("")} holds backups of ${AMBIGUITY_REASONS[ambiguity]}:\n` +
       `${await describeIncarnations(location, groups)}\n` +
       `Choose one with --incarnation ${id}, or move the directories of the others out of the location`,
   );

@@ -24,7 +24,7 @@ interface Backups {
 const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /** `ranBeside`: the other had a quorum while the heir was backed up. */
-export function inferObjection(
+export function inferAmbiguity(
   { files: heir }: Backups,
   { files: other, revision }: Backups,
   ranBeside: boolean,

@@ -13,7 +13,7 @@ import { listedAfter, SCAN_PERIOD_MS } from "./limits.ts";
 import { catchUp } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
 import { historiesOf } from "./read-histories.ts";
-import { type BackupHistory, objectionTo, uncoveredBy } from "./succession.ts";
+import { type BackupHistory, ambiguityBetween, uncoveredBy } from "./succession.ts";
 import type { BackupMetrics, BackupParts, Divergence } from "./types.ts";
 
 type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger" | "relations">;
@@ -152,7 +152,7 @@ export class OtherHistories {
     ];
     for (const other of this.#uncovered()) {
       if ([self.incarnation, ...origins].includes(other.incarnation)) continue;
-      if (objectionTo(other, self) === "unrelated") continue;
+      if (ambiguityBetween(other, self) === "unrelated") continue;
       const marker = { relation: "beside", history: other.name } as const;
       await writeMarker(location.store, this.#own.directory, marker);
     }
@@ -193,7 +193,8 @@ function lacked({ lineage }: BackupHistory, other: BackupHistory): number | unde
 
 function reasonFor(self: BackupHistory, uncovered: readonly BackupHistory[]): Divergence["reason"] {
   const isUnrelated = (one: BackupHistory): boolean =>
-    objectionTo(self, one) === "unrelated" && !one.files?.ancestors?.includes(self.incarnation);
+    ambiguityBetween(self, one) === "unrelated" &&
+    !one.files?.ancestors?.includes(self.incarnation);
   if (uncovered.some(isUnrelated)) return "unrelated";
   return uncovered.some((one) => (lacked(self, one) ?? 0) > 0) ? "missing-writes" : "copy";
 }

@@ -12,9 +12,9 @@ function history(name: string, lineage: Lineage | undefined, ...files: string[])
 }
 
 function choice(...all: BackupHistory[]): string | undefined {
-  const { chosen, objection } = chooseHistory(all);
+  const { chosen, ambiguity } = chooseHistory(all);
   assert.deepEqual(chooseHistory(all.toReversed()), chooseHistory(all));
-  return chosen?.name ?? objection;
+  return chosen?.name ?? ambiguity;
 }
 
 const [EARLY, LATE] = [lineageOf("a:5"), lineageOf("a:9")];

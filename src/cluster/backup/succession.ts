@@ -2,7 +2,7 @@
 import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
 import { readHistoryName } from "./directory-names.ts";
 import type { Marker } from "./marker-files.ts";
-import { type FileFacts, inferObjection } from "./old-backups.ts";
+import { type FileFacts, inferAmbiguity } from "./old-backups.ts";
 
 /** The newest state in the backups of one Raft log. */
 export interface BackupHistory {
@@ -19,7 +19,7 @@ export interface BackupHistory {
 }
 
 /** Why one history does not succeed another, from the most distant relation to the closest. */
-export const OBJECTIONS = {
+export const AMBIGUITY_REASONS = {
   unrelated: "unrelated cluster incarnations, as after a cluster lost its data and started empty",
   overlap:
     "cluster incarnations whose revisions overlap, as after a restore without --bump-revision",
@@ -29,18 +29,18 @@ export const OBJECTIONS = {
   diverged:
     "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy",
 };
-export type Objection = keyof typeof OBJECTIONS;
-const BY_DISTANCE = Object.keys(OBJECTIONS) as Objection[];
+export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
+const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];
 
 /** Undefined if `heir` may be restored in place of `other`. */
-export function objectionTo(heir: BackupHistory, other: BackupHistory): Objection | undefined {
+export function ambiguityBetween(heir: BackupHistory, other: BackupHistory): Ambiguity | undefined {
   const found = coverageOfBackup(heir.lineage, other.lineage);
   // A clone holds all writes of its idle original, so only an operator can choose between them.
   if (heir.incarnation === other.incarnation) return found === "discarded" ? undefined : "diverged";
   if (found === "discarded" && wasChosenLater(heir.lineage, other.lineage)) return undefined;
   if (hasMarker(heir, "copies", other)) return "beside";
   const ranBeside = hasMarker(other, "beside", heir) && !hasMarker(heir, "replaces", other);
-  if (found === "unknown") return inferObjection(heir, other, ranBeside);
+  if (found === "unknown") return inferAmbiguity(heir, other, ranBeside);
   if (ranBeside) return "beside";
   if (found !== "lacks") return undefined;
   return knowsPartOf(heir.lineage, other.lineage) ? "forked" : "unrelated";
@@ -67,15 +67,15 @@ export function uncoveredBy<T extends BackupHistory>(
   heir: BackupHistory,
   others: readonly T[],
 ): T[] {
-  const covered = new Set(others.filter((one) => objectionTo(heir, one) === undefined));
+  const covered = new Set(others.filter((one) => ambiguityBetween(heir, one) === undefined));
   // Records of the past are bounded, so only a history in between may know a distant ancestor.
   const distant = others.filter(
     (one) =>
-      objectionTo(heir, one) === "unrelated" &&
+      ambiguityBetween(heir, one) === "unrelated" &&
       coverageOfBackup(heir.lineage, one.lineage) === "unknown",
   );
   for (const between of covered) {
-    for (const one of distant) if (objectionTo(between, one) === undefined) covered.add(one);
+    for (const one of distant) if (ambiguityBetween(between, one) === undefined) covered.add(one);
   }
   return others.filter((one) => !covered.has(one));
 }
@@ -89,7 +89,7 @@ export function restorableOf<T extends BackupHistory>(all: readonly T[]): readon
 /** The history that succeeds all others, or why an operator must choose. */
 export function chooseHistory<T extends BackupHistory>(
   all: readonly T[],
-): { chosen: T; objection?: undefined } | { chosen?: undefined; objection: Objection } {
+): { chosen: T; ambiguity?: undefined } | { chosen?: undefined; ambiguity: Ambiguity } {
   const histories = restorableOf(all);
   const rivalsOf = (one: T): T[] =>
     uncoveredBy(
@@ -104,11 +104,11 @@ export function chooseHistory<T extends BackupHistory>(
     .sort((a, b) => a.name.localeCompare(b.name))
     .find((one) => !isDiscarded(one));
   if (chosen !== undefined) return { chosen };
-  const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(objectionTo(a, b) ?? "forked");
+  const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(ambiguityBetween(a, b) ?? "forked");
   const ranks = histories.flatMap((one) =>
     rivalsOf(one)
       .filter((other) => rivalsOf(other).includes(one))
       .map((other) => Math.max(rank(one, other), rank(other, one))),
   );
-  return { objection: BY_DISTANCE[Math.min(...ranks)] ?? "forked" };
+  return { ambiguity: BY_DISTANCE[Math.min(...ranks)] ?? "forked" };
 }

@@ -10,7 +10,7 @@ import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type PublicId, publicStatus, withRealId } from "./public-status.ts";
 import { hasVoterZones } from "./record.ts";
-import { type FleetStatus, stopObjection } from "./status.ts";
+import { type FleetStatus, reasonNotToStop } from "./status.ts";
 
 export function respond(status: number, type: string, body: string): HttpResponse {
   return { status, headers: { "content-type": type, "cache-control": "no-store" }, body };
@@ -32,8 +32,8 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
     if (path === "/fleet/status") {
       return respond(200, "application/json", JSON.stringify(publicStatus(status, publicId)));
     }
-    const objection = stopObjection(status, agent.report().member?.id);
-    return objection === undefined ? plain(200, "ok") : plain(409, objection);
+    const refusal = reasonNotToStop(status, agent.report().member?.id);
+    return refusal === undefined ? plain(200, "ok") : plain(409, refusal);
   };
 }
 

@@ -77,8 +77,8 @@ export class LocalMember {
 
   /** The members that are not known to support voter zones. */
   get outdated(): { readonly name: string }[] {
-    const obstacles = this.#member.negotiation.obstacles("voterZones");
-    return obstacles.map(({ id, name }) => ({ name: name || formatId(id) }));
+    const blockingMembers = this.#member.negotiation.blockingMembers("voterZones");
+    return blockingMembers.map(({ id, name }) => ({ name: name || formatId(id) }));
   }
 
   /** On the leader: the time since the member last took part in Raft. */

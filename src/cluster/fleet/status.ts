@@ -197,7 +197,7 @@ function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStat
 }
 
 /** Why the host with this member must not stop now; undefined if it may. */
-export function stopObjection(
+export function reasonNotToStop(
   status: FleetStatus,
   memberId: string | undefined,
 ): string | undefined {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Caller, FileSummary, SecretReport } from "#host/pki";
-import { obstaclesOf } from "./rotation.ts";
+import { reasonsToRefuse } from "./rotation.ts";
 import { peerUrlOf, type HostResponses, unlisted } from "./query-hosts.ts";
 
 const STEADY = { current: "old", revocations: "none" };
@@ -19,9 +19,9 @@ function responsesOf(...hosts: (FileSummary & Partial<SecretReport>)[]): HostRes
   return { reports, silent: [], isComplete: true };
 }
 
-test("obstaclesOf: a step needs every host to have the file of the step before", () => {
+test("reasonsToRefuse: a step needs every host to have the file of the step before", () => {
   const hosts = (responses: HostResponses, file: FileSummary): string =>
-    obstaclesOf(responses, file).hosts.join();
+    reasonsToRefuse(responses, file).hosts.join();
   assert.equal(hosts(responsesOf(ADDED, ADDED), ADDED), "");
   assert.equal(hosts(responsesOf(ADDED, STEADY), ADDED), "h1 has another file (current old)");
   assert.match(hosts(responsesOf(SWITCHED, ADDED), SWITCHED), /^h1 has another file/);
@@ -34,7 +34,7 @@ test("obstaclesOf: a step needs every host to have the file of the step before",
   assert.equal(hosts({ ...responsesOf(STEADY), silent }, STEADY), "h9 cannot be asked: refused");
 });
 
-test("obstaclesOf: an old certificate counts until it is disconnected and replaced", () => {
+test("reasonsToRefuse: an old certificate counts until it is disconnected and replaced", () => {
   const old: Caller = {
     secretId: "old",
     name: "app",
@@ -47,8 +47,10 @@ test("obstaclesOf: an old certificate counts until it is disconnected and replac
   };
   const renewed = { ...old, secretId: "new", serial: "2", idleMs: 1_000 };
   const count = (...clients: Caller[]): number =>
-    obstaclesOf(responsesOf(...clients.map((one) => ({ ...SWITCHED, clients: [one] }))), SWITCHED)
-      .clients.length;
+    reasonsToRefuse(
+      responsesOf(...clients.map((one) => ({ ...SWITCHED, clients: [one] }))),
+      SWITCHED,
+    ).clients.length;
   assert.equal(count(old, old), 1);
   assert.equal(count(old, renewed), 0);
   assert.equal(count(old, { ...old, connections: 1 }, renewed), 1);

@@ -93,13 +93,13 @@ export function clientsBehind(responses: HostResponses, { previous }: FileSummar
   );
 }
 
-export interface Obstacles {
+export interface RefusalReasons {
   readonly hosts: readonly string[];
   readonly clients: readonly string[];
 }
 
 /** What stands against the next step. Even the first must not start from an outdated file. */
-export function obstaclesOf(responses: HostResponses, file: FileSummary): Obstacles {
+export function reasonsToRefuse(responses: HostResponses, file: FileSummary): RefusalReasons {
   const clients = clientsBehind(responses, file).map(
     ({ name, address, secretId, serial }) =>
       `client "${name}" at ${address} still uses secret ${secretId} (certificate ${serial})`,

@@ -27,13 +27,13 @@ const MISHAPS: Readonly<Record<string, (site: Site, host: number) => Promise<voi
 };
 
 /** With these, etcd does not stay the leader, or a wiped member waits for something else. */
-const OBSTACLES = ["fleet", "priorities", "witness"];
+const REFUSALS = ["fleet", "priorities", "witness"];
 
 export const MIXED_MIGRATION: Step = {
   isForAll: true,
   weight: 2,
   applies: ({ program, members, features }) =>
-    program === "etcd" && members === 3 && !features.some((name) => OBSTACLES.includes(name)),
+    program === "etcd" && members === 3 && !features.some((name) => REFUSALS.includes(name)),
   variants: () => Object.keys(MISHAPS),
   take: (site, { variant }) =>
     changeProgram(site, "current", async () => {

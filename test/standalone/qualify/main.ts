@@ -16,7 +16,7 @@ import { join, resolve } from "node:path";
 import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
 import { ROOT } from "../../support/harness/process.ts";
-import { DIRTY, obstacleToResuming, readProgress, rowOf, writeProgress } from "./progress.ts";
+import { DIRTY, reasonNotToResume, readProgress, rowOf, writeProgress } from "./progress.ts";
 
 const USAGE = `npm run qualify -- [options]
   --hours H    length of the soak, which runs beside the other stages (default 1); the number
@@ -51,8 +51,8 @@ const git = (...args: string[]): string =>
   execFileSync("git", args, { cwd: ROOT, encoding: "utf8" }).trim();
 const commit = git("rev-parse", "--short=12", "HEAD") + (git("status", "--porcelain") && DIRTY);
 const subject = { commit, node: process.version, hours, seed };
-const obstacle = earlier && obstacleToResuming(earlier.subject, subject);
-if (obstacle !== undefined) misused(`cannot resume: ${obstacle}; run without --resume`, USAGE);
+const refusal = earlier && reasonNotToResume(earlier.subject, subject);
+if (refusal !== undefined) misused(`cannot resume: ${refusal}; run without --resume`, USAGE);
 const scale = Math.min(1, hours / FULL_HOURS);
 const runs = Math.ceil(1_000 * scale);
 

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { obstacleToResuming, rowOf } from "./progress.ts";
+import { reasonNotToResume, rowOf } from "./progress.ts";
 
 test("qualification: resumes only on the same clean commit, Node.js, hours and seed", () => {
   const subject = { commit: "abc", node: "v24", hours: 8, seed: 7 };
-  assert.equal(obstacleToResuming(subject, subject), undefined);
+  assert.equal(reasonNotToResume(subject, subject), undefined);
   for (const change of [{ commit: "abd" }, { node: "v26" }, { hours: 1 }, { seed: 8 }]) {
-    const obstacle = obstacleToResuming(subject, { ...subject, ...change });
-    assert.match(obstacle ?? "", new RegExp(`had ${Object.keys(change).join()} `));
+    const refusal = reasonNotToResume(subject, { ...subject, ...change });
+    assert.match(refusal ?? "", new RegExp(`had ${Object.keys(change).join()} `));
   }
   const dirty = { ...subject, commit: "abc-dirty" };
-  assert.match(obstacleToResuming(dirty, dirty) ?? "", /uncommitted/);
+  assert.match(reasonNotToResume(dirty, dirty) ?? "", /uncommitted/);
 });
 
 test("qualification: a resumed stage's row names its earlier attempts", () => {

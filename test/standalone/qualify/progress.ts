@@ -39,7 +39,7 @@ export function writeProgress(directory: string, progress: Progress): void {
 }
 
 /** Why the results for `before` do not hold for `now`, or undefined if they do. */
-export function obstacleToResuming(before: Subject, now: Subject): string | undefined {
+export function reasonNotToResume(before: Subject, now: Subject): string | undefined {
   if (now.commit.endsWith(DIRTY)) return "the work tree has uncommitted changes";
   const changed = (Object.keys(now) as (keyof Subject)[]).find((key) => before[key] !== now[key]);
   return changed && `the earlier run had ${changed} ${before[changed]}, not ${now[changed]}`;

@@ -118,13 +118,13 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
     const notes = hasOutsiders ? ["hosts outside --voter-zones do not count"] : [];
     return wait([found, ...notes, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
-  const objection = unseenHosts(self, all);
-  if (objection !== undefined) return wait(`not creating a cluster, because ${objection}`);
+  const refusal = unseenHosts(self, all);
+  if (refusal !== undefined) return wait(`not creating a cluster, because ${refusal}`);
   const choice =
     lowest.backups === "restorable"
       ? chooseRestorer([lowest, ...rest], all, self.bootstrapExpect === 1 ? [] : silentAmong(all))
       : { host: lowest };
-  if ("objection" in choice) return wait(`not restoring the cluster, because ${choice.objection}`);
+  if ("refusal" in choice) return wait(`not restoring the cluster, because ${choice.refusal}`);
   const first = choice.host;
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {

@@ -4,7 +4,7 @@ import { coverageOfBackup, knowsPartOf } from "#lineage";
 import { namesOf } from "#recovery";
 import type { HostBackups, HostReport } from "../report.ts";
 
-export type RestoreChoice = { readonly host: HostReport } | { readonly objection: string };
+export type RestoreChoice = { readonly host: HostReport } | { readonly refusal: string };
 
 type Holder = HostReport & { readonly newest: HostBackups };
 
@@ -38,7 +38,7 @@ export function chooseRestorer(
 ): RestoreChoice {
   const unsure = all.find(({ backupsError }) => backupsError !== undefined);
   if (unsure !== undefined)
-    return { objection: `${unsure.name} cannot tell which backups it has: ${unsure.backupsError}` };
+    return { refusal: `${unsure.name} cannot tell which backups it has: ${unsure.backupsError}` };
   const holders = all.filter(isHolder);
   const sources = holders.filter(({ backups }) => backups === "restorable");
   const directories = new Set(sources.map(({ newest }) => newest.directory));
@@ -47,7 +47,7 @@ export function chooseRestorer(
     // Up to 0.4.0, hosts do not compare, and vote for the first of them.
     if (directories.size <= 1) return { host: able[0] };
     return {
-      objection: `the hosts' backups differ, and ${namesOf(old)} must be upgraded to compare them`,
+      refusal: `the hosts' backups differ, and ${namesOf(old)} must be upgraded to compare them`,
     };
   }
 
@@ -59,7 +59,7 @@ export function chooseRestorer(
   });
   if (latest.length === 0) {
     return {
-      objection:
+      refusal:
         `the hosts' backups have diverged, or are of unrelated clusters: ${describe(sources)}; ` +
         "move aside those that are not to be restored",
     };
@@ -79,14 +79,14 @@ export function chooseRestorer(
         );
   if (best === undefined || newer.length > 0) {
     return {
-      objection:
+      refusal:
         `the newest backups are on a host that may not restore them: ${describe(newer)}; ` +
         "copy them to a host with --initial-restore-from that may create the cluster, or move them aside",
     };
   }
   if (best.newest.refusal !== undefined) {
     return {
-      objection: `${best.name} has the newest backups, but cannot restore them: ${best.newest.refusal}`,
+      refusal: `${best.name} has the newest backups, but cannot restore them: ${best.newest.refusal}`,
     };
   }
   // Hosts that see different backups of one cluster have locations of their own, even in buckets.
@@ -99,7 +99,7 @@ export function chooseRestorer(
   const isShared = !areApart && (best.newest.isShared || sources.length > 1);
   if (isShared || silent.length === 0) return { host: best };
   return {
-    objection:
+    refusal:
       `hosts of --join that do not respond may have newer backups (${silent.join(", ")}); ` +
       "start them, or take them out of --join",
   };

@@ -5,7 +5,7 @@ import { array, boolean, count, type Infer, literal, object, string, union } fro
 import { duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
 import { missingLinks } from "./links.ts";
-import { releaseObjection, zonesText } from "./replicas.ts";
+import { outdatedReleaseRefusal, zonesText } from "./replicas.ts";
 import { missingStandbys } from "./standbys.ts";
 import { type Step, step } from "./step.ts";
 import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
@@ -58,8 +58,8 @@ function setVoterZones(zones: readonly string[], view: FleetView): Step {
   const text = `set the voter zones to ${zonesText(voterZones)}`;
   // A repeated command joins the switchover in progress.
   if (zonesText(record.voterZones?.toSorted() ?? []) === zonesText(voterZones)) return step(text);
-  const objection = releaseObjection(view);
-  if (objection !== undefined) throw new FleetRefusal(objection);
+  const refusal = outdatedReleaseRefusal(view);
+  if (refusal !== undefined) throw new FleetRefusal(refusal);
   const isInside = ({ zone }: { zone: string }): boolean => mayVoteIn(zone, { voterZones });
   const unknown = voterZones.find(
     (one) => ![...members, ...view.hosts].some(({ zone }) => zone === one),

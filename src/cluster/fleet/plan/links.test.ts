@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
-import { statusOf, stopObjection } from "../status.ts";
+import { statusOf, reasonNotToStop } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { missingLinks } from "./links.ts";
 import { plan } from "./plan.ts";
@@ -27,8 +27,8 @@ test("links: the other voters cannot reach each other → the leader neither lea
   assert.equal(next("a b c::cut", { restart: { state: "running", pending } }), "[no-link]");
   const fleet = view("a b c::cut");
   const status = statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0);
-  assert.equal(stopObjection(status, "a"), "b, c cannot all reach each other");
-  assert.equal(stopObjection(status, "b"), undefined);
+  assert.equal(reasonNotToStop(status, "a"), "b, c cannot all reach each other");
+  assert.equal(reasonNotToStop(status, "b"), undefined);
 });
 
 test("links: replicas that cannot reach each other → the switchover is refused", () => {

@@ -19,7 +19,7 @@ import {
   settled,
 } from "../record.ts";
 import type { HostReport } from "../report.ts";
-import { statusOf, stopObjection } from "../status.ts";
+import { statusOf, reasonNotToStop } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { assertSafe, assertSafeRestart } from "./invariants.ts";
 import { plan } from "./plan.ts";
@@ -220,7 +220,7 @@ test("clones: a restarting host does not count as back because its clone respond
   assert.equal(next("a b c::clone,down", first.changes), "[restarting]");
   const fleet = view("a b c::clone", first.changes);
   const status = statusOf(fleet, first, fleet.hosts, () => 0);
-  assert.equal(stopObjection(status, "b"), "c is restarting");
+  assert.equal(reasonNotToStop(status, "b"), "c is restarting");
 });
 
 test("cloned hosts: a host keeps its bootstrap vote for an unreachable candidate when only the candidate's clone responds", () => {

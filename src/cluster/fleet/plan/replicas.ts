@@ -19,7 +19,7 @@ export function zonesText(zones: readonly string[]): string {
 }
 
 /** Why the members cannot have voter zones; undefined if they can. */
-export function releaseObjection({ outdated }: FleetView): string | undefined {
+export function outdatedReleaseRefusal({ outdated }: FleetView): string | undefined {
   if (outdated.length === 0) return undefined;
   return `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not known to run; upgrade first`;
 }
@@ -91,7 +91,7 @@ export function explainZones(view: FleetView): Plan | undefined {
     if (host === undefined) return undefined;
     const zones = (host.voterZones ?? []).join();
     const cause =
-      releaseObjection(view) ??
+      outdatedReleaseRefusal(view) ??
       `it would move votes; to do that, run "${ctlLine("fleet voter-zones", [zones])}"`;
     return blocked("voter-zones", `--voter-zones of ${host.name} is not in effect: ${cause}`);
   }

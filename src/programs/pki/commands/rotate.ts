@@ -1,6 +1,6 @@
 import { CliError, type Command, switchFlag } from "#cli";
 import { newSecret, readSecretFile, replaceSecretFile, summaryOf } from "#host/pki";
-import { afterStep, nextStep, obstaclesOf, RESTART_ADVICE, type Step } from "../rotation.ts";
+import { afterStep, nextStep, reasonsToRefuse, RESTART_ADVICE, type Step } from "../rotation.ts";
 import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } from "./shared.ts";
 
 const REMEDIES = {
@@ -34,14 +34,14 @@ export const rotate: Command = {
     const file = await readSecretFile(path);
     const summary = summaryOf(file);
     if (!flags.on("force")) {
-      const obstacles = obstaclesOf(await responsesOf(file, flags), summary);
+      const reasons = reasonsToRefuse(await responsesOf(file, flags), summary);
       const kinds = flags.on("ignore-clients")
         ? (["hosts"] as const)
         : (["hosts", "clients"] as const);
-      const kind = kinds.find((one) => obstacles[one].length > 0);
+      const kind = kinds.find((one) => reasons[one].length > 0);
       if (kind !== undefined) {
         throw new CliError(
-          `the next step is not safe yet, so ${path} is unchanged:\n${indented(obstacles[kind])}${REMEDIES[kind]}`,
+          `the next step is not safe yet, so ${path} is unchanged:\n${indented(reasons[kind])}${REMEDIES[kind]}`,
         );
       }
     }

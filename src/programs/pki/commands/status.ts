@@ -6,7 +6,7 @@ import {
   labelOf,
   nextStep,
   hostsBehind,
-  obstaclesOf,
+  reasonsToRefuse,
   RESTART_ADVICE,
 } from "../rotation.ts";
 import type { HostResponses } from "../query-hosts.ts";
@@ -49,9 +49,9 @@ function jsonOf(responses: HostResponses, file: FileSummary): string {
     ...responses.reports.map((host) => ({ ...host, clients: undefined })),
     ...responses.silent,
   ];
-  const obstacles = Object.values(obstaclesOf(responses, file)).flat();
+  const reasons = Object.values(reasonsToRefuse(responses, file)).flat();
   const clients = clientsOf(responses);
-  return `${JSON.stringify({ file, hosts, clients, nextStep: nextStep(file), obstacles })}\n`;
+  return `${JSON.stringify({ file, hosts, clients, nextStep: nextStep(file), blockingMembers: reasons })}\n`;
 }
 
 function textOf(responses: HostResponses, file: FileSummary): string {
@@ -96,9 +96,9 @@ function adviceOf(responses: HostResponses, file: FileSummary): string {
     step === "switch"
       ? `2 of 3, switch to secret ${file.next}`
       : `3 of 3, drop secret ${file.previous}`;
-  const obstacles = Object.values(obstaclesOf(responses, file)).flat() as string[];
+  const reasons = Object.values(reasonsToRefuse(responses, file)).flat() as string[];
   const restart = step === "drop" ? `${RESTART_ADVICE}\n` : "";
-  return obstacles.length === 0
+  return reasons.length === 0
     ? `${restart}Ready for step ${next}: run "holdfast pki rotate".\n`
-    : `Not ready for step ${next}:\n${indented(obstacles)}`;
+    : `Not ready for step ${next}:\n${indented(reasons)}`;
 }

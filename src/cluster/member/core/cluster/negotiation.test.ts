@@ -56,11 +56,15 @@ test("Negotiation.reloadRecord: a member's newly recorded release overrides the 
   const { negotiation, announced, store } = await setUp();
   store(recordOf([NEW, OLD]));
   assert.deepEqual(negotiation.releaseOf(2n), OLD);
-  assert.deepEqual(negotiation.obstacles("v2"), [{ id: 2n, name: "m2", release: OLD }]);
+  assert.deepEqual(negotiation.blockingMembers("v2"), [{ id: 2n, name: "m2", release: OLD }]);
   announced.set(2n, { ...NEW });
   assert.deepEqual(negotiation.releaseOf(2n), NEW);
   store(recordOf([OLD, OLD], ["v2"]));
-  assert.deepEqual(negotiation.obstacles("v2"), [], "only other parts of the record have changed");
+  assert.deepEqual(
+    negotiation.blockingMembers("v2"),
+    [],
+    "only other parts of the record have changed",
+  );
 });
 
 test("Negotiation: a member's zone is recorded when it changes, and known while the member is down", async () => {

@@ -14,7 +14,7 @@ import type { PeerNetwork, PeerRelease } from "#peer-api";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";
-import type { FeatureObstacle, MemberNegotiation } from "../common/types.ts";
+import type { BlockingMember, MemberNegotiation } from "../common/types.ts";
 import {
   decideRelease,
   decideSupport,
@@ -72,19 +72,19 @@ export class Negotiation implements MemberNegotiation {
     return decideSupport(this.#factsOf(id), feature);
   }
 
-  obstacles(feature: FeatureName): FeatureObstacle[] {
+  blockingMembers(feature: FeatureName): BlockingMember[] {
     const { machine } = this.#options.state.current;
     const negotiated = NEGOTIATED_FEATURES.find(({ name }) => name === feature);
     assert(negotiated !== undefined, "features: members announce only negotiated features");
-    const obstacles: FeatureObstacle[] = [];
+    const blockingMembers: BlockingMember[] = [];
     for (const { id, name } of machine.members()) {
       if (id === this.#options.id) continue;
       const isSupported = this.supports(id, feature);
       // A member that was added and has not started yet must not stop a feature that is in use.
       if (isSupported ?? negotiated.isInUse(machine.stored[feature])) continue;
-      obstacles.push({ id, name, release: this.releaseOf(id) });
+      blockingMembers.push({ id, name, release: this.releaseOf(id) });
     }
-    return obstacles;
+    return blockingMembers;
   }
 
   /** The index of the last entry of any feature that is no longer in use, or 0. */

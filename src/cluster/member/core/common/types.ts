@@ -82,7 +82,7 @@ export interface MemberMaintenance {
 }
 
 /** A member that keeps the cluster from using a feature. */
-export interface FeatureObstacle {
+export interface BlockingMember {
   readonly id: bigint;
   /** The member's name; empty if it has never started. */
   readonly name: string;
@@ -94,5 +94,5 @@ export interface MemberNegotiation {
   /** What a member runs, also while it is down; undefined if that is not known. */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** The members that may not support `feature`. Propose its entries only if there are none. */
-  obstacles(feature: FeatureName): FeatureObstacle[];
+  blockingMembers(feature: FeatureName): BlockingMember[];
 }

@@ -6,7 +6,7 @@ import { errors } from "#errors";
 import { systemDigests, systemEntropy } from "#host";
 import { fakeLogger, ManualTime, plainHasher } from "#fakes";
 import type { AuthRequest } from "#wire";
-import type { FeatureObstacle } from "../../core/common/types.ts";
+import type { BlockingMember } from "../../core/common/types.ts";
 import { AuthService } from "./auth-service.ts";
 import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
@@ -14,7 +14,7 @@ const never = (): boolean => false;
 
 /** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
 function setUp() {
-  const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
+  const world = { blockingMembers: [] as BlockingMember[], nowMs: 0, beforeApply: () => {} };
   const store = new AuthStore(new MemoryBackend());
   const machine = { auth: store, authorizer: new Authorizer(store, () => []), appliedIndex: 0 };
   const apply = (request: AuthRequest) => {
@@ -39,7 +39,7 @@ function setUp() {
       },
     },
     barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
-    negotiation: { obstacles: () => world.obstacles },
+    negotiation: { blockingMembers: () => world.blockingMembers },
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,
@@ -66,18 +66,18 @@ function setUp() {
 test("AuthService: proposes no change while a member lacks support for authentication, or was never reached", async () => {
   const { world, service } = setUp();
   const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
-  const obstacle = { id: 2n, name: "m2" };
-  world.obstacles = [{ ...obstacle, release: { version: "0.1.0", features: [] } }];
+  const blockingMember = { id: 2n, name: "m2" };
+  world.blockingMembers = [{ ...blockingMember, release: { version: "0.1.0", features: [] } }];
   await assert.rejects(
     service.change({ type: "enable" }, ANONYMOUS),
     /m2 \(2\) runs a Holdfast without/,
   );
-  world.obstacles = [{ ...obstacle, release: undefined }];
+  world.blockingMembers = [{ ...blockingMember, release: undefined }];
   await assert.rejects(addRole("a"), /m2 \(2\) has not been reached/);
-  world.obstacles = [];
+  world.blockingMembers = [];
   await addRole("a");
   // etcd has authentication without announcing it.
-  world.obstacles = [{ ...obstacle, release: { version: "", features: [] } }];
+  world.blockingMembers = [{ ...blockingMember, release: { version: "", features: [] } }];
   await addRole("b");
   assert.deepEqual(service.store.roleNames(), ["a", "b"]);
 });

@@ -76,7 +76,7 @@ export interface AuthServiceOptions {
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
-  readonly negotiation: Pick<MemberNegotiation, "obstacles">;
+  readonly negotiation: Pick<MemberNegotiation, "blockingMembers">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly entropy: Entropy;
@@ -267,7 +267,7 @@ export class AuthService implements MemberAuth {
 
   /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
   #requireSupport(): void {
-    for (const { id, name, release } of this.#options.negotiation.obstacles("auth")) {
+    for (const { id, name, release } of this.#options.negotiation.blockingMembers("auth")) {
       // etcd members announce no features, but do support authentication.
       if (name === "" || release?.version === "") continue;
       const problem =

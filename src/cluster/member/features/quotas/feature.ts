@@ -27,7 +27,7 @@ export function openQuotas(core: Core): Feature<MemberQuotas> {
 /** On the leader: the members that its fence keeps entries from. They seem to have no leader. */
 function fencedMembers({ state, raft, negotiation }: Core): Finding[] {
   if (!raft.isLeader || !state.current.machine.stored.quota.isUsed) return [];
-  return negotiation.obstacles("quota").flatMap(({ id, name, release }) => {
+  return negotiation.blockingMembers("quota").flatMap(({ id, name, release }) => {
     const facts = release && { name: name || formatId(id), release: releaseText(release) };
     return facts === undefined ? [] : [diagnose("member-lacks-quotas", facts)];
   });

@@ -58,7 +58,7 @@ export interface QuotaServiceOptions {
   readonly state: CurrentState<"machine">;
   readonly raft: { readonly isLeader: boolean };
   readonly proposer: Pick<Proposer, "propose" | "proposeAsLeader">;
-  readonly negotiation: Pick<Negotiation, "obstacles">;
+  readonly negotiation: Pick<Negotiation, "blockingMembers">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -116,9 +116,9 @@ export class QuotaService implements MemberQuotas {
   }
 
   #checkMembers(): EtcdError | undefined {
-    const [obstacle] = this.#options.negotiation.obstacles("quota");
-    if (obstacle === undefined) return undefined;
-    const { id, name, release } = obstacle;
+    const [blockingMember] = this.#options.negotiation.blockingMembers("quota");
+    if (blockingMember === undefined) return undefined;
+    const { id, name, release } = blockingMember;
     const problem =
       release === undefined
         ? "has not been reached, so it may lack quotas; start it or remove it first"
