@@ -69,7 +69,7 @@ export async function locatePlan(
     return historiesOf(location.store, wanted);
   });
   const eligible = withChains(histories, wanted);
-  const { chosen: heir, ambiguity } = chooseHistory(eligible);
+  const { chosen: successor, ambiguity } = chooseHistory(eligible);
   // Related incarnations have revisions of their own, so a revision chooses among them.
   const isNamed =
     target.revision !== undefined && (ambiguity === "forked" || ambiguity === "beside");
@@ -81,7 +81,7 @@ export async function locatePlan(
   }
   const chosen = await chooseCandidate(location, candidates, target);
   const later = refused.filter(
-    (one) => one.name === heir?.name || ambiguityBetween(one, chosen) === undefined,
+    (one) => one.name === successor?.name || ambiguityBetween(one, chosen) === undefined,
   );
   // A gap in a later history must not silently select an earlier one.
   const gap = later.find(({ error }) => error instanceof BackupGap);

@@ -25,18 +25,20 @@ const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /** `ranBeside`: the other had a quorum while the heir was backed up. */
 export function inferAmbiguity(
-  { files: heir }: Backups,
+  { files: successor }: Backups,
   { files: other, revision }: Backups,
   ranBeside: boolean,
 ): "unrelated" | "overlap" | "beside" | undefined {
-  if (heir === undefined || other === undefined) return "unrelated";
+  if (successor === undefined || other === undefined) return "unrelated";
   // Releases up to 0.4.0 recorded no ancestors, but their restores raised the revision.
   const isRelated =
-    heir.ancestors?.some((name) => other.names.includes(name) || other.ancestors?.includes(name)) ??
-    (heir.firstMs >= other.firstMs && heir.firstRevision > revision + SAFE_BUMP / 2);
+    successor.ancestors?.some(
+      (name) => other.names.includes(name) || other.ancestors?.includes(name),
+    ) ??
+    (successor.firstMs >= other.firstMs && successor.firstRevision > revision + SAFE_BUMP / 2);
   if (!isRelated) return "unrelated";
-  if (heir.firstRevision <= revision) return "overlap";
-  const replacedMs = heir.lastMs - REPLACED_AFTER_MS;
-  const wroteBeside = other.lastWriteMs > Math.max(heir.firstMs, replacedMs);
+  if (successor.firstRevision <= revision) return "overlap";
+  const replacedMs = successor.lastMs - REPLACED_AFTER_MS;
+  const wroteBeside = other.lastWriteMs > Math.max(successor.firstMs, replacedMs);
   return wroteBeside || (ranBeside && other.lastMs > replacedMs) ? "beside" : undefined;
 }

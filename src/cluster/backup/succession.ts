@@ -32,18 +32,23 @@ export const AMBIGUITY_REASONS = {
 export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
 const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];
 
-/** Undefined if `heir` may be restored in place of `other`. */
-export function ambiguityBetween(heir: BackupHistory, other: BackupHistory): Ambiguity | undefined {
-  const found = coverageOfBackup(heir.lineage, other.lineage);
+/** Undefined if `successor` may be restored in place of `other`. */
+export function ambiguityBetween(
+  successor: BackupHistory,
+  other: BackupHistory,
+): Ambiguity | undefined {
+  const found = coverageOfBackup(successor.lineage, other.lineage);
   // A clone holds all writes of its idle original, so only an operator can choose between them.
-  if (heir.incarnation === other.incarnation) return found === "discarded" ? undefined : "diverged";
-  if (found === "discarded" && wasChosenLater(heir.lineage, other.lineage)) return undefined;
-  if (hasMarker(heir, "copies", other)) return "beside";
-  const ranBeside = hasMarker(other, "beside", heir) && !hasMarker(heir, "replaces", other);
-  if (found === "unknown") return inferAmbiguity(heir, other, ranBeside);
+  if (successor.incarnation === other.incarnation)
+    return found === "discarded" ? undefined : "diverged";
+  if (found === "discarded" && wasChosenLater(successor.lineage, other.lineage)) return undefined;
+  if (hasMarker(successor, "copies", other)) return "beside";
+  const ranBeside =
+    hasMarker(other, "beside", successor) && !hasMarker(successor, "replaces", other);
+  if (found === "unknown") return inferAmbiguity(successor, other, ranBeside);
   if (ranBeside) return "beside";
   if (found !== "lacks") return undefined;
-  return knowsPartOf(heir.lineage, other.lineage) ? "forked" : "unrelated";
+  return knowsPartOf(successor.lineage, other.lineage) ? "forked" : "unrelated";
 }
 
 function hasMarker(one: BackupHistory, wanted: Marker["relation"], about: BackupHistory): boolean {
@@ -53,26 +58,26 @@ function hasMarker(one: BackupHistory, wanted: Marker["relation"], about: Backup
   );
 }
 
-/** Whether `other` was waived after the restore that began `heir`, which may have been a test. */
-function wasChosenLater(heir: Lineage | undefined, other: Lineage | undefined): boolean {
-  if (heir === undefined || other === undefined) return false;
+/** Whether `other` was waived after the restore that began `successor`, which may have been a test. */
+function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefined): boolean {
+  if (successor === undefined || other === undefined) return false;
   const shared = new Set(other.spans.map(({ name }) => name));
-  const lastShared = heir.spans.findLastIndex(({ name }) => shared.has(name));
-  const discardRecord = heir.waived.find(({ name }) => name === other.spans.at(-1)?.name);
-  return lastShared >= 0 && discardRecord?.by !== heir.spans[lastShared + 1]?.name;
+  const lastShared = successor.spans.findLastIndex(({ name }) => shared.has(name));
+  const discardRecord = successor.waived.find(({ name }) => name === other.spans.at(-1)?.name);
+  return lastShared >= 0 && discardRecord?.by !== successor.spans[lastShared + 1]?.name;
 }
 
-/** Those of `others` that `heir` does not succeed. */
+/** Those of `others` that `successor` does not succeed. */
 export function uncoveredBy<T extends BackupHistory>(
-  heir: BackupHistory,
+  successor: BackupHistory,
   others: readonly T[],
 ): T[] {
-  const covered = new Set(others.filter((one) => ambiguityBetween(heir, one) === undefined));
+  const covered = new Set(others.filter((one) => ambiguityBetween(successor, one) === undefined));
   // Records of the past are bounded, so only a history in between may know a distant ancestor.
   const distant = others.filter(
     (one) =>
-      ambiguityBetween(heir, one) === "unrelated" &&
-      coverageOfBackup(heir.lineage, one.lineage) === "unknown",
+      ambiguityBetween(successor, one) === "unrelated" &&
+      coverageOfBackup(successor.lineage, one.lineage) === "unknown",
   );
   for (const between of covered) {
     for (const one of distant) if (ambiguityBetween(between, one) === undefined) covered.add(one);
@@ -96,11 +101,11 @@ export function chooseHistory<T extends BackupHistory>(
       one,
       histories.filter((other) => other !== one),
     );
-  const heirs = histories.filter((one) => rivalsOf(one).length === 0);
+  const successors = histories.filter((one) => rivalsOf(one).length === 0);
   // Several heirs have the same writes, unless one restore was repeated to undo later ones.
   const isDiscarded = (one: T): boolean =>
-    heirs.some((other) => coverage(other.lineage, one.lineage) === "discarded");
-  const chosen = heirs
+    successors.some((other) => coverage(other.lineage, one.lineage) === "discarded");
+  const chosen = successors
     .sort((a, b) => a.name.localeCompare(b.name))
     .find((one) => !isDiscarded(one));
   if (chosen !== undefined) return { chosen };

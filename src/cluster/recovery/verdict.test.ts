@@ -77,10 +77,10 @@ test("verdictOn: a replaced member → the same whether an agent has stopped it 
     [chosenOver(EARLY), "wait"],
     [chosenOver(EARLY, LATE), "leave"],
   ] as const) {
-    const heir = successor("c", lineage);
-    const running = { ...A, replacedBy: heir.cluster };
+    const successor = successor("c", lineage);
+    const running = { ...A, replacedBy: successor.cluster };
     assert.deepEqual(
-      [running, stopped(running)].map((one) => verdictOn([one, heir]).kind),
+      [running, stopped(running)].map((one) => verdictOn([one, successor]).kind),
       [kind, kind],
     );
   }

@@ -33,12 +33,12 @@ export type Verdict =
   | { readonly kind: "set-replaced"; readonly by: ClusterRef | undefined }
   /** Reads the lineage of the stopped member from its disk. */
   | { readonly kind: "inspect" }
-  /** Moves the data aside, since `heir` has its writes or an operator has given them up. */
+  /** Moves the data aside, since `successor` has its writes or an operator has given them up. */
   | {
       readonly kind: "leave";
       readonly reason: LeaveReason;
       readonly permit: Permit;
-      readonly heir: HostFacts | undefined;
+      readonly successor: HostFacts | undefined;
     };
 
 const RUN: Verdict = { kind: "run" };
@@ -60,12 +60,13 @@ function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | un
     ...leadersOf(successorOf(self, others)),
     ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
   ];
-  const heir =
+  const successor =
     chosen.find(({ lineage }) => coverage(lineage, writesToPreserve(self)) !== "lacks") ??
     chosen[0];
-  if (heir !== undefined && isSameCluster(self.replacedBy, heir.cluster))
-    return leaveFor(heir, self, "disaster");
-  const by = heir?.cluster ?? (self.replacedBy ? undefined : leaderlessSuccessor(self, others));
+  if (successor !== undefined && isSameCluster(self.replacedBy, successor.cluster))
+    return leaveFor(successor, self, "disaster");
+  const by =
+    successor?.cluster ?? (self.replacedBy ? undefined : leaderlessSuccessor(self, others));
   return by && { kind: "set-replaced", by };
 }
 
@@ -134,14 +135,18 @@ export function successorOf(self: HostFacts, others: readonly HostFacts[]): Clus
 }
 
 /** Nothing but the comparison says that the cluster has the writes of such a WAL. */
-function withWalOnly(self: HostFacts, directory: string, heir: HostFacts | undefined): Verdict {
-  if (heir === undefined) return RUN;
-  const permit = permitToDiscard(self.lineage, heir.lineage, "refuse");
-  if (permit !== undefined) return { kind: "leave", reason: "wal", permit, heir };
+function withWalOnly(
+  self: HostFacts,
+  directory: string,
+  successor: HostFacts | undefined,
+): Verdict {
+  if (successor === undefined) return RUN;
+  const permit = permitToDiscard(self.lineage, successor.lineage, "refuse");
+  if (permit !== undefined) return { kind: "leave", reason: "wal", permit, successor };
   const [found, otherwise] =
-    coverage(heir.lineage, self.lineage) === "lacks"
-      ? [`has writes that ${heir.name} lacks`, `run "holdfast disaster" on ${heir.name}`]
-      : [`cannot be compared with the data of ${heir.name}`, "move that WAL aside"];
+    coverage(successor.lineage, self.lineage) === "lacks"
+      ? [`has writes that ${successor.name} lacks`, `run "holdfast disaster" on ${successor.name}`]
+      : [`cannot be compared with the data of ${successor.name}`, "move that WAL aside"];
   return wait(
     `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or its ` +
       `mount and restart this host, or, to give up those writes, ${otherwise}`,
@@ -180,22 +185,23 @@ function removerOf(self: HostFacts, own: readonly HostFacts[]): HostFacts | unde
   return leaderAmong(removers) ?? removers.sort((a, b) => applied(b) - applied(a))[0];
 }
 
-function leaveFor(heir: HostFacts | undefined, self: HostFacts, reason: LeaveReason): Verdict {
+function leaveFor(successor: HostFacts | undefined, self: HostFacts, reason: LeaveReason): Verdict {
   const own = writesToPreserve(self);
   // Members without an agent send no report, and tell of a removal only if they have the writes.
-  const isUnseen = heir === undefined ? self.servers.length === 0 : heir.omitsLineage === true;
+  const isUnseen =
+    successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
   // Without lineages, the removal or the operator's choice is the evidence, as it was up to 0.5.0.
-  const permit = permitToDiscard(own, isUnseen ? EMPTY_LINEAGE : heir?.lineage, "allow");
-  if (permit !== undefined) return { kind: "leave", reason, permit, heir };
+  const permit = permitToDiscard(own, isUnseen ? EMPTY_LINEAGE : successor?.lineage, "allow");
+  if (permit !== undefined) return { kind: "leave", reason, permit, successor };
   // The report of a cluster that has only just removed this member may be older than its last
   // write. So may a follower's, since a leader commits writes beyond its own removal.
   const isOutdated =
     reason === "removed" &&
-    !(heir?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(heir));
-  if (own === undefined || heir?.lineage === undefined || isOutdated)
+    !(successor?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(successor));
+  if (own === undefined || successor?.lineage === undefined || isOutdated)
     return wait("keeping this host's data until another host shows that it has the same writes");
   return wait(
-    `this host holds ${writesText(countLacking(heir.lineage, own))} that ${heir.name} lacks, so it ` +
+    `this host holds ${writesText(countLacking(successor.lineage, own))} that ${successor.name} lacks, so it ` +
       'keeps its data and serves no clients; run "holdfast disaster" on the host whose data is to be kept',
   );
 }

@@ -39,20 +39,20 @@ class Permit {
 export type { Permit };
 
 /**
- * Allows giving up the data `own` for that of `heir`. `ifUnknown` applies if the two cannot be
+ * Allows giving up the data `own` for that of `successor`. `ifUnknown` applies if the two cannot be
  * compared: "allow" needs other evidence, such as Raft's or an operator's decision. `shown` is the
  * data of which an operator has said that it may go.
  */
 export function permitToDiscard(
   own: Lineage | undefined,
-  heir: Lineage | undefined,
+  successor: Lineage | undefined,
   ifUnknown: "allow" | "refuse",
   shown?: Lineage,
 ): Permit | undefined {
-  const found = coverage(heir, own);
+  const found = coverage(successor, own);
   if (found === "holds" || found === "discarded")
-    return new Permit([own, heir], found === "discarded");
-  if (found === "unknown" && ifUnknown === "allow") return new Permit([own, heir], false);
+    return new Permit([own, successor], found === "discarded");
+  if (found === "unknown" && ifUnknown === "allow") return new Permit([own, successor], false);
   const isShown = shown !== undefined && coverage(shown, own) === "holds";
   return isShown ? new Permit([shown], true) : undefined;
 }

@@ -13,7 +13,7 @@ export const HISTORIES: readonly Mutant[] = [
       {
         file: GATE,
         search: 'if (found === "holds" || found === "discarded") return',
-        replace: "if (heir?.spans.length !== 0) return",
+        replace: "if (successor?.spans.length !== 0) return",
       },
     ],
     trial: { kind: "histories", scope: "replicas" },
@@ -71,7 +71,7 @@ export const HISTORIES: readonly Mutant[] = [
   {
     name: "history-silence-overrides-gate",
     story: "A report that omits the lineage is taken for one of a release that has none.",
-    patches: [{ file: VERDICT, search: "heir.omitsLineage === true", replace: "false" }],
+    patches: [{ file: VERDICT, search: "successor.omitsLineage === true", replace: "false" }],
     trial: { kind: "histories", scope: "stale" },
   },
   {
@@ -106,8 +106,8 @@ export const HISTORIES: readonly Mutant[] = [
     patches: [
       {
         file: VERDICT,
-        search: 'self.lineage, heir.lineage, "refuse"',
-        replace: 'undefined, heir.lineage, "allow"',
+        search: 'self.lineage, successor.lineage, "refuse"',
+        replace: 'undefined, successor.lineage, "allow"',
       },
     ],
     trial: { kind: "histories", scope: "volumes" },

@@ -105,17 +105,17 @@ export function chooseRestorer(
   };
 }
 
-/** Whether `heir` may be restored in place of `other`. */
-function succeeds(heir: HostBackups, other: HostBackups): boolean {
-  const isSame = heir.incarnation === other.incarnation;
+/** Whether `successor` may be restored in place of `other`. */
+function succeeds(successor: HostBackups, other: HostBackups): boolean {
+  const isSame = successor.incarnation === other.incarnation;
   // The hosts have listed one location at different times.
-  if (isSame && heir.directory === other.directory) return true;
-  const found = coverageOfBackup(heir.lineage, other.lineage);
+  if (isSame && successor.directory === other.directory) return true;
+  const found = coverageOfBackup(successor.lineage, other.lineage);
   if (found === "lacks" || found === "discarded") return found === "discarded";
-  if (isSame) return found === "holds" || byState(heir, other) <= 0;
+  if (isSame) return found === "holds" || byState(successor, other) <= 0;
   // A declared copy holds its original's writes, but does not name it as earlier.
   const isEmpty = found === "holds" && other.lineage?.spans.length === 0;
-  return isEmpty || heir.earlier.includes(other.incarnation);
+  return isEmpty || successor.earlier.includes(other.incarnation);
 }
 
 /** Whether `one` has a common past with `than`, and writes that it lacks. */

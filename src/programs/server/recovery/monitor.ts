@@ -205,7 +205,8 @@ export class RecoveryMonitor {
     if (verdict.kind === "set-replaced") {
       this.#options.replaced.by = verdict.by;
       this.#decide();
-    } else if (verdict.kind === "leave" && verdict.heir !== undefined) this.#join(verdict.heir);
+    } else if (verdict.kind === "leave" && verdict.successor !== undefined)
+      this.#join(verdict.successor);
     else if (verdict.kind === "run") this.#makeSeat();
     else if (verdict.kind === "stop-removed" && isUnlisted(this.hosts()))
       this.#options.end("removed");
@@ -245,20 +246,21 @@ export class RecoveryMonitor {
       .finally(() => (this.#isChanging = false));
   }
 
-  #join(heir: HostFacts): void {
+  #join(successor: HostFacts): void {
     const { config, member, logger } = this.#options;
-    const seat = seatOf(this.report(), heir);
-    if (seat === undefined || heir.cluster === undefined || heir.member === undefined) return;
+    const seat = seatOf(this.report(), successor);
+    if (seat === undefined || successor.cluster === undefined || successor.member === undefined)
+      return;
     const note = {
       stage: "moving",
       label: asideLabel(
         systemClock.wallMs(),
         `incarnation-${member.incarnation ?? "unknown"}-disaster`,
       ),
-      clusterId: parseId(heir.cluster.id),
+      clusterId: parseId(successor.cluster.id),
       oldId: member.id,
       id: parseId(seat.id),
-      members: heir.member.members.map((row) => ({
+      members: successor.member.members.map((row) => ({
         ...row,
         id: parseId(row.id),
         ...(row === seat && member.isLearner && { staysLearner: true }),
@@ -267,7 +269,7 @@ export class RecoveryMonitor {
     this.#leaving.resolve(async () => {
       // A write that was in flight when the member was fenced may have arrived since the verdict.
       const { logged } = member.fleet.writes.all();
-      const permit = permitToDiscard(logged, heir.lineage, "allow");
+      const permit = permitToDiscard(logged, successor.lineage, "allow");
       if (permit === undefined) return;
       await writeRejoin(hostDisk, config.dataDirectory, note, permit, logged);
       logger.warn("moving the data aside to join the side that an operator chose", {

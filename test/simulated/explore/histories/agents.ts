@@ -26,7 +26,7 @@ function stepOf({ release, pledge }: Host, [self, ...others]: Reports): HostStep
   // 0.5.0 knew no successor without a leader and no fence, and moved data aside at once.
   const known = others.filter((other) => isLeader(other) || !succeeds(other, self.cluster));
   const step = nextStep(self, known, (side) => decideHost(self, side, pledge));
-  const leave = { kind: "leave", permit: permitWithoutData(), heir: undefined } as const;
+  const leave = { kind: "leave", permit: permitWithoutData(), successor: undefined } as const;
   if (step.kind === "stop-removed" || self.isRemoved) return { ...leave, reason: "removed" };
   if (step.kind === "fence") return { kind: "none" };
   return step.kind === "set-replaced" ? { ...leave, reason: "disaster" } : step;
@@ -50,7 +50,7 @@ export function monitorMoves(sight: Sight, host: Holder): Move[] {
   if (verdict.kind === "run" && !isRunning(host)) return withData(sight, host, { kind: "resume" });
   if (verdict.kind === "stop-removed" && isUnlisted(reports)) return withData(sight, host, verdict);
   const getsSeat =
-    verdict.kind === "leave" && verdict.heir && nextSeatStep([verdict.heir, reports[0]]);
+    verdict.kind === "leave" && verdict.successor && nextSeatStep([verdict.successor, reports[0]]);
   return verdict.kind === "set-replaced" || getsSeat ? withData(sight, host, verdict) : [];
 }
 
@@ -101,14 +101,14 @@ function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
     case "suspend":
       return move("stops as a copy", changed(host, { state: "stopped" }));
     case "stop-removed":
-      return move("stops as removed", removedBy(host, heirsOf(sight, host, "removed")));
+      return move("stops as removed", removedBy(host, successorsOf(sight, host, "removed")));
     case "set-replaced": {
       const state = host.data.state === "removed" ? "removed" : "stopped";
       const text = step.by === undefined ? "is no longer replaced" : "stops as replaced";
       return move(text, changed(host, { state, replacedBy: step.by }));
     }
     case "leave": {
-      const loss = checkLeaving(host, heirsOf(sight, host, step.reason), step.reason);
+      const loss = checkLeaving(host, successorsOf(sight, host, step.reason), step.reason);
       return move(`moves its data aside (${step.reason})`, emptied(host), loss);
     }
     case "none":
@@ -121,7 +121,7 @@ function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
 }
 
 /** The members of the side that `host` gives way to. */
-function heirsOf(sight: Sight, host: Holder, reason: string): Holder[] {
+function successorsOf(sight: Sight, host: Holder, reason: string): Holder[] {
   const { id, log, replacedBy } = host.data;
   return sight.hosts.filter(isRunning).filter((other) => {
     const theirs = other.data.log;

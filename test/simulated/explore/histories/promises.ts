@@ -27,22 +27,22 @@ function lastWriteIndex({ entry, index, parent }: Log): number {
   return entry.kind === "housekeeping" ? lastWriteIndex(parent) : index;
 }
 
-/** `host` discards its data for one of `heirs`. */
+/** `host` discards its data for one of `successors`. */
 export function checkLeaving(
   host: Holder,
-  heirs: readonly Holder[],
+  successors: readonly Holder[],
   reason: string,
 ): string | undefined {
   const { log } = host.data;
-  const isSafe = (heir: Holder): boolean =>
-    covers(heir.data.log, log) || isBeyondComparison(heir, host);
-  return log.writes === 0 || host.data.isReleased || heirs.some(isSafe)
+  const isSafe = (successor: Holder): boolean =>
+    covers(successor.data.log, log) || isBeyondComparison(successor, host);
+  return log.writes === 0 || host.data.isReleased || successors.some(isSafe)
     ? undefined
     : `a write is lost (${reason})`;
 }
 
-export function removedBy(host: Holder, heirs: readonly Holder[]): Holder {
-  const isReleased = checkLeaving(host, heirs, "removed") === undefined;
+export function removedBy(host: Holder, successors: readonly Holder[]): Holder {
+  const isReleased = checkLeaving(host, successors, "removed") === undefined;
   return changed(host, { state: "removed", isReleased });
 }
 

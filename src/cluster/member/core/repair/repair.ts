@@ -135,14 +135,14 @@ export class Repair {
    */
   permitToInstall(message: Message, index: number): Permit | undefined {
     const { writes, raft } = this.#options;
-    const heir = parseHistory(message.history)?.lineage;
+    const successor = parseHistory(message.history)?.lineage;
     // Entries beyond the snapshot stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
     // etcd and earlier releases send no lineage. By Raft's rules, their snapshot has these writes.
-    const permit = permitToDiscard(own, heir, "allow");
+    const permit = permitToDiscard(own, successor, "allow");
     // An install deletes the old store, so even waived writes take the way that keeps them.
-    if (heir === undefined || permit?.losesWrites === false) return permit;
-    this.#rollback.leaderLacksWrites(heir);
+    if (successor === undefined || permit?.losesWrites === false) return permit;
+    this.#rollback.leaderLacksWrites(successor);
     return undefined;
   }
 

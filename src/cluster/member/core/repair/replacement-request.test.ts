@@ -19,7 +19,7 @@ async function outcomeWith(...histories: (string | undefined)[]): Promise<string
     },
     histories.map((_, at) => BigInt(at)),
     { id: 9n, peerUrls: [], isLearner: false },
-    (heir) => permitToDiscard(lineageOf("a:5"), heir, "allow"),
+    (successor) => permitToDiscard(lineageOf("a:5"), successor, "allow"),
   );
   return outcome.blockage ?? outcome.kind;
 }

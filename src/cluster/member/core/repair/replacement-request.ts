@@ -24,7 +24,7 @@ export async function requestReplacement(
   network: Pick<PeerNetwork, "history" | "replace">,
   peers: Iterable<bigint>,
   lost: LostMember,
-  permitFor: (heir: Lineage | undefined) => Permit | undefined,
+  permitFor: (successor: Lineage | undefined) => Permit | undefined,
 ): Promise<ReplacementOutcome> {
   const refusals: unknown[] = [];
   const hasNothingToLose = permitFor(EMPTY_LINEAGE)?.losesWrites === false;

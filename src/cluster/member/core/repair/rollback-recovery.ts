@@ -357,12 +357,14 @@ export class RollbackRecovery {
     const isLearner = row?.isLearner === true && wasVoter !== true;
     const lost = { id, peerUrls: row?.peerUrls ?? [], isLearner, staysLearner: isLearner };
     const own = this.#options.writes.all().committed;
-    return requestReplacement(network, this.#peers(), lost, (heir) => this.#permit(own, heir));
+    return requestReplacement(network, this.#peers(), lost, (successor) =>
+      this.#permit(own, successor),
+    );
   }
 
   /** Without lineages, a member that is proven to have lost data yields to a working quorum. */
-  #permit(own: Lineage, heir: Lineage | undefined): Permit | undefined {
-    return permitToDiscard(own, heir, "allow", this.#shown);
+  #permit(own: Lineage, successor: Lineage | undefined): Permit | undefined {
+    return permitToDiscard(own, successor, "allow", this.#shown);
   }
 
   /** The logs differ only in the cluster's own entries, or an operator has chosen the leader's. */
