@@ -368,9 +368,9 @@ export class Agent {
   #nextStep(): HostStep {
     const [self, ...others] = this.hosts();
     this.#holders = holdersAfter(this.#holders, [self, ...others]);
-    const { pledge, memberUrls } = this.#memory.state;
+    const { pledge: bootstrapVote, memberUrls } = this.#memory.state;
     const propose = (side: readonly HostReport[]): HostDecision =>
-      decideHost(self, side, pledge, memberUrls, this.#holders);
+      decideHost(self, side, bootstrapVote, memberUrls, this.#holders);
     return nextStep(self, others, propose, this.#running?.local.isInRepair);
   }
 
@@ -409,15 +409,15 @@ export class Agent {
           directory: this.#orphanedWal,
         });
         return this.#readDirectory();
-      case "pledge":
+      case "bootstrap-vote":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
         // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
         assert(
-          !this.#memory.state.pledge || !decision.pledge,
+          !this.#memory.state.pledge || !decision.bootstrapVote,
           "second pledge before the first has ended",
         );
         this.#ticket = this.#random();
-        return this.#memory.save({ pledge: decision.pledge });
+        return this.#memory.save({ pledge: decision.bootstrapVote });
       case "enter":
         assert(!this.#hasData, "a host with data enters another cluster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });

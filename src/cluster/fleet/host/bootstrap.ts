@@ -18,8 +18,8 @@ import { mayVoteIn } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { chooseRestorer } from "./newest-backups.ts";
 
-export type Pledge = Infer<typeof PLEDGE>;
-export const PLEDGE = object({
+export type BootstrapVote = Infer<typeof BOOTSTRAP_VOTE>;
+export const BOOTSTRAP_VOTE = object({
   host: string,
   name: string,
   ticket: string,
@@ -30,7 +30,7 @@ export const PLEDGE = object({
 export type BootstrapDecision =
   | { readonly kind: "bootstrap" }
   /** Sets or ends this host's pledge (its vote for a candidate), and voids its own ticket. */
-  | { readonly kind: "pledge"; readonly pledge: Pledge | undefined }
+  | { readonly kind: "bootstrap-vote"; readonly bootstrapVote: BootstrapVote | undefined }
   | { readonly kind: "wait"; readonly reason: string };
 
 function wait(reason: string): BootstrapDecision {
@@ -40,7 +40,7 @@ function wait(reason: string): BootstrapDecision {
 export function decideBootstrap(
   self: HostReport,
   others: readonly HostReport[],
-  pledge: Pledge | undefined,
+  bootstrapVote: BootstrapVote | undefined,
 ): BootstrapDecision {
   const servers = [...new Set([self, ...others].flatMap((host) => host.servers))].sort();
   if (servers.length > 0) {
@@ -89,7 +89,7 @@ export function decideBootstrap(
         "if that is set, create one",
     );
   }
-  if (pledge !== undefined) return keepOrRelease(pledge, others);
+  if (bootstrapVote !== undefined) return keepOrRelease(bootstrapVote, others);
   return chooseCandidate(self, others);
 }
 
@@ -129,11 +129,16 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
     const { id, name, ticket, peerUrls } = first;
-    return { kind: "pledge", pledge: { host: id, name, ticket, peerUrl: peerUrls[0] } };
+    return {
+      kind: "bootstrap-vote",
+      bootstrapVote: { host: id, name, ticket, peerUrl: peerUrls[0] },
+    };
   }
-  const pledged = hosts.filter((host) => host === self || host.pledge === self.ticket);
-  if (pledged.length >= expected) return { kind: "bootstrap" };
-  return wait(`waiting for ${namesOf(hosts.filter((host) => !pledged.includes(host)))} to agree`);
+  const supporters = hosts.filter((host) => host === self || host.pledge === self.ticket);
+  if (supporters.length >= expected) return { kind: "bootstrap" };
+  return wait(
+    `waiting for ${namesOf(hosts.filter((host) => !supporters.includes(host)))} to agree`,
+  );
 }
 
 /** Explains why unreachable hosts may already have a cluster. Undefined if they are too few. */
@@ -173,8 +178,11 @@ function candidatesAmong(all: readonly HostReport[]): HostReport[] {
     .filter((host, at, sorted) => sorted.findIndex(({ id }) => id === host.id) === at);
 }
 
-function keepOrRelease(pledge: Pledge, others: readonly HostReport[]): BootstrapDecision {
-  const { host, peerUrl } = pledge;
+function keepOrRelease(
+  bootstrapVote: BootstrapVote,
+  others: readonly HostReport[],
+): BootstrapDecision {
+  const { host, peerUrl } = bootstrapVote;
   // Ignore clones of the candidate: they have its host id, but never had its address.
   const reports = others.filter(
     ({ id, peerUrls, formerUrls }) =>
@@ -185,11 +193,11 @@ function keepOrRelease(pledge: Pledge, others: readonly HostReport[]): Bootstrap
   );
   if (reports.length === 0) {
     return wait(
-      `waiting for ${pledge.name}, which may have created the cluster; if it is lost for good, ` +
+      `waiting for ${bootstrapVote.name}, which may have created the cluster; if it is lost for good, ` +
         "stop this agent and remove agent.json from its data directory",
     );
   }
-  if (reports.every(({ ticket }) => ticket !== pledge.ticket))
-    return { kind: "pledge", pledge: undefined };
-  return wait(`waiting for ${pledge.name} to create the cluster`);
+  if (reports.every(({ ticket }) => ticket !== bootstrapVote.ticket))
+    return { kind: "bootstrap-vote", bootstrapVote: undefined };
+  return wait(`waiting for ${bootstrapVote.name} to create the cluster`);
 }

@@ -16,7 +16,7 @@ import {
   withoutForks,
 } from "#recovery";
 import { hasSameUrls, type HostReport } from "../report.ts";
-import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
+import { type BootstrapDecision, decideBootstrap, type BootstrapVote } from "./bootstrap.ts";
 
 export type HostDecision =
   | BootstrapDecision
@@ -56,7 +56,7 @@ export function nextStep(
 export function decideHost(
   self: HostReport,
   others: readonly HostReport[],
-  pledge: Pledge | undefined,
+  bootstrapVote: BootstrapVote | undefined,
   memberUrls: readonly string[] = [],
   holders: readonly HostReport[] = [],
 ): HostDecision {
@@ -67,7 +67,7 @@ export function decideHost(
   if (self.originalAt !== undefined)
     return { kind: "wait", reason: copyText(self, self.originalAt) };
   if (self.hasData && self.member === undefined) return { kind: "resume" };
-  if (self.cluster === undefined) return findCluster(self, others, pledge, holders);
+  if (self.cluster === undefined) return findCluster(self, others, bootstrapVote, holders);
 
   if (leader?.record?.restart?.current?.boot === self.boot) return { kind: "restart" };
   if (self.member !== undefined) return { kind: "none" };
@@ -106,7 +106,7 @@ export function holdersAfter(
 function findCluster(
   self: HostReport,
   others: readonly HostReport[],
-  pledge: Pledge | undefined,
+  bootstrapVote: BootstrapVote | undefined,
   holders: readonly HostReport[],
 ): HostDecision {
   const leaders = others.filter(
@@ -115,7 +115,7 @@ function findCluster(
   const cluster = leaders[0]?.cluster;
   if (cluster === undefined) {
     if (holders.length === 0 || others.some(({ hasData }) => hasData))
-      return decideBootstrap(self, others, pledge);
+      return decideBootstrap(self, others, bootstrapVote);
     const reason =
       `not creating a cluster, because ${namesOf(holders)} had data and no longer responds; ` +
       "start it, or restart this agent if it is lost for good";

@@ -14,7 +14,7 @@ function holder(name: string, has: Partial<HostBackups>, more: Partial<HostRepor
 /** The host that the fleet lets restore, or why it waits, as an empty host sees it. */
 function restorer(...others: HostReport[]): string {
   const decision = decideHost(host("z", { bootstrapExpect: 2 }), others, undefined);
-  if (decision.kind === "pledge") return decision.pledge?.name ?? "";
+  if (decision.kind === "bootstrap-vote") return decision.bootstrapVote?.name ?? "";
   return decision.kind === "wait" ? decision.reason : decision.kind;
 }
 

@@ -27,12 +27,12 @@ import type { Disk } from "#io";
 import type { Lineage, Permit } from "#lineage";
 import { CLUSTER_REF, isSameCluster, type StoredMember } from "#recovery";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
-import { PLEDGE } from "./bootstrap.ts";
+import { BOOTSTRAP_VOTE } from "./bootstrap.ts";
 
 export type HostState = Infer<typeof HOST_STATE>;
 const HOST_STATE = object({
   cluster: CLUSTER_REF.optional(),
-  pledge: PLEDGE.optional(),
+  pledge: BOOTSTRAP_VOTE.optional(),
   /** The peer URLs of the other hosts. */
   peerUrls: array(string),
   /** On a standby: one peer URL of each member, as the cluster's leader last reported them. */

@@ -224,12 +224,15 @@ test("clones: a restarting host does not count as back because its clone respond
 });
 
 test("cloned hosts: a host keeps its bootstrap vote for an unreachable candidate when only the candidate's clone responds", () => {
-  const pledge = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
+  const bootstrapVote = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
   const kindBeside = (formerUrls: string[]): string =>
-    decideHost(host("b", { bootstrapExpect: 2 }), [host("c", { id: "a", formerUrls })], pledge)
-      .kind;
+    decideHost(
+      host("b", { bootstrapExpect: 2 }),
+      [host("c", { id: "a", formerUrls })],
+      bootstrapVote,
+    ).kind;
   assert.equal(kindBeside([]), "wait");
-  assert.equal(kindBeside(urlsOf("a")), "pledge", "the candidate itself has moved");
+  assert.equal(kindBeside(urlsOf("a")), "bootstrap-vote", "the candidate itself has moved");
 });
 
 test("clones: of two hosts with one member's data, the one at the listed address runs it", () => {
@@ -271,12 +274,12 @@ test("clones: of two hosts with one member's data, the one at the listed address
 test("bootstrap: a host creates the cluster only with enough hosts' votes and no sign of an existing cluster", () => {
   const empty = (name: string, more: Partial<HostReport> = {}) =>
     host(name, { bootstrapExpect: 3, ...more });
-  const pledged = [empty("b", { pledge: "ticket-a" }), empty("c", { pledge: "ticket-a" })];
+  const supporters = [empty("b", { pledge: "ticket-a" }), empty("c", { pledge: "ticket-a" })];
   const kindFor = (others: HostReport[], self = empty("a")): string =>
     decideHost(self, others, undefined).kind;
-  assert.equal(kindFor(pledged), "bootstrap");
-  assert.equal(kindFor(pledged, host("a")), "wait");
-  assert.equal(kindFor(pledged, empty("a", { unresolved: ["srv+hosts"] })), "wait");
+  assert.equal(kindFor(supporters), "bootstrap");
+  assert.equal(kindFor(supporters, host("a")), "wait");
+  assert.equal(kindFor(supporters, empty("a", { unresolved: ["srv+hosts"] })), "wait");
   assert.equal(kindFor([empty("b", { pledge: "ticket-a" }), empty("c")]), "wait");
   assert.equal(
     kindFor([empty("b", { pledge: "ticket-a" }), empty("c", { id: "b", pledge: "ticket-a" })]),
@@ -289,15 +292,15 @@ test("bootstrap: a host creates the cluster only with enough hosts' votes and no
     { backups: "found", backupsError: "the bucket does not respond" },
     { servers: ["http://e:2380"] },
   ] as const) {
-    assert.equal(kindFor([...pledged, host("d", sign)]), "wait");
+    assert.equal(kindFor([...supporters, host("d", sign)]), "wait");
   }
-  assert.equal(kindFor([empty("a"), empty("c")], empty("b")), "pledge");
+  assert.equal(kindFor([empty("a"), empty("c")], empty("b")), "bootstrap-vote");
   // An unreachable candidate may have bootstrapped, so this host keeps its vote for it.
-  const pledge = { host: "a", name: "a", ticket: "ticket-a" };
-  assert.equal(decideHost(empty("b"), [empty("c"), empty("d")], pledge).kind, "wait");
-  assert.deepEqual(decideHost(empty("b"), [empty("a", { ticket: "new" })], pledge), {
-    kind: "pledge",
-    pledge: undefined,
+  const bootstrapVote = { host: "a", name: "a", ticket: "ticket-a" };
+  assert.equal(decideHost(empty("b"), [empty("c"), empty("d")], bootstrapVote).kind, "wait");
+  assert.deepEqual(decideHost(empty("b"), [empty("a", { ticket: "new" })], bootstrapVote), {
+    kind: "bootstrap-vote",
+    bootstrapVote: undefined,
   });
 });
 

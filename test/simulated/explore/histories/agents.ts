@@ -20,12 +20,12 @@ import {
 
 type Reports = readonly [HostReport, ...HostReport[]];
 
-function stepOf({ release, pledge }: Host, [self, ...others]: Reports): HostStep {
+function stepOf({ release, bootstrapVote }: Host, [self, ...others]: Reports): HostStep {
   if (release === "current")
-    return nextStep(self, others, (side) => decideHost(self, side, pledge));
+    return nextStep(self, others, (side) => decideHost(self, side, bootstrapVote));
   // 0.5.0 knew no successor without a leader and no fence, and moved data aside at once.
   const known = others.filter((other) => isLeader(other) || !succeeds(other, self.cluster));
-  const step = nextStep(self, known, (side) => decideHost(self, side, pledge));
+  const step = nextStep(self, known, (side) => decideHost(self, side, bootstrapVote));
   const leave = { kind: "leave", permit: permitWithoutData(), successor: undefined } as const;
   if (step.kind === "stop-removed" || self.isRemoved) return { ...leave, reason: "removed" };
   if (step.kind === "fence") return { kind: "none" };
@@ -140,9 +140,9 @@ function successorsOf(sight: Sight, host: Holder, reason: string): Holder[] {
 /** A standby has nothing to lose, so it is only an empty host that any leader may add. */
 function whileEmpty(sight: Sight, host: Host, step: HostStep): Move[] {
   const { name, ticket } = host;
-  if (step.kind === "pledge") {
-    const text = `${name} pledges itself to ${step.pledge?.name ?? "nobody"}`;
-    return [{ text, hosts: [{ ...host, pledge: step.pledge, ticket: ticket + 1 }] }];
+  if (step.kind === "bootstrap-vote") {
+    const text = `${name} casts its bootstrap vote for ${step.bootstrapVote?.name ?? "nobody"}`;
+    return [{ text, hosts: [{ ...host, bootstrapVote: step.bootstrapVote, ticket: ticket + 1 }] }];
   }
   if (step.kind !== "bootstrap") return [];
   const id = `b${name}${ticket}`;

@@ -189,7 +189,7 @@ export type Mishap = keyof typeof MISHAPS;
 export const MISHAPS = {
   wipe: ({ world }) =>
     world.hosts
-      .filter(({ data, pledge }) => data ?? pledge)
+      .filter(({ data, bootstrapVote }) => data ?? bootstrapVote)
       .map((host) => ({ text: `${host.name} loses its disk`, hosts: [emptied(host)] })),
   rollback: ({ first }) =>
     subsetsOf(first.hosts.filter(hasData)).map((hosts) => ({

@@ -66,7 +66,7 @@ export function hostReport(sight: Sight, host: Host): HostReport {
     peerUrls: urlsOf(name),
     boot: name,
     ticket: name + host.ticket,
-    pledge: host.pledge?.ticket,
+    pledge: host.bootstrapVote?.ticket,
     bootstrapExpect: host.bootstrapExpect,
     // A host without data enters the cluster that has a leader.
     cluster: ((isWalOnly && sight.quorums[0]?.[0].data) || data)?.log.cluster,

@@ -1,6 +1,6 @@
 /** One state of the search: the hosts, their backups, and how much of each bound is used. */
 import type { ClusterRef } from "#recovery";
-import type { Pledge } from "../../../../src/cluster/fleet/host/bootstrap.ts";
+import type { BootstrapVote } from "../../../../src/cluster/fleet/host/bootstrap.ts";
 import { cached, type Log } from "./log.ts";
 
 export interface Data {
@@ -25,7 +25,7 @@ export interface Host {
   readonly release: "current" | "0.5.0" | "ungated";
   readonly bootstrapExpect: number;
   readonly ticket: number;
-  readonly pledge?: Pledge | undefined;
+  readonly bootstrapVote?: BootstrapVote | undefined;
   readonly data?: Data | undefined;
 }
 
@@ -65,12 +65,12 @@ export function changed(host: Holder, changes: Partial<Data>): Holder {
 }
 
 export function started(host: Host, log: Log, id: string, upgradedAt?: Log): Holder {
-  return { ...host, pledge: undefined, data: { log, id, state: "running", upgradedAt } };
+  return { ...host, bootstrapVote: undefined, data: { log, id, state: "running", upgradedAt } };
 }
 
 export function emptied(host: Host): Host {
   const ticket = host.bootstrapExpect > 0 ? host.ticket + 1 : 0;
-  return { ...host, data: undefined, pledge: undefined, ticket };
+  return { ...host, data: undefined, bootstrapVote: undefined, ticket };
 }
 
 export function replaced(hosts: readonly Host[], changes: readonly Host[]): Host[] {
@@ -107,9 +107,9 @@ export function keyOfHosts(hosts: readonly Host[]): string {
   return hosts.map((host) => cached(keys, host, () => keyOfHost(host))).join();
 }
 
-function keyOfHost({ name, release, ticket, pledge, data }: Host): string {
+function keyOfHost({ name, release, ticket, bootstrapVote, data }: Host): string {
   const host = name + release[0] + ticket;
-  if (data === undefined) return host + (pledge?.ticket ?? "");
+  if (data === undefined) return host + (bootstrapVote?.ticket ?? "");
   const { log, id, state, isInOffice, isQuarantined, replacedBy, upgradedAt } = data;
   const flags = `${state[1]}${isInOffice ? "o" : ""}${isQuarantined ? "q" : ""}${data.isReleased ? "r" : ""}`;
   return [host, log.serial, id, flags, replacedBy?.id, upgradedAt?.serial].join(" ");
