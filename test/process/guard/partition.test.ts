@@ -33,7 +33,7 @@ import {
 
 const EXAMPLES = join(ROOT, "examples", "guard");
 const SYNC = join(EXAMPLES, "sync.sh");
-const LADDER_MS = 400;
+const ESCALATION_MS = 400;
 const STUBBORN = `trap '' INT TERM; echo "started $HOLDFAST_GUARD_VALUE $$"; exec sleep 600`;
 const STARTED = /^started (\S+) (\d+)$/;
 
@@ -149,7 +149,7 @@ async function switchOver(
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
   // The stop time limit holds only on a machine that is not overloaded. The restart time is
   // reported, not asserted: it depends on how soon the member reconnects to its peers.
-  if (IS_IDLE) assert.ok(Math.max(...stopMs) <= maxStaleMs + LADDER_MS + 200);
+  if (IS_IDLE) assert.ok(Math.max(...stopMs) <= maxStaleMs + ESCALATION_MS + 200);
 }
 
 test("partition: only the guards on the minority side stop their commands, and a switchover of the file sync loses no file", {

@@ -1,7 +1,7 @@
 /** The shipped supervisor, stop timer and heartbeat writer on a simulated host. */
 import type { Permit } from "#client/guard";
 import { writeHeartbeats } from "../../../src/programs/guard/heartbeat-writer.ts";
-import { type Ladder, StopTimer } from "../../../src/programs/guard/ladder.ts";
+import { type SignalEscalation, StopTimer } from "../../../src/programs/guard/signal-escalation.ts";
 import {
   type Outcome,
   type Runner,
@@ -24,7 +24,7 @@ export class SimulatedGuard implements Runner {
   isPolite = false;
   outcome: Outcome | undefined = undefined;
   readonly #time: SimulatedTime;
-  readonly #ladder: Ladder;
+  readonly #escalation: SignalEscalation;
   #stopTimer: StopTimer | undefined = undefined;
 
   constructor(time: SimulatedTime, host: SimulatedHost, given: Partial<SupervisorOptions> = {}) {
@@ -43,7 +43,7 @@ export class SimulatedGuard implements Runner {
     };
     this.host = host;
     this.#time = time;
-    this.#ladder = [
+    this.#escalation = [
       { signal: "SIGTERM", atMs: 0 },
       { signal: "SIGKILL", atMs: options.stopMs },
     ];
@@ -61,7 +61,7 @@ export class SimulatedGuard implements Runner {
     this.token = permit.token;
     // The watchdog shares the guard's clock, and goes on while the guard is paused.
     const time = { clock: this.host.clock, timers: this.#time };
-    this.#stopTimer = new StopTimer(time, this.#ladder, permit.expiresAtMs, (signal) => {
+    this.#stopTimer = new StopTimer(time, this.#escalation, permit.expiresAtMs, (signal) => {
       if (signal === "SIGKILL" || this.isPolite) this.exit(137);
     });
   }

@@ -12,7 +12,7 @@ import {
   textFlag,
 } from "#cli";
 import { type GuardCondition, MAX_STALE_MS_MIN } from "#client/guard";
-import { type Ladder, ladderMs, type LadderStep } from "../ladder.ts";
+import { type SignalEscalation, escalationMs, type EscalationStep } from "../signal-escalation.ts";
 import type { ChangeAction, SupervisorOptions } from "../supervisor.ts";
 import { registryPrefixOf, usageError } from "./shared.ts";
 
@@ -46,7 +46,7 @@ export const RUN_FLAGS: readonly FlagSpec[] = [
 ];
 
 export interface RunOptions extends SupervisorOptions {
-  readonly ladder: Ladder;
+  readonly escalation: SignalEscalation;
   readonly cgroup: (typeof CGROUP_MODES)[number];
   readonly metrics: { readonly host: string | undefined; readonly port: number } | undefined;
 }
@@ -77,15 +77,15 @@ export function runOptionsOf(flags: Flags, program: string, pid: number): RunOpt
       throw usageError("--equals is for one key; with --prefix use --require KEY==VALUE");
     conditions.unshift({ equals: flags.text("equals") });
   }
-  const ladder = parseLadder(flags.text("kill"));
+  const escalation = parseEscalation(flags.text("kill"));
   return {
     key,
     isPrefix,
     conditions,
     method: choice(flags, "method", METHODS),
     maxStaleMs,
-    stopMs: ladderMs(ladder),
-    ladder,
+    stopMs: escalationMs(escalation),
+    escalation,
     name: flags.text("name") || `${hostname()}/${basename(program)}/${pid}`,
     registryPrefix,
     lock,
@@ -111,8 +111,8 @@ function parseSignal(flag: string, text: string): NodeJS.Signals {
 }
 
 /** "INT:5s,TERM:10s,KILL". A missing KILL at the end is added: the stop must be certain. */
-function parseLadder(text: string): Ladder {
-  const steps: LadderStep[] = [];
+function parseEscalation(text: string): SignalEscalation {
+  const steps: EscalationStep[] = [];
   const parts = text.split(",");
   let atMs = 0;
   for (const [index, part] of parts.entries()) {

@@ -1,5 +1,5 @@
 /** Messages between a guard and its watchdog. Deadlines are times since boot, in milliseconds. */
-import type { Ladder } from "../ladder.ts";
+import type { SignalEscalation } from "../signal-escalation.ts";
 import type { CallerState } from "./caller.ts";
 
 /** The command that exec.ts runs. Arguments and `NAME=value` entries are latin1 byte strings. */
@@ -15,7 +15,8 @@ export interface ExecRequest {
 export interface StartMessage {
   readonly kind: "start";
   readonly request: ExecRequest;
-  readonly ladder: Ladder;
+  /** Keeps this name because a running guard may start the watchdog of a newer release. */
+  readonly ladder: SignalEscalation;
   readonly deadlineMs: number;
 }
 

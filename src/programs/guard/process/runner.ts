@@ -2,7 +2,7 @@
 import type { Permit } from "#client/guard";
 import { bootClock } from "#host/supervision";
 import { environmentOf, writeConfigFile } from "../command-config.ts";
-import type { Ladder } from "../ladder.ts";
+import type { SignalEscalation } from "../signal-escalation.ts";
 import { isKeyboardInterrupt } from "../signal-rules.ts";
 import { GuardExit, type Runner, type Supervisor } from "../supervisor.ts";
 import type { CallerState } from "./caller.ts";
@@ -18,7 +18,7 @@ export interface RunnerOptions {
   readonly command: readonly string[];
   readonly key: string;
   readonly file: string;
-  readonly ladder: Ladder;
+  readonly escalation: SignalEscalation;
   readonly cgroup: string | undefined;
   /** The caller's `NAME=value` entries. */
   readonly env: readonly string[];
@@ -64,7 +64,7 @@ export class ProcessRunner implements Runner {
 
   start(permit: Permit): void {
     if (!this.#write(permit)) return this.#listener().exited(GuardExit.FAILED, false);
-    const { command, caller, ladder, log } = this.#options;
+    const { command, caller, escalation, log } = this.#options;
     const { env, omitted } = environmentOf(this.#options.env, this.#options, permit);
     if (omitted.length > 0) {
       const keys = `${omitted.length} key(s), the first ${JSON.stringify(omitted[0])}`;
@@ -73,7 +73,12 @@ export class ProcessRunner implements Runner {
     this.#isStopping = false;
     const takesTerminal = this.#job.lendTerminal();
     const request = { command, env, caller, callerPid: process.pid, takesTerminal };
-    this.#watchdog.tell({ kind: "start", request, ladder, deadlineMs: permit.expiresAtMs });
+    this.#watchdog.tell({
+      kind: "start",
+      request,
+      ladder: escalation,
+      deadlineMs: permit.expiresAtMs,
+    });
   }
 
   extend(permit: Permit, signal?: NodeJS.Signals): void {

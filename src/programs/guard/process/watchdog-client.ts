@@ -7,7 +7,7 @@ import {
   keepOutputBlocking,
   reapChildren,
 } from "#host/supervision";
-import { ladderMs, StopTimer } from "../ladder.ts";
+import { escalationMs, StopTimer } from "../signal-escalation.ts";
 import { removeCgroup } from "./cgroup.ts";
 import type { FromWatchdog, ToWatchdog } from "./messages.ts";
 import { programPath } from "./program-path.ts";
@@ -54,7 +54,7 @@ export class WatchdogClient {
 
   tell(message: ToWatchdog): void {
     if (message.kind === "start") {
-      const last = { signal: "SIGKILL", atMs: ladderMs(message.ladder) + BACKSTOP_MS } as const;
+      const last = { signal: "SIGKILL", atMs: escalationMs(message.ladder) + BACKSTOP_MS } as const;
       const time = { clock: bootClock, timers: holdingTimers };
       this.#backstop = new StopTimer(time, [last], message.deadlineMs, () => this.#killCommand());
     }

@@ -21,7 +21,7 @@ import {
   setInherited,
   spawnGroupLeader,
 } from "#host/supervision";
-import { StopTimer } from "../ladder.ts";
+import { StopTimer } from "../signal-escalation.ts";
 import { goesToGroup } from "../signal-rules.ts";
 import { removeCgroup, spawnInCgroup } from "./cgroup.ts";
 import type { ExecRequest, FromWatchdog, StartMessage, ToWatchdog } from "./messages.ts";
@@ -39,9 +39,9 @@ class Run {
   #status = 0;
   #killGroup: (() => void) | undefined = undefined;
 
-  constructor({ ladder, deadlineMs }: StartMessage) {
+  constructor({ ladder: escalation, deadlineMs }: StartMessage) {
     const time = { clock: bootClock, timers: holdingTimers };
-    this.stopTimer = new StopTimer(time, ladder, deadlineMs, (signal) => {
+    this.stopTimer = new StopTimer(time, escalation, deadlineMs, (signal) => {
       if (signal === "SIGKILL") this.#endGroup();
       signalTree({ cgroup }, signal);
     });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import { StopTimer } from "./ladder.ts";
+import { StopTimer } from "./signal-escalation.ts";
 
-const LADDER = [
+const ESCALATION = [
   { signal: "SIGINT", atMs: 0 },
   { signal: "SIGTERM", atMs: 500 },
   { signal: "SIGKILL", atMs: 1_000 },
@@ -15,7 +15,7 @@ function setUp(deadlineMs: number) {
   const pause = { ms: 0 };
   const clock = { wallMs: () => 0, monotonicMs: () => time.monotonicMs() - startMs + pause.ms };
   const sent: string[] = [];
-  const timer = new StopTimer({ clock, timers: time }, LADDER, deadlineMs, (signal) => {
+  const timer = new StopTimer({ clock, timers: time }, ESCALATION, deadlineMs, (signal) => {
     sent.push(`${signal}@${clock.monotonicMs()}`);
   });
   return { time, pause, sent, timer };

@@ -1,17 +1,17 @@
 /** The signals that stop a command, and when each is sent. */
 import type { Clock, Timer, Timers } from "#io";
 
-export interface LadderStep {
+export interface EscalationStep {
   readonly signal: NodeJS.Signals;
   /** When to send the signal, counted from when stopping the command began. */
   readonly atMs: number;
 }
 
 /** The stop signals in the order in which they are sent. The last is SIGKILL. */
-export type Ladder = readonly LadderStep[];
+export type SignalEscalation = readonly EscalationStep[];
 
-export function ladderMs(ladder: Ladder): number {
-  return ladder.at(-1)?.atMs ?? 0;
+export function escalationMs(escalation: SignalEscalation): number {
+  return escalation.at(-1)?.atMs ?? 0;
 }
 
 /** Timers stand still during suspend, so the clock is checked at least this often. */
@@ -26,23 +26,23 @@ const KILL_REPEAT_MS_MIN = 10;
 export class StopTimer {
   readonly #clock: Clock;
   readonly #timers: Pick<Timers, "after">;
-  readonly #ladder: Ladder;
+  readonly #escalation: SignalEscalation;
   readonly #send: (signal: NodeJS.Signals) => void;
   #beginMs: number;
   #isRequested = false;
   #isCancelled = false;
-  #sent: LadderStep | undefined = undefined;
+  #sent: EscalationStep | undefined = undefined;
   #timer: Timer | undefined = undefined;
 
   constructor(
     time: { readonly clock: Clock; readonly timers: Pick<Timers, "after"> },
-    ladder: Ladder,
+    escalation: SignalEscalation,
     deadlineMs: number,
     send: (signal: NodeJS.Signals) => void,
   ) {
     this.#clock = time.clock;
     this.#timers = time.timers;
-    this.#ladder = ladder;
+    this.#escalation = escalation;
     this.#send = send;
     this.#beginMs = deadlineMs;
     this.#timer = this.#timers.after(0, () => this.#tick());
@@ -73,9 +73,9 @@ export class StopTimer {
 
   #tick(): void {
     const elapsedMs = this.#clock.monotonicMs() - this.#beginMs;
-    const due = this.#ladder.findLast(({ atMs }) => atMs <= elapsedMs);
-    const next = this.#ladder.find(({ atMs }) => atMs > elapsedMs);
-    const overdueMs = elapsedMs - ladderMs(this.#ladder);
+    const due = this.#escalation.findLast(({ atMs }) => atMs <= elapsedMs);
+    const next = this.#escalation.find(({ atMs }) => atMs > elapsedMs);
+    const overdueMs = elapsedMs - escalationMs(this.#escalation);
     const waitMs = next ? next.atMs - elapsedMs : Math.max(KILL_REPEAT_MS_MIN, overdueMs / 10);
     this.#timer?.cancel();
     this.#timer = this.#timers.after(Math.ceil(Math.min(waitMs, TICK_MS_MAX)), () => this.#tick());
