@@ -239,7 +239,7 @@ test("Gate: a promoted learner serves all calls (FR-25)", async () => {
 });
 
 const RETRIES = ["client-api-version", "3.7"];
-const SENT_ON = { code: 14, message: "there is no connection available" };
+const REDIRECTED = { code: 14, message: "there is no connection available" };
 
 test("Gate: a learner that will be promoted → any client's watch ends so that it is reopened", async () => {
   const rpc = new RpcFixture();
@@ -247,7 +247,7 @@ test("Gate: a learner that will be promoted → any client's watch ends so that 
   rpc.member.stall = "catching up";
   const watch = rpc.stream("Watch/Watch");
   await rpc.settle();
-  assert.deepEqual(watch.end, SENT_ON);
+  assert.deepEqual(watch.end, REDIRECTED);
 });
 
 test("Gate: a cut-off member redirects only what needs the cluster, and keeps `no leader`", async () => {
@@ -268,13 +268,13 @@ test("Gate: a cut-off member redirects only what needs the cluster, and keeps `n
   await rpc.settle();
   await rpc.pass(50);
   assert.deepEqual(
-    [texts, rpc.client.isClosed, rpc.services.sentOn()],
-    [[SENT_ON.message], true, 1],
+    [texts, rpc.client.isClosed, rpc.services.forwardedOrRedirected()],
+    [[REDIRECTED.message], true, 1],
   );
 });
 
 for (const [agent, metadata, refusal] of [
-  ["holdfast", RETRIES, SENT_ON.message],
+  ["holdfast", RETRIES, REDIRECTED.message],
   ["grpc-go/1.70.0", [], "unprocessed"],
 ] as const) {
   test(`Gate: a write of ${agent} returns to a quarantined member → it was redirected, and is now told why`, async () => {
@@ -303,7 +303,7 @@ test("Gate: a client polls a quarantined member without a deadline → each poll
   const rpc = new RpcFixture();
   rpc.member.isQuarantined = true;
   for (let poll = 0; poll < 5; poll += 1) {
-    assert.equal((await rpc.call("KV/Range", range(false), RETRIES)).message, SENT_ON.message);
+    assert.equal((await rpc.call("KV/Range", range(false), RETRIES)).message, REDIRECTED.message);
     await rpc.pass(1_000);
   }
 });
@@ -332,5 +332,5 @@ test("Gate: calls of gRPC's C core at a cut-off member → GOAWAY refuses those 
     calls.map((call) => call.isUnprocessed),
     [false, false, true, true],
   );
-  assert.deepEqual([calls[1].isDone, rpc.services.sentOn()], [false, 2]);
+  assert.deepEqual([calls[1].isDone, rpc.services.forwardedOrRedirected()], [false, 2]);
 });

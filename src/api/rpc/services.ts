@@ -37,7 +37,7 @@ export interface Rpc {
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
   /** How many calls and streams were forwarded or redirected. */
-  sentOn(): number;
+  forwardedOrRedirected(): number;
   readonly forwardHttp: (request: HttpRequest, scope: Scope) => ReturnType<typeof forwardHttp>;
   /**
    * Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). Calls
@@ -100,7 +100,7 @@ export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc
   return {
     methods,
     clientRequests: versions.counts,
-    sentOn: () => failover.forwarder.count + failover.redirected,
+    forwardedOrRedirected: () => failover.forwarder.count + failover.redirected,
     forwardHttp: (request, scope) => forwardHttp(failover, request, scope),
     drain: (onIdle = () => undefined) => {
       failover.drain();

@@ -98,7 +98,7 @@ test("Link: all hosts pause → a read tries each once, and waits on the last", 
   assert.equal(world.asked.length, 3);
 });
 
-test("Link: a member sends its clients on → even a write goes to the next", async (t) => {
+test("Link: a member redirects its clients → even a write goes to the next", async (t) => {
   const world = await connected(t, 2);
   const refusal = { code: Code.UNAVAILABLE, message: "there is no connection available" };
   world.server(0).behavior = () => refusal;

@@ -98,7 +98,7 @@ function backupsAtRest(): BackupMetrics {
 async function metricsPage(): Promise<string> {
   const rpc = {
     methods: new Map(),
-    sentOn: () => 0,
+    forwardedOrRedirected: () => 0,
     clientRequests: new Map([["unary 3.7", { value: 1 }]]),
     drain: () => undefined,
   };

@@ -116,7 +116,7 @@ export function requestMetrics(rpc: Rpc): MetricSource[] {
     counter(
       "holdfast_server_calls_sent_on_total",
       "Calls and streams that this member forwarded or redirected, because it could not serve or was slow.",
-      () => rpc.sentOn(),
+      () => rpc.forwardedOrRedirected(),
     ),
     {
       name: "etcd_server_client_requests_total",
