@@ -37,11 +37,11 @@ const VALUE = randomBytes(1_000);
 const KEYS = 100;
 const WATCHERS = 10_000;
 const WATCHERS_PER_CONNECTION = 100;
-const PATIENCE_MS = 120_000;
+const WAIT_TIMEOUT_MS = 120_000;
 
 /** Puts at the fixed rate, to each of the keys in turn. */
 async function write(endpoint: string, seconds: number): Promise<void> {
-  const client = connect({ endpoints: [endpoint], timeoutMs: PATIENCE_MS });
+  const client = connect({ endpoints: [endpoint], timeoutMs: WAIT_TIMEOUT_MS });
   const startMs = performance.now();
   const puts: Promise<unknown>[] = [];
   while (puts.length < RATE * seconds) {
@@ -61,7 +61,7 @@ async function measure(
 ): Promise<number[]> {
   const connections = watched.length === 0 ? 0 : WATCHERS / WATCHERS_PER_CONNECTION;
   const clients = Array.from({ length: connections }, (_, at) =>
-    connect({ endpoints: [watched[at % watched.length] ?? ""], timeoutMs: PATIENCE_MS }),
+    connect({ endpoints: [watched[at % watched.length] ?? ""], timeoutMs: WAIT_TIMEOUT_MS }),
   );
   const watches = clients.flatMap((client) =>
     Array.from({ length: WATCHERS_PER_CONNECTION }, (_, at) => client.watch(`key-${at % KEYS}`)),
@@ -74,7 +74,7 @@ async function measure(
   const run = async (seconds: number): Promise<void> => {
     wanted += (RATE * seconds * watches.length) / KEYS;
     await write(endpoint, seconds);
-    await poll("all events", () => received >= wanted, PATIENCE_MS);
+    await poll("all events", () => received >= wanted, WAIT_TIMEOUT_MS);
   };
   // The JIT compiler needs this long.
   await run(SECONDS);
@@ -99,7 +99,7 @@ async function withReplicas(
   try {
     const voters = [...cluster.members];
     for (let added = 0; added < count; added += 1) {
-      await (await cluster.register(true)).launch(["--replica"]).ready(PATIENCE_MS);
+      await (await cluster.register(true)).launch(["--replica"]).ready(WAIT_TIMEOUT_MS);
     }
     return await use(await cluster.leader(), voters, cluster.members.slice(voters.length));
   } finally {
@@ -171,7 +171,7 @@ async function etcdProxy(): Promise<number[]> {
 
 /** The longest time without an acknowledged put, for one client of these hosts. */
 async function longestPauseMs(endpoints: string[], isOver: () => boolean): Promise<number> {
-  const client = connect({ endpoints, timeoutMs: PATIENCE_MS });
+  const client = connect({ endpoints, timeoutMs: WAIT_TIMEOUT_MS });
   let [lastMs, longestMs] = [performance.now(), 0];
   while (!isOver()) {
     // An application repeats a write whose member went away.
@@ -193,7 +193,7 @@ async function switchovers(): Promise<void> {
     const endpoints = `--endpoints=${sites.join()}`;
     const isReady = async () =>
       /3 of 3 replicas/.test((await ctl([endpoints, "fleet", "plan"])).stdout.split("\n")[0] ?? "");
-    await poll("the replicas", isReady, PATIENCE_MS);
+    await poll("the replicas", isReady, WAIT_TIMEOUT_MS);
     let isOver = false;
     const startMs = performance.now();
     const pauses = sites.map((site) => longestPauseMs(site, () => isOver));
@@ -203,7 +203,7 @@ async function switchovers(): Promise<void> {
     return [...(await Promise.all(pauses)), performance.now() - startMs].map((ms) => ms / 1_000);
   };
   try {
-    await dev.until((stdout) => stdout.includes("ready;"), PATIENCE_MS);
+    await dev.until((stdout) => stdout.includes("ready;"), WAIT_TIMEOUT_MS);
     const layouts = { "to site2": switchTo("site2"), "to site1": switchTo("site1") };
     await compare(["s of pause at site1", "at site2", "s in all"], layouts);
   } finally {

@@ -69,12 +69,12 @@ export class Takeover {
     const { nowMs, appliedIndex, members } = situation;
     const applied = this.#applied;
     if (appliedIndex !== applied.at(-1)?.index) applied.push({ index: appliedIndex, atMs: nowMs });
-    const oldestMs = nowMs - this.#patienceMs(members.length);
+    const oldestMs = nowMs - this.#timeoutMs(members.length);
     while ((applied[1]?.atMs ?? Infinity) <= oldestMs) applied.shift();
     if (this.#view === undefined) return true;
     const sinceMs = nowMs - this.#listedMs;
     if (sinceMs >= LIST_MS_MAX) return true;
-    if (this.#isUploading) return members.length > 1 && sinceMs >= 2 * this.#patienceMs(0);
+    if (this.#isUploading) return members.length > 1 && sinceMs >= 2 * this.#timeoutMs(0);
     return this.#isOverdue(this.#view, situation);
   }
 
@@ -120,7 +120,7 @@ export class Takeover {
     const rank = this.#wouldLeaveGap(view, situation)
       ? members.length
       : members.filter((id) => id !== uploader && id < this.#id).length;
-    if ((end?.index ?? 0) < this.#appliedAt(nowMs - this.#patienceMs(rank))) return true;
+    if ((end?.index ?? 0) < this.#appliedAt(nowMs - this.#timeoutMs(rank))) return true;
     if (view.snapshot?.name !== this.#view?.snapshot?.name) return false;
     const { seenMs, tookMs } = this.#snapshot;
     return nowMs - seenMs >= (this.#settings.periodMs * (3 + rank)) / 2 + tookMs + LIST_MS_MAX;
@@ -131,7 +131,7 @@ export class Takeover {
     const { nowMs, appliedIndex, isSnapshotting } = situation;
     // The other member may be unable to take snapshots.
     if (isSnapshotting) return false;
-    const dueIndex = this.#appliedAt(nowMs - this.#patienceMs(0));
+    const dueIndex = this.#appliedAt(nowMs - this.#timeoutMs(0));
     const isLate = (ends.get(this.#id)?.index ?? 0) < dueIndex;
     return [...ends].some(
       ([id, { index, name }]) =>
@@ -143,7 +143,7 @@ export class Takeover {
   }
 
   /** How long an applied entry may stay without a backup before the member of `rank` acts. */
-  #patienceMs(rank: number): number {
+  #timeoutMs(rank: number): number {
     return this.#settings.logPeriodMs + (1 + rank) * this.#graceMs;
   }
 

@@ -244,8 +244,8 @@ test("program: a second signal aborts a slow shutdown", async (t) => {
   program.child.kill("SIGTERM");
   await program.line("received signal; shutting down");
   // Signals within the first second count as duplicates of the first.
-  const impatience = setInterval(() => program.child.kill("SIGTERM"), 100);
-  t.after(() => clearInterval(impatience));
+  const repeatedSignal = setInterval(() => program.child.kill("SIGTERM"), 100);
+  t.after(() => clearInterval(repeatedSignal));
   assert.equal(await program.exit(), "SIGTERM");
   session.destroy();
 });

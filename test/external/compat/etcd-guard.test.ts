@@ -26,7 +26,7 @@ import { SWAPPED_SERIES } from "../../support/harness/swap.ts";
 
 const SERIES = ["3.4", ...SWAPPED_SERIES] as const;
 const skip = SERIES.map((series) => etcdBinaries(series).skip).find(Boolean) ?? false;
-const PATIENCE = ["--dial-timeout=60s", "--command-timeout=60s"];
+const TIMEOUT_FLAGS = ["--dial-timeout=60s", "--command-timeout=60s"];
 
 /** One data directory and pair of ports. Every start checks the keys of the earlier ones. */
 async function hostOf(t: TestContext) {
@@ -44,7 +44,7 @@ async function hostOf(t: TestContext) {
   const serve = async (kind: Kind, options: StartOptions = {}) => {
     const server = await launch(kind, options);
     const ctl = async (...words: string[]): Promise<string> => {
-      const { code, stdout, stderr } = await etcdctl(server, [...PATIENCE, ...words]);
+      const { code, stdout, stderr } = await etcdctl(server, [...TIMEOUT_FLAGS, ...words]);
       assert.equal(code, 0, stderr);
       return stdout;
     };

@@ -10,7 +10,7 @@ import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { etcdctl, poll, run, start, temporaryDirectory } from "../../support/harness/process.ts";
 import { exportToEtcd, SWAPPED_SERIES, swapTo } from "../../support/harness/swap.ts";
 
-const PATIENCE_MS = 120_000;
+const WAIT_TIMEOUT_MS = 120_000;
 const LEASE = { id: 7n, ttl: 60n };
 
 async function remaining(client: TestClient): Promise<bigint> {
@@ -19,7 +19,7 @@ async function remaining(client: TestClient): Promise<bigint> {
 
 /** The first checkpoint is due after a tenth of the TTL. */
 function age(client: TestClient): Promise<unknown> {
-  return poll("the lease has aged", async () => (await remaining(client)) < 52n, PATIENCE_MS);
+  return poll("the lease has aged", async () => (await remaining(client)) < 52n, WAIT_TIMEOUT_MS);
 }
 
 /** Returns a check that the lease lasts as long as this renewal promised. */
@@ -27,7 +27,7 @@ async function renew(client: TestClient): Promise<(now: TestClient) => Promise<v
   const sinceMs = performance.now();
   const renewal = client.keepAlive();
   renewal.send({ id: LEASE.id });
-  await renewal.until((responses) => responses.length > 0, PATIENCE_MS);
+  await renewal.until((responses) => responses.length > 0, WAIT_TIMEOUT_MS);
   renewal.cancel();
   return async (now) => {
     const seconds = Number(await remaining(now)) + (performance.now() - sinceMs) / 1_000;
@@ -57,7 +57,7 @@ for (const series of SWAPPED_SERIES) {
       await age(client);
       const { header } = await client.must(METHODS.put, { key: Buffer.from("aged") });
       const backups = () => globSync(`${location}/*/*_etcd_r${header?.revision}_*.db`);
-      await poll("a backup of the aged lease", () => backups().length > 0, PATIENCE_MS);
+      await poll("a backup of the aged lease", () => backups().length > 0, WAIT_TIMEOUT_MS);
       const backedUp = `${dataDirectory}.backed-up`;
       assert.equal(
         (await run(etcdutl, ["snapshot", "restore", backups()[0]!, "--data-dir", backedUp])).code,
@@ -70,7 +70,7 @@ for (const series of SWAPPED_SERIES) {
         0,
       );
       // The second checkpoint may be only in the WAL.
-      await poll("it has aged", async () => (await remaining(client)) < 47n, PATIENCE_MS);
+      await poll("it has aged", async () => (await remaining(client)) < 47n, WAIT_TIMEOUT_MS);
       await ours.kill();
       assert.equal((await exportToEtcd(dataDirectory)).code, 0);
       for (const directory of [restored, backedUp, dataDirectory]) {
@@ -91,8 +91,8 @@ for (const series of SWAPPED_SERIES) {
       await age(ours.client);
       await theirs.stop();
       await swapTo(theirs, "etcd");
-      await theirs.start(PATIENCE_MS);
-      await poll("it has aged", async () => (await remaining(ours.client)) < 44n, PATIENCE_MS);
+      await theirs.start(WAIT_TIMEOUT_MS);
+      await poll("it has aged", async () => (await remaining(ours.client)) < 44n, WAIT_TIMEOUT_MS);
       await cluster.moveLeader(theirs);
       const assertLasts = await renew(theirs.client);
       await assertLasts(theirs.client);
@@ -115,7 +115,7 @@ for (const series of SWAPPED_SERIES) {
       await renew(client);
       await client.must(METHODS.put, { key: Buffer.from("after") });
       assert.equal((await exportToEtcd(member.dataDirectory)).code, 0);
-      await member.start(PATIENCE_MS);
+      await member.start(WAIT_TIMEOUT_MS);
       await cluster.caughtUp();
       await member.stop();
       assert.doesNotMatch(member.server.log, /digest mismatch|quarantin/);
@@ -129,8 +129,8 @@ for (const series of SWAPPED_SERIES) {
       await age(ours!.client);
       for (const member of cluster.members) await member.stop();
       for (const member of theirs) await swapTo(member, "etcd");
-      await Promise.all(theirs.map((member) => member.start(PATIENCE_MS)));
-      await ours!.start(PATIENCE_MS);
+      await Promise.all(theirs.map((member) => member.start(WAIT_TIMEOUT_MS)));
+      await ours!.start(WAIT_TIMEOUT_MS);
       const assertLasts = await renew(theirs[0]!.client);
       await cluster.moveLeader(ours!);
       await assertLasts(ours!.client);

@@ -12,7 +12,7 @@ import { field, schema } from "../../support/harness/proto.ts";
 import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
 import { SWAPPED_SERIES, swapTo } from "../../support/harness/swap.ts";
 
-const PATIENCE_MS = 120_000;
+const WAIT_TIMEOUT_MS = 120_000;
 /** The ID of a nonexistent member, so that no repair ever clears the alarms raised for it. */
 const memberId = 0xbadn;
 const action = AlarmAction.ACTIVATE;
@@ -35,7 +35,7 @@ async function assertReplicated(cluster: ProcessCluster, writer: ClusterMember, 
   const index = (await writer.status())?.raftAppliedIndex ?? assert.fail("no status");
   for (const member of cluster.running) {
     const hasApplied = async () => ((await member.status())?.raftAppliedIndex ?? 0n) >= index;
-    await poll(`${member.name} applies the write`, hasApplied, PATIENCE_MS);
+    await poll(`${member.name} applies the write`, hasApplied, WAIT_TIMEOUT_MS);
     const { kvs } = await member.client.must(METHODS.range, { key, serializable: true });
     assert.equal(kvs[0]?.modRevision, header?.revision, `${name} on ${member.name}`);
   }
@@ -52,7 +52,7 @@ for (const series of SWAPPED_SERIES) {
     await ours.stop();
     // An imported member's WAL begins at the import, so new members need a snapshot.
     await swapTo(ours, "holdfast");
-    await ours.start(PATIENCE_MS);
+    await ours.start(WAIT_TIMEOUT_MS);
     const theirs = await cluster.addLearner();
     await assertReplicated(cluster, ours, "no alarm");
 
@@ -76,7 +76,7 @@ for (const series of SWAPPED_SERIES) {
 
     await ours.stop();
     await swapTo(ours, "etcd");
-    await ours.start(PATIENCE_MS);
+    await ours.start(WAIT_TIMEOUT_MS);
     await assertReplicated(cluster, theirs, "export");
   });
 }
@@ -102,7 +102,7 @@ test("member-scoped alarm: 0.2.0 left it in the log, and etcd joins after the up
   }
   await ours.stop();
   ours.root = undefined;
-  await ours.start(PATIENCE_MS);
+  await ours.start(WAIT_TIMEOUT_MS);
   const theirs = await cluster.register(true, "etcd");
   await theirs.startLearner();
   await assertReplicated(cluster, ours, "after");
@@ -121,7 +121,7 @@ test("member-scoped alarm: a member joins from etcd's snapshot while it is activ
   await theirs.stop();
   // An exported member's WAL begins at the export, so new members need a snapshot.
   await swapTo(theirs, "etcd");
-  await theirs.start(PATIENCE_MS);
+  await theirs.start(WAIT_TIMEOUT_MS);
   await cluster.moveLeader(theirs);
   const joined = await cluster.add();
   assert.deepEqual((await joined.client.must(METHODS.alarm, {})).alarms, []);

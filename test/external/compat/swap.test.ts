@@ -16,7 +16,7 @@ import { IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { etcdctl, http, poll } from "../../support/harness/process.ts";
 import { SWAPPED_SERIES, swapTo, Traffic } from "../../support/harness/swap.ts";
 
-const PATIENCE_MS = 120_000;
+const WAIT_TIMEOUT_MS = 120_000;
 
 async function idsOf({ client }: ClusterMember): Promise<string> {
   const { header, members } = await client.must(METHODS.memberList, { linearizable: true });
@@ -33,14 +33,14 @@ async function versionsOf(member: ClusterMember): Promise<Record<string, string>
 async function decided(cluster: ProcessCluster, series: string): Promise<void> {
   for (const member of cluster.members) {
     const isDecided = async () => (await versionsOf(member))["etcdcluster"] === `${series}.0`;
-    await poll("the cluster version is decided", isDecided, PATIENCE_MS);
+    await poll("the cluster version is decided", isDecided, WAIT_TIMEOUT_MS);
   }
 }
 
 async function assertOneIncarnation(cluster: ProcessCluster): Promise<void> {
   const all = () =>
     Promise.all(cluster.members.map(async (member) => (await versionsOf(member))["incarnation"]));
-  await poll("an incarnation", async () => !(await all()).includes(undefined), PATIENCE_MS);
+  await poll("an incarnation", async () => !(await all()).includes(undefined), WAIT_TIMEOUT_MS);
   assert.equal(new Set(await all()).size, 1);
 }
 
@@ -61,7 +61,7 @@ for (const series of SWAPPED_SERIES) {
         await traffic.advance();
         await (position === 1 ? member.kill() : member.stop());
         await swapTo(member, kind);
-        await member.start(PATIENCE_MS);
+        await member.start(WAIT_TIMEOUT_MS);
         // Each program leads the other at some point.
         if (position === 0) await cluster.moveLeader(member);
       }
@@ -89,12 +89,12 @@ for (const series of SWAPPED_SERIES) {
     await leader.stop();
     // An imported member's WAL begins at the import, so the next member needs a snapshot.
     await swapTo(leader, "holdfast");
-    await leader.start(PATIENCE_MS);
+    await leader.start(WAIT_TIMEOUT_MS);
     const follower = await cluster.addLearner();
     await leader.server.says(/sent database snapshot/);
     await cluster.promote(follower);
     await follower.kill();
-    await follower.start(PATIENCE_MS);
+    await follower.start(WAIT_TIMEOUT_MS);
     if ((await cluster.leader()) !== leader) await cluster.moveLeader(leader);
     await cluster.assertAlike();
     assert.equal((await follower.client.must(METHODS.memberList, {})).members.length, 2);
@@ -103,7 +103,7 @@ for (const series of SWAPPED_SERIES) {
     await follower.client.must(METHODS.range, { key: Buffer.from("key-0") });
     const renewals = Array.from({ length: 400 }, () => follower.client.keepAlive());
     for (const renewal of renewals) renewal.send({ id });
-    await Promise.all(renewals.map((one) => one.until((got) => got.length > 0, PATIENCE_MS)));
+    await Promise.all(renewals.map((one) => one.until((got) => got.length > 0, WAIT_TIMEOUT_MS)));
     for (const renewal of renewals) renewal.cancel();
     assert.ok(renewals.every(({ received }) => received[0]?.ttl === 600n));
     assert.doesNotMatch(leader.server.log, /rejected connections/);
@@ -125,7 +125,7 @@ for (const series of SWAPPED_SERIES) {
     await clients[1].addUser("alice", await clients[1].enable());
     await ours.stop();
     await swapTo(ours, "holdfast");
-    await ours.start(PATIENCE_MS);
+    await ours.start(WAIT_TIMEOUT_MS);
     const as = async (client: AuthClient, user: string, sent: Request) =>
       client.send(sent, await client.login(user));
     const words = ["--user", "root:root-secret", "--command-timeout=60s"];
@@ -151,7 +151,7 @@ for (const series of SWAPPED_SERIES) {
         const { code, stdout } = await etcdctl(member, [...words, "get", "a"], { series });
         return code === 0 && stdout === "";
       };
-      await poll("the lease expires", isGone, PATIENCE_MS);
+      await poll("the lease expires", isGone, WAIT_TIMEOUT_MS);
     }
   });
 }
@@ -169,12 +169,12 @@ test("swap: etcd 3.4 → refused beside running members, converted and back when
   assert.notEqual((await first.launch().exited).code, 0);
   assert.match(first.server.log, /etcd 3.4 is running at .* stop all members/);
   first.kind = "etcd";
-  await first.start(PATIENCE_MS);
+  await first.start(WAIT_TIMEOUT_MS);
   for (const kind of ["holdfast", "etcd"] as const) {
     await traffic.advance();
     await Promise.all(cluster.members.map((member) => member.stop()));
     await Promise.all(cluster.members.map((member) => swapTo(member, kind)));
-    await Promise.all(cluster.members.map((member) => member.start(PATIENCE_MS)));
+    await Promise.all(cluster.members.map((member) => member.start(WAIT_TIMEOUT_MS)));
     if (kind === "holdfast") await assertOneIncarnation(cluster);
   }
   await traffic.advance();
@@ -193,7 +193,7 @@ test("mixed cluster: a member without --compat joins etcd 3.8 → it runs as 3.8
   await ours.startLearner();
   await cluster.promote(ours);
   await ours.kill();
-  await ours.start(PATIENCE_MS);
+  await ours.start(WAIT_TIMEOUT_MS);
   const { etcdserver, holdfast } = await versionsOf(ours);
   assert.deepEqual([etcdserver, holdfast !== undefined], ["3.8.0", true]);
   await cluster.assertAlike();

@@ -10,7 +10,7 @@ import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { startPatroni, whyNoPatroni } from "../../support/harness/patroni.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 
-const PATIENCE_MS = 180_000;
+const WAIT_TIMEOUT_MS = 180_000;
 
 for (const section of ["etcd3", "etcd"]) {
   test(`Patroni (${section}): keeps its primary when a member dies, and fails over when the primary dies`, {
@@ -35,7 +35,7 @@ for (const section of ["etcd3", "etcd"]) {
     await poll(
       "replication",
       async () => (await second.sql("select answer from t")) === "42",
-      PATIENCE_MS,
+      WAIT_TIMEOUT_MS,
     );
 
     await first.crash();
@@ -43,7 +43,7 @@ for (const section of ["etcd3", "etcd"]) {
     await poll(
       "promotion",
       async () => (await second.sql("select pg_is_in_recovery()")) === "f",
-      PATIENCE_MS,
+      WAIT_TIMEOUT_MS,
     );
     await second.sql("insert into t values (43)");
     assert.equal(await second.sql("select sum(answer) from t"), "85");
@@ -74,7 +74,7 @@ test("Patroni: keeps its leader through a switchover of the store", {
   // More than the 20 s after which the key would expire.
   const cycles = () => first.log().split("the leader with the lock").length;
   const wanted = cycles() + 12;
-  await poll("further renewals", () => cycles() >= wanted, PATIENCE_MS);
+  await poll("further renewals", () => cycles() >= wanted, WAIT_TIMEOUT_MS);
   const after = await leaderKey();
   assert.deepEqual(
     [String(after?.value), after?.createRevision],

@@ -12,7 +12,7 @@ import {
 import { poll } from "../../support/harness/process.ts";
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
-const PATIENCE_MS = 180_000;
+const WAIT_TIMEOUT_MS = 180_000;
 
 test("kube-apiserver: works through a switchover, and recovers from the loss of the voters' site", {
   skip: whyNoApiserver(),
@@ -30,7 +30,7 @@ test("kube-apiserver: works through a switchover, and recovers from the loss of 
       retries += Number(status !== 201);
       return status === 201 || status === 409;
     };
-    await poll(`the creation of ${name}`, isStored, PATIENCE_MS);
+    await poll(`the creation of ${name}`, isStored, WAIT_TIMEOUT_MS);
     longestMs = Math.max(longestMs, performance.now() - startMs);
     created.push(name);
   };
@@ -50,18 +50,18 @@ test("kube-apiserver: works through a switchover, and recovers from the loss of 
   await Promise.all(writers);
   t.diagnostic(`${created.length} objects, ${retries} retries, slowest ${longestMs.toFixed(0)} ms`);
   await sites.settledAt(sites.west);
-  for (const call of [east, west]) await poll("the watch cache", isCached(call), PATIENCE_MS);
+  for (const call of [east, west]) await poll("the watch cache", isCached(call), WAIT_TIMEOUT_MS);
 
   await Promise.all(sites.west.map((host) => host.kill()));
   await sites.recover(sites.east);
   await create(east, "after-the-recovery");
-  await poll("the watch cache at the surviving site", isCached(east), PATIENCE_MS);
+  await poll("the watch cache at the surviving site", isCached(east), WAIT_TIMEOUT_MS);
   sites.west.forEach(sites.start);
   await sites.settledAt(sites.east);
   await create(west, "after-the-return");
   for (const call of [east, west]) {
-    await poll("the watch cache", isCached(call), PATIENCE_MS);
-    await poll("readiness", async () => (await call("/readyz")).status === 200, PATIENCE_MS);
+    await poll("the watch cache", isCached(call), WAIT_TIMEOUT_MS);
+    await poll("readiness", async () => (await call("/readyz")).status === 200, WAIT_TIMEOUT_MS);
   }
   assert.ok(created.length > 5);
 });

@@ -30,17 +30,17 @@ import {
 import { LossyProxy } from "./lossy-proxy.ts";
 
 const FLAGS = ["--heartbeat-interval", "20", "--election-timeout", "100"];
-const PATIENCE_MS = 30_000;
+const WAIT_TIMEOUT_MS = 30_000;
 
 const contentsOf = (map: LiveMap) => Object.fromEntries([...map].map(([k, v]) => [k, String(v)]));
-const untilLost = ({ signal }: Hold) => sleep(10 * PATIENCE_MS, undefined, { signal });
+const untilLost = ({ signal }: Hold) => sleep(10 * WAIT_TIMEOUT_MS, undefined, { signal });
 
 let namespaces = 0;
 
 /** Two clients with keys of their own: `client` through a proxy, and `other` directly. */
 async function clientsOf(t: TestContext, server: Server) {
   const proxy = await LossyProxy.start(server.ports.client);
-  const options = { namespace: `${(namespaces += 1)}/`, timeoutMs: PATIENCE_MS };
+  const options = { namespace: `${(namespaces += 1)}/`, timeoutMs: WAIT_TIMEOUT_MS };
   const client = connect({ endpoints: [proxy.address], ...options });
   const other = connect({ endpoints: [server.address], ...options });
   t.after(() => {

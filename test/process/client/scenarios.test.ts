@@ -18,7 +18,7 @@ import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { Background, hasEtcd, type Kind, poll } from "../../support/harness/process.ts";
 
 /** A generous timeout: two clusters elect leaders on a machine that is busy with other tests. */
-const PATIENCE_MS = 30_000;
+const WAIT_TIMEOUT_MS = 30_000;
 const WRITES = 200;
 const CONTENDERS = 4;
 const TURNS = 5;
@@ -45,7 +45,7 @@ function scenarios(kind: Kind): void {
 
   before(async () => {
     cluster = await ProcessCluster.start(kind, { members: 3 });
-    client = connect({ endpoints: cluster.addresses, timeoutMs: PATIENCE_MS });
+    client = connect({ endpoints: cluster.addresses, timeoutMs: WAIT_TIMEOUT_MS });
   });
   after(async () => {
     client?.close();
@@ -377,7 +377,7 @@ function scenarios(kind: Kind): void {
       await session.close();
     };
     const contenders = Promise.all(Array.from({ length: CONTENDERS }, contend));
-    await poll("some have had their turn", () => turns > 2, PATIENCE_MS);
+    await poll("some have had their turn", () => turns > 2, WAIT_TIMEOUT_MS);
     const leader = await cluster.leader();
     await leader.kill();
     await contenders;
@@ -418,7 +418,7 @@ function scenarios(kind: Kind): void {
           () => false,
         );
       },
-      PATIENCE_MS,
+      WAIT_TIMEOUT_MS,
     );
     const all = (await Promise.all(seen)).map((batches) => {
       return batches.flatMap(({ events }) => events.map(({ kv }) => kv));

@@ -10,7 +10,7 @@ const ELECTION_MS = 1_000;
 const WANTS_LEADER = { hasleader: "true" };
 const ALL = Buffer.from([0]);
 /** A machine that is busy with other tests elects and starts slowly. */
-const PATIENCE_MS = 30_000;
+const WAIT_TIMEOUT_MS = 30_000;
 
 async function withCluster(
   members: number,
@@ -62,7 +62,7 @@ test("cluster: a member without a leader reports it in status, health and RPC er
     // Take the time first: peers may notice the leader's death well before `kill` returns.
     const lostAtMs = performance.now();
     await leader.kill();
-    await poll("no leader", async () => (await left.status())?.leader === 0n, PATIENCE_MS);
+    await poll("no leader", async () => (await left.status())?.leader === 0n, WAIT_TIMEOUT_MS);
     assert.deepEqual((await statusOf(left)).errors, ["etcdserver: no leader"]);
     assert.deepEqual(await page(left, "/health"), {
       status: 503,
@@ -79,13 +79,13 @@ test("cluster: a member without a leader reports it in status, health and RPC er
     assert.deepEqual(asked.ok || asked.refusal, { code: 14, message: "etcdserver: no leader" });
     const local = await client.must(METHODS.range, { key: Buffer.from("a"), serializable: true });
     assert.equal(local.kvs[0]?.value.toString(), "1");
-    const end = await wanting.untilEnd(PATIENCE_MS);
+    const end = await wanting.untilEnd(WAIT_TIMEOUT_MS);
     assert.deepEqual(end, { code: 14, message: "etcdserver: no leader" });
     assert.ok(performance.now() - lostAtMs > 3 * ELECTION_MS);
     assert.equal(patient.status, undefined);
     const renewal = client.keepAlive();
     renewal.send({ id: lease.id });
-    const { code, message } = await renewal.untilEnd(PATIENCE_MS);
+    const { code, message } = await renewal.untilEnd(WAIT_TIMEOUT_MS);
     assert.equal(code, 14, message);
     assert.match(message, /^etcdserver: (no leader|request timed out)/);
   });
@@ -102,7 +102,7 @@ test("cluster: a learner serves only serializable reads and status, and everythi
       const local = await client.call(METHODS.range, { key: Buffer.from("a"), serializable: true });
       return local.ok && local.value.count === 1n;
     };
-    await poll("the learner has the key", hasKey, PATIENCE_MS);
+    await poll("the learner has the key", hasKey, WAIT_TIMEOUT_MS);
     for (const answer of [
       await client.call(METHODS.range, { key: Buffer.from("a") }),
       await client.call(METHODS.put, { key: Buffer.from("b") }),
@@ -121,7 +121,7 @@ test("cluster: a learner serves only serializable reads and status, and everythi
     assert.match(ready.text, /\[-\]non_learner failed/);
     await cluster.promote(learner);
     const answers = async () => (await client.call(METHODS.put, { key: Buffer.from("b") })).ok;
-    await poll("it is no learner any more", answers, PATIENCE_MS);
+    await poll("it is no learner any more", answers, WAIT_TIMEOUT_MS);
     assert.equal(await metric(first, "etcd_server_learner_promote_successes"), 1);
     assert.equal((await page(learner, "/readyz")).status, 200);
   });
@@ -180,15 +180,15 @@ test("cluster: a downgrade lowers the cluster version, and canceling restores it
       const answer = await client.call(METHODS.downgrade, { action, version });
       return answer.ok ? `ok ${answer.value.version}` : answer.refusal.message;
     };
-    await poll("the cluster version is decided", all("3.7.0"), PATIENCE_MS);
+    await poll("the cluster version is decided", all("3.7.0"), WAIT_TIMEOUT_MS);
     assert.equal(await ask(0, "3.6"), "ok 3.7");
     assert.equal(await ask(0, "3.5"), "etcdserver: invalid downgrade target version");
     assert.equal(await ask(2, ""), "ok 3.7");
     assert.match(await ask(1, "3.6.0"), /^ok 3\.[67]$/);
-    await poll("it is lowered", all("3.6.0"), PATIENCE_MS);
+    await poll("it is lowered", all("3.6.0"), WAIT_TIMEOUT_MS);
     assert.equal(await ask(1, "3.5"), "etcdserver: cluster has a downgrade job in progress");
     await ask(2, "");
-    await poll("it rises again", all("3.7.0"), PATIENCE_MS);
+    await poll("it rises again", all("3.7.0"), WAIT_TIMEOUT_MS);
   });
 });
 
@@ -232,10 +232,10 @@ test("cluster: a downgrade ends once every member has restarted at the lower ver
     env["ETCD_COMPAT"] = "3.6";
     for (const member of cluster.members) {
       await member.stop();
-      await member.start(PATIENCE_MS);
+      await member.start(WAIT_TIMEOUT_MS);
       assert.equal((await statusOf(member)).version, "3.6.11");
     }
-    await poll("it is over", async () => (await ask(0, "3.5")) === "ok 3.6", PATIENCE_MS);
+    await poll("it is over", async () => (await ask(0, "3.5")) === "ok 3.6", WAIT_TIMEOUT_MS);
     const { client } = await cluster.leader();
     await client.must(METHODS.put, { key: Buffer.from("a") });
   };

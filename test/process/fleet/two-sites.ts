@@ -7,7 +7,7 @@ import { Shell } from "../../support/harness/shell.ts";
 import { Fleet, type Host, withRole } from "./harness.ts";
 
 const PAGE = "docs/operating/sites.md";
-const PATIENCE_MS = 180_000;
+const WAIT_TIMEOUT_MS = 180_000;
 
 export async function startTwoSites(t: TestContext, size: number) {
   const flags = [`--size=${size}`, `--bootstrap-expect=${size}`, "--election-timeout=2000"];
@@ -17,7 +17,10 @@ export async function startTwoSites(t: TestContext, size: number) {
     host.start({ flags: [`--zone=${east.includes(host) ? "east" : "west"}`] });
   const ETCDCTL_ENDPOINTS = fleet.hosts.map(({ url }) => url).join();
   const run = (command: string, env = {}) =>
-    new Shell(temporaryDirectory("shell"), { ETCDCTL_ENDPOINTS, ...env }).run(command, PATIENCE_MS);
+    new Shell(temporaryDirectory("shell"), { ETCDCTL_ENDPOINTS, ...env }).run(
+      command,
+      WAIT_TIMEOUT_MS,
+    );
   /** Waits until these hosts vote, and all others serve as replicas. */
   const settledAt = (voters: readonly Host[]) =>
     fleet.until("voters and replicas", (status) => {
@@ -42,7 +45,7 @@ export async function startTwoSites(t: TestContext, size: number) {
         assert.ok(code === 0 || /is down or catching up/.test(stderr), stderr);
         return code === 0;
       };
-      await poll("the switchover", isDone, PATIENCE_MS);
+      await poll("the switchover", isDone, WAIT_TIMEOUT_MS);
       return output;
     },
     /** Types the manual's command on each of `hosts`, until it recovers one of them. */
@@ -60,7 +63,7 @@ export async function startTwoSites(t: TestContext, size: number) {
         );
         return code === 0;
       };
-      await poll("the recovery", isDone, PATIENCE_MS);
+      await poll("the recovery", isDone, WAIT_TIMEOUT_MS);
       return output;
     },
   };

@@ -24,7 +24,7 @@ import {
   guard,
   isAlive,
   logged,
-  PATIENCE_MS,
+  WAIT_TIMEOUT_MS,
   printed,
   startGuard,
   untilGone,
@@ -115,7 +115,7 @@ async function switchOver(
   await poll(
     "the loss of a file",
     () => !existsSync(join(unguarded, "dc2", "new-file")),
-    PATIENCE_MS,
+    WAIT_TIMEOUT_MS,
   );
   const stopMs = await Promise.all(stopping);
   for (const one of cutOff) await logged(one, /stopping the command \(unreachable\)/);

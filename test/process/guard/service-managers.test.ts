@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { connect } from "#client";
 import { listenAsSystemd, notifySocketMissing } from "../../support/harness/notify-socket.ts";
 import { poll, ROOT, run, start, temporaryDirectory } from "../../support/harness/process.ts";
-import { logged, PATIENCE_MS, printed, QUICK_ELECTION, startGuard } from "./support.ts";
+import { logged, WAIT_TIMEOUT_MS, printed, QUICK_ELECTION, startGuard } from "./support.ts";
 
 const isMissing = (program: string): boolean =>
   spawnSync(program, ["--version"]).error !== undefined;
@@ -82,7 +82,7 @@ test("guard: notifies systemd and monit only while its reads are fresh", { skip 
   await poll(
     "monit's action",
     async () => (await monit("2 seconds"), existsSync(restarted)),
-    PATIENCE_MS,
+    WAIT_TIMEOUT_MS,
   );
   assert.deepEqual([systemd.received().length, statSync(touched).mtimeMs], before);
 });

@@ -11,7 +11,7 @@ import {
 } from "../../support/harness/process.ts";
 
 /** A busy machine may take this long to start a few processes. */
-export const PATIENCE_MS = 60_000;
+export const WAIT_TIMEOUT_MS = 60_000;
 /** Flags with which a single member elects itself quickly. */
 export const QUICK_ELECTION = ["--heartbeat-interval", "20", "--election-timeout", "200"];
 
@@ -34,7 +34,7 @@ function lineOf({ endpoints, prefix = [] }: Where, [verb = "", ...rest]: readonl
 /** Runs `holdfast guard WORDS` to its end. */
 export function guard(where: Where, ...words: string[]): Promise<CommandResult> {
   const { program, args } = lineOf(where, words);
-  return run(program, args, { env: where.env ?? {}, deadlineMs: PATIENCE_MS });
+  return run(program, args, { env: where.env ?? {}, deadlineMs: WAIT_TIMEOUT_MS });
 }
 
 /** Starts `holdfast guard WORDS`; it is ended with the test. */
@@ -48,14 +48,16 @@ export function startGuard(t: TestContext, where: Where, ...words: string[]): Ba
 /** The `count`th match of `pattern` in the process's stdout, once it is there. */
 export async function printed(from: Background, pattern: RegExp, count = 1): Promise<string[]> {
   const matches = (): string[][] => [...from.stdout.matchAll(new RegExp(pattern, "gm"))];
-  await from.until(() => matches().length >= count, PATIENCE_MS);
+  await from.until(() => matches().length >= count, WAIT_TIMEOUT_MS);
   return matches()[count - 1] as string[];
 }
 
 export async function logged(from: Background, pattern: RegExp): Promise<void> {
-  await poll(`${pattern}`, () => pattern.test(from.stderr), PATIENCE_MS).catch((cause: unknown) => {
-    throw new Error(from.stderr, { cause });
-  });
+  await poll(`${pattern}`, () => pattern.test(from.stderr), WAIT_TIMEOUT_MS).catch(
+    (cause: unknown) => {
+      throw new Error(from.stderr, { cause });
+    },
+  );
 }
 
 function statOf(pid: number): string[] {
@@ -77,5 +79,5 @@ export function parentOf(pid: number): number {
 }
 
 export function untilGone(pids: readonly number[]): Promise<void> {
-  return poll(`the end of ${pids.join(", ")}`, () => !pids.some(isAlive), PATIENCE_MS);
+  return poll(`the end of ${pids.join(", ")}`, () => !pids.some(isAlive), WAIT_TIMEOUT_MS);
 }

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { connect } from "#client";
 import { Background, ROOT, run, type Server, start } from "../../support/harness/process.ts";
-import { PATIENCE_MS, QUICK_ELECTION } from "./support.ts";
+import { WAIT_TIMEOUT_MS, QUICK_ELECTION } from "./support.ts";
 
 const PROBE = ["/usr/bin/python3", join(import.meta.dirname, "probe.py")] as const;
 
@@ -17,7 +17,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
 
   before(async () => {
     server = await start("holdfast", { flags: QUICK_ELECTION });
-    using client = connect({ endpoints: [server.url], timeoutMs: PATIENCE_MS });
+    using client = connect({ endpoints: [server.url], timeoutMs: WAIT_TIMEOUT_MS });
     await client.kv.put("k", "v");
     const flags = ["--endpoints", server.url, "--key", "k", "--max-stale", "5m"];
     guard = [join(ROOT, "bin", "holdfast"), "guard", "run", ...flags];
@@ -27,7 +27,9 @@ describe("a guarded command behaves as if it had been started directly", { concu
   /** Runs `command` from probe.py with and without the guard, and asserts equal output. */
   async function sameOutput(caller: string, ...command: string[]): Promise<string> {
     const outputOf = async (...words: string[]): Promise<string> => {
-      const result = await run(PROBE[0], [PROBE[1], caller, ...words], { deadlineMs: PATIENCE_MS });
+      const result = await run(PROBE[0], [PROBE[1], caller, ...words], {
+        deadlineMs: WAIT_TIMEOUT_MS,
+      });
       assert.equal(result.code, 0, result.stderr);
       return result.stdout;
     };
@@ -64,7 +66,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
     const script = 'export LISTEN_PID=$$; exec "$@"';
     const command = ["sh", "-c", '[ "$LISTEN_PID" = $$ ]'];
     const result = await run("sh", ["-c", script, "sh", ...guard, "--", ...command], {
-      deadlineMs: PATIENCE_MS,
+      deadlineMs: WAIT_TIMEOUT_MS,
     });
     assert.equal(result.code, 0, result.stderr);
   });
@@ -72,7 +74,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
   test("children that the guard inherits from its caller outlive it", async () => {
     const script = 'exec > >(cat; echo "end of log"); exec "$@"';
     const result = await run("bash", ["-c", script, "bash", ...guard, "--", "echo", "line"], {
-      deadlineMs: PATIENCE_MS,
+      deadlineMs: WAIT_TIMEOUT_MS,
     });
     assert.equal(result.stdout, "line\nend of log\n", result.stderr);
   });
@@ -82,7 +84,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
     const command = ["sh", "-c", 'read -r message <&3; echo "$NODE_CHANNEL_FD $message"'];
     const child = spawn(program, [...args, "--", ...command], {
       stdio: ["ignore", "pipe", "ignore", "ipc"],
-      timeout: PATIENCE_MS,
+      timeout: WAIT_TIMEOUT_MS,
     });
     t.after(() => child.kill("SIGKILL"));
     child.send("hello");
@@ -100,7 +102,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
     return async (keys: string, expected: RegExp): Promise<void> => {
       const from = shell.stdout.length;
       shell.write(keys);
-      await shell.until((output) => expected.test(output.slice(from)), PATIENCE_MS);
+      await shell.until((output) => expected.test(output.slice(from)), WAIT_TIMEOUT_MS);
     };
   }
 

@@ -16,7 +16,7 @@ import {
 } from "../../support/harness/process.ts";
 import { assertWhole, STORE_WORKLOAD, writeBatches } from "./store-workload.ts";
 
-const PATIENCE_MS = 180_000;
+const WAIT_TIMEOUT_MS = 180_000;
 const WRITES = "pwrite64,pwritev,writev";
 const skip =
   SKIP_UNLESS_LONG ||
@@ -64,7 +64,7 @@ describe("store faults", { skip }, () => {
       const program = [process.execPath, STORE_WORKLOAD, directory, "9"];
       const words = ["-f", "--seccomp-bpf", `-o${trace}`, ...paths, ...options, ...program];
       const result = await run("strace", words, {
-        deadlineMs: PATIENCE_MS,
+        deadlineMs: WAIT_TIMEOUT_MS,
         env: { UV_THREADPOOL_SIZE: "1" },
       });
       return { ...result, calls: readFileSync(trace, "utf8") };
@@ -133,7 +133,7 @@ describe("store faults", { skip }, () => {
     const { stdout, stderr } = await run(
       "strace",
       ["-f", "--seccomp-bpf", ...options, ...program],
-      { deadlineMs: PATIENCE_MS, cwd: ROOT },
+      { deadlineMs: WAIT_TIMEOUT_MS, cwd: ROOT },
     );
     assert.match(stdout, /^BackendFailed .* disk error/, stdout + stderr.slice(-500));
   });

@@ -8,8 +8,8 @@ import { keysOnDisk } from "./sim-disk-keys.ts";
 import type { SimulatedHost, World } from "./sim-host.ts";
 
 /** How long a fork, or the lack of any leader, lasts before the operator acts. */
-const FORK_PATIENCE_MS = 4_000;
-const QUORUM_PATIENCE_MS = 15_000;
+const FORK_WAIT_MS = 4_000;
+const QUORUM_WAIT_MS = 15_000;
 /** The operator takes up to this long to answer the command's question. */
 const ANSWER_MS_MAX = 1_500;
 const SHOWN_LINE = /^ {2}(\w+)\b.* with (\d+) writes? that \w+ lacks\.$/gm;
@@ -55,10 +55,10 @@ export class Operator {
     const hasLeader = hosts.some(({ agent }) => agent?.report().member?.leader !== undefined);
     this.#forkSinceMs = fork === undefined ? undefined : (this.#forkSinceMs ?? nowMs);
     this.#leaderlessSinceMs = hasLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
-    if (nowMs - (this.#forkSinceMs ?? nowMs) >= FORK_PATIENCE_MS) {
+    if (nowMs - (this.#forkSinceMs ?? nowMs) >= FORK_WAIT_MS) {
       assert.ok(await this.disaster(side), `the side to keep refuses the command for ${fork}`);
       this.#forkSinceMs = cluster.nowMs;
-    } else if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= QUORUM_PATIENCE_MS) {
+    } else if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= QUORUM_WAIT_MS) {
       assert.ok(await this.disaster([...side, ...hosts]), "no leader, and no host may recover");
       this.#leaderlessSinceMs = undefined;
     }

@@ -12,7 +12,7 @@ type Role = "leader" | "primary" | "replica";
 const PATRONI = "/usr/bin/patroni";
 const [INITDB] = globSync("/usr/lib/postgresql/*/bin/initdb");
 const BIN = dirname(INITDB ?? "");
-const PATIENCE_MS = 180_000;
+const WAIT_TIMEOUT_MS = 180_000;
 
 export function whyNoPatroni(): string | false {
   if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
@@ -70,7 +70,7 @@ export async function startPatroni(name: string, directory: string, store: objec
     log: () => patroni.stderr,
     sql: async (text: string) => (await run(join(BIN, "psql"), [...psql, text])).stdout.trim(),
     becomes: (role: Role) =>
-      poll(`${name} is ${role}`, () => is(role), PATIENCE_MS).catch((error: unknown) =>
+      poll(`${name} is ${role}`, () => is(role), WAIT_TIMEOUT_MS).catch((error: unknown) =>
         assert.fail(`${String(error)}\n${patroni.stderr.slice(-4_000)}`),
       ),
     /** Like a machine crash: the leader key is not released, and has to expire. */

@@ -68,8 +68,8 @@ process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
   for (const undo of undoings.toReversed()) undo();
   // A process that was killed just now may still be putting files into its directory.
-  const patience = { maxRetries: 20, retryDelay: 10 };
-  for (const path of directories) rmSync(path, { recursive: true, force: true, ...patience });
+  const retryOptions = { maxRetries: 20, retryDelay: 10 };
+  for (const path of directories) rmSync(path, { recursive: true, force: true, ...retryOptions });
 });
 // By default a signal ends the process without an "exit" event, which would leave servers behind.
 for (const [signal, code] of [

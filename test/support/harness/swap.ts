@@ -7,7 +7,7 @@ import { BUILT_SERIES, DEFAULT_SERIES, type EtcdSeries } from "./etcd-binaries.t
 import { IS_LONG } from "./long-suite.ts";
 import { type CommandResult, holdfastCommand, type Kind, poll, run } from "./process.ts";
 
-const PATIENCE_MS = 120_000;
+const WAIT_TIMEOUT_MS = 120_000;
 const PREFIX = { key: Buffer.from("key-"), rangeEnd: Buffer.from("key.") };
 
 /** The etcd versions to swap with. CI builds only 3.7. */
@@ -16,7 +16,7 @@ export const SWAPPED_SERIES: readonly EtcdSeries[] = IS_LONG ? BUILT_SERIES : [D
 export function exportToEtcd(dataDirectory: string, ...more: string[]): Promise<CommandResult> {
   const { program, args } = holdfastCommand();
   const words = ["utl", "export-to-etcd", "--data-dir", dataDirectory, ...more];
-  return run(program, [...args, ...words], { deadlineMs: PATIENCE_MS });
+  return run(program, [...args, ...words], { deadlineMs: WAIT_TIMEOUT_MS });
 }
 
 /** Prepares a stopped member for its next start as `kind`. */
@@ -95,7 +95,11 @@ export class Traffic {
   /** Waits for some more acknowledged writes. */
   async advance(): Promise<void> {
     const wanted = this.#written.size + 10;
-    await poll("writes are acknowledged", async () => this.#written.size >= wanted, PATIENCE_MS);
+    await poll(
+      "writes are acknowledged",
+      async () => this.#written.size >= wanted,
+      WAIT_TIMEOUT_MS,
+    );
   }
 
   async stop(): Promise<void> {
@@ -109,7 +113,7 @@ export class Traffic {
     const newest = [...this.#written.keys()].at(-1) ?? 0n;
     this.#isWriting = false;
     const hasAll = async () => (this.#seen.at(-1)?.revision ?? 0n) >= newest;
-    await poll("the watch has every event", hasAll, PATIENCE_MS);
+    await poll("the watch has every event", hasAll, WAIT_TIMEOUT_MS);
     await this.stop();
     const first = this.#seen[0]?.revision ?? 0n;
     for (const [at, { revision }] of this.#seen.entries())

@@ -78,7 +78,7 @@ interface Setting {
 }
 
 /** Drops lines while the reader of stderr is stalled. It must not hold up a start or a stop. */
-function impatientLogger(io: CliIo): (line: string) => void {
+function nonBlockingLogger(io: CliIo): (line: string) => void {
   const log = loggerOf(io);
   let dropped = 0;
   return (line) => {
@@ -89,7 +89,7 @@ function impatientLogger(io: CliIo): (line: string) => void {
 }
 
 async function supervise({ runtime, options, command, flags, io }: Setting): Promise<Outcome> {
-  const log = impatientLogger(io);
+  const log = nonBlockingLogger(io);
   const cleanups: (() => void | Promise<void>)[] = [];
   let supervisor: Supervisor | undefined;
   try {

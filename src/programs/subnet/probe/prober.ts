@@ -18,7 +18,7 @@ const SAMPLE_SIZE = 3;
 /** Most hosts whose requests to be probed are served at once. Further ones wait. */
 const REQUESTERS_MAX = 8;
 /** How long the hosts that were asked have to respond. */
-const PATIENCE_MS = 20_000;
+const WAIT_TIMEOUT_MS = 20_000;
 const ATTEMPTS = 2;
 /** The size of the IP and UDP headers, by address family. */
 const HEADER_BYTES = { 4: 28, 6: 48 } as const;
@@ -182,7 +182,7 @@ export class Prober {
     // Hosts that ignore a request to probe this one are presumably down, so ask other hosts after a
     // while.
     const before = this.#report?.report.asks ?? [];
-    const keepsAsking = this.#now < this.#askedMs + PATIENCE_MS;
+    const keepsAsking = this.#now < this.#askedMs + WAIT_TIMEOUT_MS;
     const others = isAtFault ? [] : keepsAsking ? [...before, ...probed] : probed.toReversed();
     const wanted = [...new Set([...this.#witnesses, ...others])].filter((one) => outcomes.has(one));
     // One failed round may be no more than the restart of another agent.

@@ -16,13 +16,13 @@ function afterSilence(ticks: number): StallChecker {
 }
 
 /** The heartbeats of silence that make a stall after the checker has recovered. */
-function patienceOf(checker: StallChecker): number {
+function stallThresholdOf(checker: StallChecker): number {
   checker.recovered();
   while (checker.stall === undefined) pass(checker, 1, SILENT);
   return checker.stalledTicks;
 }
 
-test("StallChecker: a stall begins when the patience ends, and lasts until a read completes", () => {
+test("StallChecker: a stall begins when the stall threshold is reached, and lasts until a read completes", () => {
   assert.equal(afterSilence(2).stall, undefined);
   const checker = pass(afterSilence(3), 10);
   assert.deepEqual([checker.stall, checker.stalledTicks], ["cut off", 13]);
@@ -30,14 +30,14 @@ test("StallChecker: a stall begins when the patience ends, and lasts until a rea
   assert.equal(checker.stall, undefined);
 });
 
-test("StallChecker: a slow result raises the patience, until results have been fast for a while", () => {
-  assert.equal(patienceOf(pass(afterSilence(10), 100)), 15);
-  assert.equal(patienceOf(pass(afterSilence(10), 150)), 3);
+test("StallChecker: a slow result raises the stall threshold, until results have been fast for a while", () => {
+  assert.equal(stallThresholdOf(pass(afterSilence(10), 100)), 15);
+  assert.equal(stallThresholdOf(pass(afterSilence(10), 150)), 3);
 });
 
-test("StallChecker: an outage or an election leaves the patience as it was", () => {
-  assert.equal(patienceOf(afterSilence(TIMEOUT_TICKS)), 3);
+test("StallChecker: an outage or an election leaves the stall threshold as it was", () => {
+  assert.equal(stallThresholdOf(afterSilence(TIMEOUT_TICKS)), 3);
   const checker = afterSilence(15);
   checker.leaderElected();
-  assert.equal(patienceOf(checker), 3);
+  assert.equal(stallThresholdOf(checker), 3);
 });

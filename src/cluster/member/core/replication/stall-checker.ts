@@ -39,15 +39,15 @@ export class StallChecker {
     this.#timeoutTicks = timeoutTicks;
   }
 
-  /** `patienceTicks` applies unless results have been slow. */
-  tick(waits: Waits, patienceTicks: number): void {
+  /** `stallThresholdTicks` applies unless results have been slow. */
+  tick(waits: Waits, stallThresholdTicks: number): void {
     if (this.#slowTicksLeft > 0) this.#slowTicksLeft -= 1;
     else this.#slowTicks = 0;
     for (const kind of STALLS) {
       if (waits[kind]) this.#waited[kind] += 1;
       else this.#endWait(kind);
     }
-    const limit = Math.max(patienceTicks, SLOW_MARGIN * this.#slowTicks);
+    const limit = Math.max(stallThresholdTicks, SLOW_MARGIN * this.#slowTicks);
     const overdue = STALLS.find((kind) => this.#waited[kind] >= limit);
     if (this.stall !== undefined) this.stalledTicks += 1;
     else if (overdue !== undefined) this.stalledTicks = this.#waited[overdue];

@@ -10,7 +10,7 @@ import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import type { Waiter } from "../../core/common/types.ts";
 
 /** Heartbeats for which either route may be silent. */
-const PATIENCE_TICKS = 3;
+const SILENCE_TIMEOUT_TICKS = 3;
 /** Heartbeats after which an unanswered message is repeated. */
 const REPEAT_TICKS = 10;
 /** Rows are gathered for this long, since each message to such a member takes a POST. */
@@ -65,8 +65,8 @@ export class RenewalRoutes {
       leader,
       leaseId,
       result: Promise.withResolvers<number>(),
-      sendAtTick: this.#ticks + PATIENCE_TICKS,
-      failAtTick: this.#ticks + PATIENCE_TICKS,
+      sendAtTick: this.#ticks + SILENCE_TIMEOUT_TICKS,
+      failAtTick: this.#ticks + SILENCE_TIMEOUT_TICKS,
     };
     this.#pending.set(renewal.ticket, renewal);
     if (leader === this.#undialable) this.#byMessage(renewal);
@@ -78,7 +78,7 @@ export class RenewalRoutes {
   heartbeat(): void {
     this.#ticks += 1;
     // A long queue of requests that are being answered is no reason to send them twice.
-    const isHttpSilent = this.#ticks - this.#httpAnsweredTick >= PATIENCE_TICKS;
+    const isHttpSilent = this.#ticks - this.#httpAnsweredTick >= SILENCE_TIMEOUT_TICKS;
     for (const renewal of this.#pending.values()) {
       if (this.#ticks >= renewal.failAtTick) {
         this.#undialable = undefined;
@@ -118,7 +118,7 @@ export class RenewalRoutes {
       this.#settle(renewal, outcome);
     } else if (this.#pending.has(renewal.ticket)) {
       // The leader was not reached.
-      renewal.failAtTick = this.#ticks + PATIENCE_TICKS;
+      renewal.failAtTick = this.#ticks + SILENCE_TIMEOUT_TICKS;
       this.#byMessage(renewal);
     }
   }
