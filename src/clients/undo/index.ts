@@ -2,7 +2,7 @@
 export { joinPairs } from "./join.ts";
 export { ForeignState, planUndo } from "./plan.ts";
 export {
-  checkSameHistory,
+  checkSameTimeline,
   type Cluster,
   isInSpan,
   keySpan,

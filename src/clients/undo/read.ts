@@ -44,7 +44,7 @@ export async function positionOf({ client, options }: Cluster, span: Span): Prom
 }
 
 /** Throws UndoRefused unless the cluster still has the history in which it was at `before`. */
-export function checkSameHistory(before: Position, now: Position): void {
+export function checkSameTimeline(before: Position, now: Position): void {
   const isSame =
     now.clusterId === before.clusterId &&
     now.incarnation === (before.incarnation ?? now.incarnation) &&

@@ -35,7 +35,7 @@ import {
   type SnapshotEvent,
 } from "./snapshot-state.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
-import { Timeline } from "./timeline.ts";
+import { LogMarks } from "./log-marks.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 import { UploadRole } from "./upload-role.ts";
 
@@ -81,7 +81,7 @@ export class BackupService {
   readonly #uploader: SnapshotUploader;
   readonly #pruner: Pruner;
   readonly #sizes: FileSizes;
-  readonly #timeline: Timeline;
+  readonly #logMarks: LogMarks;
   readonly #collector: Timer;
   /** Undefined until the member has published its attributes, and so knows its incarnation. */
   #own: OwnDirectory | undefined;
@@ -109,7 +109,7 @@ export class BackupService {
     this.#pruner = new Pruner(parts);
     this.#sizes = new FileSizes(parts);
     this.#encryption = new EncryptionMemory(parts.holdFile);
-    this.#timeline = new Timeline(parts.settings.logPeriodMs);
+    this.#logMarks = new LogMarks(parts.settings.logPeriodMs);
     const collectMs = collectMsFor(parts.settings.logPeriodMs);
     this.#collector = parts.timers.every(collectMs, () => this.#tick());
     void parts.source.published.then((isPublished) => {
@@ -175,12 +175,12 @@ export class BackupService {
     this.metrics.periodMs = snapshotPeriodMs(settings, this.#storeBytes);
     this.#place?.role?.tick();
     const nowMs = clock.monotonicMs();
-    if (source.isQuarantined) this.#timeline.clear();
+    if (source.isQuarantined) this.#logMarks.clear();
     else if (this.#own !== undefined) {
       const { applied, revision } = source.position;
       const lineage = source.lineageRecorder.current;
       const mark = { ...applied, revision, lineage, timeMs: clock.wallMs(), atMs: nowMs };
-      this.#timeline.record(mark, this.metrics.archivedIndex);
+      this.#logMarks.record(mark, this.metrics.archivedIndex);
     }
     const error = this.#archive.error ?? this.#snapshots.failure?.error;
     this.metrics.problem = error ?? stallOf(this.#archive, nowMs) ?? this.#place?.check.damage;
@@ -320,7 +320,7 @@ export class BackupService {
       ...this.#parts,
       own,
       directory,
-      timeline: this.#timeline,
+      logMarks: this.#logMarks,
       isAbandoned: () => this.#archive.kind === "closed",
       periodMs: settings.logPeriodMs,
       budgetBytes: settings.budgetBytes,

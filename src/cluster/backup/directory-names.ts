@@ -7,13 +7,13 @@
  */
 
 /** A directory's name or path without `-<member>`. */
-export function historyOf(directory: string): string {
+export function timelineOf(directory: string): string {
   return directory.replace(/-[^-/]*\/*$/, "");
 }
 
 /** The name of the history, from the name or path of one of its directories. */
-export function historyNameOf(directory: string): string {
-  return historyOf(directory.split("/").findLast((part) => part !== "") ?? "");
+export function timelineNameOf(directory: string): string {
+  return timelineOf(directory.split("/").findLast((part) => part !== "") ?? "");
 }
 
 /** Undefined if the name is not that of a member's directory. */
@@ -22,22 +22,22 @@ export function memberIdOf(directory: string): bigint | undefined {
   return id === undefined ? undefined : BigInt(`0x${id}`);
 }
 
-export interface HistoryId {
+export interface TimelineId {
   readonly incarnation: string;
   /** 1 for the first history of the incarnation. */
   readonly number: number;
 }
 
-export function readHistoryName(name: string): HistoryId {
+export function readTimelineName(name: string): TimelineId {
   const [, incarnation = name, number = "1"] = /^(.*)\.(\d{1,15})$/.exec(name) ?? [];
   return { incarnation, number: Number(number) };
 }
 
-export function nameHistory({ incarnation, number }: HistoryId): string {
+export function nameTimeline({ incarnation, number }: TimelineId): string {
   return number === 1 ? incarnation : `${incarnation}.${number}`;
 }
 
 /** What `--incarnation` takes to select one history. The first has a number too. */
-export function selectorOf({ incarnation, number }: HistoryId): string {
+export function selectorOf({ incarnation, number }: TimelineId): string {
   return `${incarnation}.${number}`;
 }

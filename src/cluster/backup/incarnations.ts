@@ -2,7 +2,12 @@
 import { assert, closing, plural } from "#base";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, endOf, newestRevisionOf } from "./chain.ts";
-import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
+import {
+  type TimelineId,
+  timelineNameOf,
+  readTimelineName,
+  selectorOf,
+} from "./directory-names.ts";
 import type { BackupLocation } from "./location.ts";
 
 export interface Incarnation {
@@ -22,12 +27,12 @@ export interface Incarnation {
 
 /** Oldest first. Each chain must hold a file. */
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
-  return groupBy(chains, (chain) => historyIdOf(chain).incarnation);
+  return groupBy(chains, (chain) => timelineIdOf(chain).incarnation);
 }
 
 /** Like `groupByIncarnation`, but by Raft log. Each `id` selects its history in `--incarnation`. */
-export function groupByHistory(chains: readonly Chain[]): Incarnation[] {
-  return groupBy(chains, (chain) => selectorOf(historyIdOf(chain)));
+export function groupByTimeline(chains: readonly Chain[]): Incarnation[] {
+  return groupBy(chains, (chain) => selectorOf(timelineIdOf(chain)));
 }
 
 function groupBy(chains: readonly Chain[], idOf: (chain: Chain) => string): Incarnation[] {
@@ -75,24 +80,24 @@ function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
 
 /** Its ID, and the cluster ID under which it was backed up before it had one. */
 export function namesOf({ chains }: Incarnation): string[] {
-  return chains.map(({ directory }) => readHistoryName(historyNameOf(directory)).incarnation);
+  return chains.map(({ directory }) => readTimelineName(timelineNameOf(directory)).incarnation);
 }
 
-export function historyIdOf({ continuedBy, directory }: Chain): HistoryId {
-  return readHistoryName(continuedBy ?? historyNameOf(directory));
+export function timelineIdOf({ continuedBy, directory }: Chain): TimelineId {
+  return readTimelineName(continuedBy ?? timelineNameOf(directory));
 }
 
 /** Assigns backups from before a cluster had an incarnation to the history that continues them. */
 export function linkContinued(chains: readonly Chain[]): Chain[] {
   return chains.map((chain) => {
-    const name = historyNameOf(chain.directory);
+    const name = timelineNameOf(chain.directory);
     const later = chains
       .filter(({ markers }) =>
-        markers?.some((one) => one.relation === "continues" && one.history === name),
+        markers?.some((one) => one.relation === "continues" && one.timeline === name),
       )
-      .map(({ directory }) => historyNameOf(directory))
+      .map(({ directory }) => timelineNameOf(directory))
       .sort();
-    const incarnations = new Set(later.map((one) => readHistoryName(one).incarnation));
+    const incarnations = new Set(later.map((one) => readTimelineName(one).incarnation));
     return incarnations.size === 1 ? { ...chain, continuedBy: later[0] as string } : chain;
   });
 }

@@ -1,13 +1,13 @@
 /** What a location can restore, from a listing and the lineages. It needs no identity. */
 import { type Coverage, coverageOf } from "./coverage.ts";
-import { joinChains } from "./history.ts";
-import { groupByHistory, groupByIncarnation } from "./incarnations.ts";
+import { joinChains } from "./timeline.ts";
+import { groupByTimeline, groupByIncarnation } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
-import { historiesOf } from "./read-histories.ts";
-import { chooseHistory, AMBIGUITY_REASONS } from "./succession.ts";
+import { timelinesOf } from "./read-timelines.ts";
+import { chooseTimeline, AMBIGUITY_REASONS } from "./succession.ts";
 
-export interface HistoryInventory extends Coverage {
+export interface TimelineInventory extends Coverage {
   readonly incarnation: string;
   /** What selects it in `--incarnation`: with `.<n>` if the incarnation has several histories. */
   readonly id: string;
@@ -17,7 +17,7 @@ export interface HistoryInventory extends Coverage {
 
 export interface Inventory {
   /** Oldest first. An incarnation has several if copies of its data have diverged. */
-  readonly histories: readonly HistoryInventory[];
+  readonly timelines: readonly TimelineInventory[];
   /** Describes the incarnations, if a restore must be told which one to use. */
   readonly ambiguity: string | undefined;
 }
@@ -26,8 +26,8 @@ export interface Inventory {
 export async function readInventory(location: BackupLocation): Promise<Inventory> {
   const listed = await chainsIn(location, {});
   const incarnations = groupByIncarnation(listed);
-  const histories = incarnations.flatMap(({ id: incarnation, chains }) =>
-    groupByHistory(chains)
+  const timelines = incarnations.flatMap(({ id: incarnation, chains }) =>
+    groupByTimeline(chains)
       .sort((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }))
       .map(({ id, chains: own }, _, all) => ({
         incarnation,
@@ -36,6 +36,6 @@ export async function readInventory(location: BackupLocation): Promise<Inventory
         ...coverageOf(joinChains(own)),
       })),
   );
-  const { ambiguity } = chooseHistory(await historiesOf(location.store, listed));
-  return { histories, ambiguity: ambiguity && AMBIGUITY_REASONS[ambiguity] };
+  const { ambiguity } = chooseTimeline(await timelinesOf(location.store, listed));
+  return { timelines, ambiguity: ambiguity && AMBIGUITY_REASONS[ambiguity] };
 }

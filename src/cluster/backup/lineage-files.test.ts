@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fixture } from "../../../test/support/fixtures/backup.ts";
-import { readBackupHistories } from "./locate.ts";
+import { readBackupTimelines } from "./locate.ts";
 
 async function recorded({ location }: Fixture) {
-  return (await readBackupHistories(location))[0]?.lineage;
+  return (await readBackupTimelines(location))[0]?.lineage;
 }
 
 async function archive(fixture: Fixture) {

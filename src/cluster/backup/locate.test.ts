@@ -338,7 +338,7 @@ test("locatePlan: a time before all backups, with a restore in between → names
   );
 });
 
-test("locatePlan: another history's lineage cannot be read → only a named incarnation is restored", async () => {
+test("locatePlan: another timeline's lineage cannot be read → only a named incarnation is restored", async () => {
   const disk = await locationWith({
     "/b/aa-1": [snapshot(100), nameLineageFile(100_000, 100)],
     "/b/bb-1": [snapshot(10, 600_000)],

@@ -14,26 +14,26 @@ import {
   type RestorePlan,
   type RestoreTarget,
 } from "./chain.ts";
-import { historyNameOf, nameHistory, readHistoryName, selectorOf } from "./directory-names.ts";
+import { timelineNameOf, nameTimeline, readTimelineName, selectorOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { BackupGap, BackupRefused } from "./errors.ts";
-import { joinChains, planHistory } from "./history.ts";
+import { joinChains, planTimeline } from "./timeline.ts";
 import {
   describeIncarnations,
-  groupByHistory,
+  groupByTimeline,
   groupByIncarnation,
-  historyIdOf,
+  timelineIdOf,
   type Incarnation,
   linkContinued,
 } from "./incarnations.ts";
 import type { BackupLocation } from "./location.ts";
 import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
-import { historiesOf } from "./read-histories.ts";
+import { timelinesOf } from "./read-timelines.ts";
 import { missingEndOf, shortfallOf } from "./shortfall.ts";
 import {
-  type BackupHistory,
-  chooseHistory,
+  type BackupTimeline,
+  chooseTimeline,
   type Ambiguity,
   AMBIGUITY_REASONS,
   ambiguityBetween,
@@ -42,13 +42,13 @@ import {
 /** A result of `listBackups`. The functions that are given one do not list the location again. */
 type Listing = readonly Chain[];
 
-interface History extends BackupHistory {
+interface Timeline extends BackupTimeline {
   /** Its directories, and their combined files. */
   readonly own: readonly Chain[];
   readonly chain: Chain;
 }
-type Candidate = History & { readonly plan: RestorePlan };
-type Refused = History & { readonly error: BackupRefused };
+type Candidate = Timeline & { readonly plan: RestorePlan };
+type Refused = Timeline & { readonly error: BackupRefused };
 
 /**
  * Returns the plan that reaches furthest within the newest history that contains the target.
@@ -60,21 +60,21 @@ export async function locatePlan(
   location: BackupLocation,
   target: RestoreTarget,
   listing?: Listing,
-): Promise<RestorePlan & { readonly histories: readonly BackupHistory[] }> {
+): Promise<RestorePlan & { readonly timelines: readonly BackupTimeline[] }> {
   const chains = await chainsIn(location, target, listing);
   const wanted = await eligibleChains(location, chains, target);
   // An unreadable file of another history must not prevent the restore of one that is named.
-  const histories = await historiesOf(location.store, chains).catch((error: unknown) => {
+  const timelines = await timelinesOf(location.store, chains).catch((error: unknown) => {
     if (target.incarnation === undefined) throw error;
-    return historiesOf(location.store, wanted);
+    return timelinesOf(location.store, wanted);
   });
-  const eligible = withChains(histories, wanted);
-  const { chosen: successor, ambiguity } = chooseHistory(eligible);
+  const eligible = withChains(timelines, wanted);
+  const { chosen: successor, ambiguity } = chooseTimeline(eligible);
   // Related incarnations have revisions of their own, so a revision chooses among them.
   const isNamed =
     target.revision !== undefined && (ambiguity === "forked" || ambiguity === "beside");
   if (ambiguity !== undefined && !isNamed) throw await askToChoose(location, eligible, ambiguity);
-  const { candidates, refused } = planEachHistory(eligible, target);
+  const { candidates, refused } = planEachTimeline(eligible, target);
   const [latest] = refused;
   if (candidates.length === 0 && latest !== undefined) {
     throw (startsFirst(refused, target) ?? latest).error;
@@ -89,27 +89,27 @@ export async function locatePlan(
   await refuseMixedLogs(location, chosen.own, chosen.plan);
   const newestRevision = Math.max(...chains.map(newestRevisionOf));
   const missing = missingFrom(chosen, later[0]?.chain, target);
-  return { ...chosen.plan, newestRevision, histories, ...missing };
+  return { ...chosen.plan, newestRevision, timelines, ...missing };
 }
 
 /** The histories of `chains`, in the order of those. */
-function withChains(histories: readonly BackupHistory[], chains: readonly Chain[]): History[] {
-  const groups = Map.groupBy(chains, (one) => nameHistory(historyIdOf(one)));
+function withChains(timelines: readonly BackupTimeline[], chains: readonly Chain[]): Timeline[] {
+  const groups = Map.groupBy(chains, (one) => nameTimeline(timelineIdOf(one)));
   return [...groups].flatMap(([name, own]) =>
-    histories
+    timelines
       .filter((one) => one.name === name)
       .map((one) => ({ ...one, own, chain: joinChains(own) })),
   );
 }
 
-function planEachHistory(histories: readonly History[], target: RestoreTarget) {
+function planEachTimeline(timelines: readonly Timeline[], target: RestoreTarget) {
   const [candidates, refused]: [Candidate[], Refused[]] = [[], []];
-  for (const history of histories) {
+  for (const timeline of timelines) {
     try {
-      candidates.push({ ...history, plan: planHistory(history.own, target) });
+      candidates.push({ ...timeline, plan: planTimeline(timeline.own, target) });
     } catch (error) {
       if (!(error instanceof BackupRefused)) throw error;
-      refused.push({ ...history, error });
+      refused.push({ ...timeline, error });
     }
   }
   return { candidates, refused };
@@ -124,7 +124,7 @@ async function chooseCandidate(
   if (revision !== undefined && new Set(candidates.map((one) => one.incarnation)).size > 1) {
     throw await askToChoose(location, candidates, "overlap");
   }
-  const { chosen, ambiguity } = chooseHistory(candidates);
+  const { chosen, ambiguity } = chooseTimeline(candidates);
   if (ambiguity !== undefined) throw await askToChoose(location, candidates, ambiguity);
   return chosen;
 }
@@ -153,24 +153,24 @@ function missingFrom(
 
 /** The history with the oldest snapshot, if the target is before all of them. */
 function startsFirst<T extends { readonly chain: Chain }>(
-  histories: readonly T[],
+  timelines: readonly T[],
   { revision = Infinity, timeMs = Infinity }: RestoreTarget,
 ): T | undefined {
-  const snapshots = histories.flatMap(({ chain }) => chain.snapshots);
+  const snapshots = timelines.flatMap(({ chain }) => chain.snapshots);
   if (snapshots.some((one) => one.revision <= revision && one.timeMs <= timeMs)) return undefined;
   const startMs = ({ chain }: T): number => chain.snapshots[0]?.timeMs ?? Number.MAX_SAFE_INTEGER;
-  return histories.toSorted((a, b) => startMs(a) - startMs(b))[0];
+  return timelines.toSorted((a, b) => startMs(a) - startMs(b))[0];
 }
 
 async function askToChoose(
   location: BackupLocation,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   ambiguity: Ambiguity,
 ): Promise<BackupRefused> {
-  const chains = histories.flatMap(({ own }) => own);
+  const chains = timelines.flatMap(({ own }) => own);
   const [groups, id] =
     ambiguity === "diverged"
-      ? [groupByHistory(chains), "<id>.<n>"]
+      ? [groupByTimeline(chains), "<id>.<n>"]
       : [groupByIncarnation(chains), "<id>"];
   return new BackupRefused(
     `${location.store.describe("")} holds backups of ${AMBIGUITY_REASONS[ambiguity]}:\n` +
@@ -187,8 +187,8 @@ async function eligibleChains(
   if (incarnation === undefined) return chains;
   const root = location.store.describe("");
   const chosen = chains.filter((chain) => {
-    const named = readHistoryName(historyNameOf(chain.directory));
-    const id = historyIdOf(chain);
+    const named = readTimelineName(timelineNameOf(chain.directory));
+    const id = timelineIdOf(chain);
     return [id.incarnation, selectorOf(id), named.incarnation].includes(incarnation);
   });
   if (chosen.length > 0) return chosen;
@@ -196,7 +196,7 @@ async function eligibleChains(
     `${root} holds no backups of incarnation "${incarnation}". It holds:\n` +
       (await describeIncarnations(
         location,
-        incarnation.includes(".") ? groupByHistory(chains) : groupByIncarnation(chains),
+        incarnation.includes(".") ? groupByTimeline(chains) : groupByIncarnation(chains),
       )),
   );
 }
@@ -210,11 +210,11 @@ export async function listIncarnations(
 }
 
 /** The newest state of each history in `location`. Rejects if it cannot be read completely. */
-export async function readBackupHistories(
+export async function readBackupTimelines(
   { store }: BackupLocation,
   listing?: Listing,
-): Promise<BackupHistory[]> {
-  return historiesOf(store, (listing ?? (await listBackups(store))).filter(hasFiles));
+): Promise<BackupTimeline[]> {
+  return timelinesOf(store, (listing ?? (await listBackups(store))).filter(hasFiles));
 }
 
 /** Whether `location` holds any backups. Rejects if that cannot be determined. */

@@ -62,7 +62,7 @@ test("backups: a new member without recipients continues encrypted files → one
   assert.equal(warnings.length, 1);
 });
 
-test("backups: without the key, a member resumes its own history and leaves another", async () => {
+test("backups: without the key, a member resumes its own timeline and leaves another", async () => {
   const fixture = await Fixture.open();
   await backUp(fixture, ENCRYPTED);
   await backUp(fixture, ENCRYPTED);

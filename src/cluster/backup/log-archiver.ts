@@ -7,7 +7,7 @@
  *
  * The open file waits in memory, since its name depends on its last entry. A backlog that exceeds
  * ARCHIVE_BUFFER_BYTES is streamed from the log. A backlog of several periods is cut into one file
- * for each (timeline.ts).
+ * for each (log-marks.ts).
  */
 import { assert } from "#base";
 import { type Clock, type Logger, type Timers, yieldToLoop } from "#io";
@@ -21,7 +21,7 @@ import { type BackupLocation, pathIn } from "./location.ts";
 import { isPlain, nameSegmentFile, type SegmentFileName } from "./names.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { encodeNote, fingerprintOf } from "./segment-note.ts";
-import type { Mark, Timeline } from "./timeline.ts";
+import type { Mark, LogMarks } from "./log-marks.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
 /** One call archives a backlog for about this long, so that slow progress is no stall. */
@@ -39,7 +39,7 @@ export interface LogArchiverOptions {
   readonly isAbandoned: () => boolean;
   readonly own: OwnDirectory;
   readonly directory: string;
-  readonly timeline: Timeline;
+  readonly logMarks: LogMarks;
   readonly periodMs: number;
   readonly budgetBytes?: number | undefined;
   readonly metrics: BackupMetrics;
@@ -177,11 +177,11 @@ export class LogArchiver {
 
   /** Archives overdue entries under the times at which they were applied. False if more remain. */
   async #archiveBacklog(): Promise<boolean> {
-    const { clock, timeline } = this.#options;
+    const { clock, logMarks } = this.#options;
     const startMs = clock.monotonicMs();
     while (this.#archived !== undefined) {
       const { index } = this.#open?.end ?? this.#archived;
-      const end = timeline.overdueAfter(index, startMs, CATCH_UP_FACTOR * this.#usualWriteMs);
+      const end = logMarks.overdueAfter(index, startMs, CATCH_UP_FACTOR * this.#usualWriteMs);
       if (end === undefined) break;
       if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
       // A file that was open when the delay began keeps its end.

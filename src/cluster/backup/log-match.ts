@@ -1,7 +1,7 @@
 /** Compares the files in a backup location with the member's own log. */
 import { endOf, newestFileOf, type SegmentFile } from "./chain.ts";
-import type { MemberChain } from "./history.ts";
-import type { Match } from "./history-choice.ts";
+import type { MemberChain } from "./timeline.ts";
+import type { Match } from "./timeline-choice.ts";
 import type { BackupLocation } from "./location.ts";
 import { archivedEntry, isSameEntry, looseEndsOf } from "./loose-ends.ts";
 import { plainNameOf } from "./names.ts";

@@ -14,14 +14,16 @@ import { pathIn } from "./location.ts";
 
 export interface Marker {
   readonly relation: "continues" | "beside" | "copies" | "replaces";
-  readonly history: string;
+  readonly timeline: string;
 }
 
 /** Undefined for any other file. */
 export function readMarker(name: string): Marker | undefined {
-  const [, relation, history] =
+  const [, relation, timeline] =
     /^(continues|beside|copies|replaces)_([0-9a-f]+(?:\.\d+)?)$/.exec(name) ?? [];
-  return history === undefined ? undefined : { relation: relation as Marker["relation"], history };
+  return timeline === undefined
+    ? undefined
+    : { relation: relation as Marker["relation"], timeline };
 }
 
 /** Undefined for any other file. */
@@ -43,9 +45,9 @@ export async function writeAncestorsMarker(
 export function writeMarker(
   store: ObjectStore,
   directory: string,
-  { relation, history }: Marker,
+  { relation, timeline }: Marker,
 ): Promise<void> {
-  return writeOnce(store, directory, relation, history);
+  return writeOnce(store, directory, relation, timeline);
 }
 
 async function writeOnce(

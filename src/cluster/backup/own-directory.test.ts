@@ -37,7 +37,7 @@ async function grown(seed: number, count: number): Promise<FakeMember> {
 }
 
 /**
- * Regression: a member was restored from a disk copy to undo a change. Its new history went into
+ * Regression: a member was restored from a disk copy to undo a change. Its new timeline went into
  * the old directory, whose log was longer, so the next restore brought the change back and lost the
  * later writes.
  */
@@ -65,7 +65,7 @@ test("OwnDirectory: a member restored from a disk copy gets a new directory, and
 
 /**
  * Regression: all members were restored from disk copies, one by one. The first waited long for
- * quorum, and then archived its new history into the old directory.
+ * quorum, and then archived its new timeline into the old directory.
  */
 test("OwnDirectory: a restored member gets a new directory even if quorum returns much later", async () => {
   const undone = new Fixture(await grown(1, 20), SETTINGS);
@@ -115,7 +115,7 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
 });
 
-test("OwnDirectory: a member joins by a snapshot, beside a copy's backups → continues its cluster's history", async () => {
+test("OwnDirectory: a member joins by a snapshot, beside a copy's backups → continues its cluster's timeline", async () => {
   const kept = new Fixture(await grown(1, 0), SETTINGS);
   await kept.pass(12_000);
   kept.killService();
@@ -178,7 +178,7 @@ async function passTogether(fixtures: readonly Fixture[], seconds: number, write
   }
 }
 
-/** Restores from the history that the member reports as its own, or from the only one. */
+/** Restores from the timeline that the member reports as its own, or from the only one. */
 async function assertRestoresOwn(fixture: Fixture): Promise<void> {
   const own = /(\w+)(\.\d+)?-\*$/.exec(fixture.service.metrics.divergence?.own ?? "");
   const target = own === null ? {} : { incarnation: `${own[1]}${own[2] ?? ".1"}` };
@@ -201,9 +201,9 @@ for (const isCompressed of [false, true]) {
     for (const target of [{}, { incarnation: INCARNATION }, { revision: 5 }, { revision: 1e6 }]) {
       await assert.rejects(locatePlan(real.location, target), ASKS);
     }
-    const { histories, ambiguity } = await readInventory(real.location);
+    const { timelines, ambiguity } = await readInventory(real.location);
     assert.deepEqual(
-      histories.map(({ id }) => ({ incarnation: id })),
+      timelines.map(({ id }) => ({ incarnation: id })),
       [IN_FIRST, IN_SECOND],
     );
     assert.match(ambiguity ?? "", /diverging/);
@@ -254,7 +254,7 @@ test("OwnDirectory: a clone of an older image → the idle member reports it, an
   await assertRestoresOwn(real);
 });
 
-test("OwnDirectory: two copies run in lockstep → each ends up with a history of its own", async () => {
+test("OwnDirectory: two copies run in lockstep → each ends up with a timeline of its own", async () => {
   const real = await archived({}, { isCompressed: true });
   const clone = await cloneOf(real);
   clone.time.advance(3);
@@ -336,8 +336,8 @@ for (const isRestarted of [false, true]) {
     await fixture.pass(40_000);
     assert.deepEqual(await fixture.disk.list("/backups"), [nameOf(DIRECTORY), "cdf8-8e9e"]);
     assert.equal(fixture.service.metrics.divergence, undefined);
-    const { histories, ambiguity } = await readInventory(fixture.location);
-    assert.deepEqual([histories.map(({ id }) => id), ambiguity], [[INCARNATION], undefined]);
+    const { timelines, ambiguity } = await readInventory(fixture.location);
+    assert.deepEqual([timelines.map(({ id }) => id), ambiguity], [[INCARNATION], undefined]);
     await assertRestoresOwn(fixture);
     const target = { revision: early - 1 };
     const plan = await locatePlan(fixture.location, target);

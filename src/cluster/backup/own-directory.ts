@@ -10,15 +10,15 @@
 import { formatId } from "#datadir";
 import { coverage, isWithout } from "#lineage";
 import { type Chain, readChain } from "./chain.ts";
-import { historyOf, memberIdOf, nameHistory, readHistoryName } from "./directory-names.ts";
+import { timelineOf, memberIdOf, nameTimeline, readTimelineName } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
-import { joinChains, type MemberChain, readHistory } from "./history.ts";
-import { type Choice, choose, type FoundHistory, type Match } from "./history-choice.ts";
+import { joinChains, type MemberChain, readTimeline } from "./timeline.ts";
+import { type Choice, choose, type FoundTimeline, type Match } from "./timeline-choice.ts";
 import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SCAN_PERIOD_MS } from "./limits.ts";
 import { readLineage } from "./lineage-files.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
-import { OtherHistories } from "./other-histories.ts";
+import { OtherTimelines } from "./other-timelines.ts";
 import type { BackupMetrics, BackupParts, BackupSettings } from "./types.ts";
 
 /** After this long without a write, the next one is preceded by a listing of all members' files. */
@@ -41,13 +41,13 @@ const SCAN_VALID_MS = {
 };
 type Outlook = keyof typeof SCAN_VALID_MS;
 
-interface Listed extends FoundHistory {
+interface Listed extends FoundTimeline {
   readonly chains: readonly MemberChain[];
 }
 
 export class OwnDirectory {
   readonly #parts: Parts;
-  readonly #others: OtherHistories;
+  readonly #others: OtherTimelines;
   readonly #matcher: LogMatcher;
   readonly #startMs: number;
   #incarnation = "";
@@ -61,7 +61,7 @@ export class OwnDirectory {
   constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
     const { applied } = parts.source.position;
     this.#parts = parts;
-    this.#others = new OtherHistories(parts, metrics);
+    this.#others = new OtherTimelines(parts, metrics);
     this.#matcher = new LogMatcher(parts.source, parts.location, applied.index);
     this.#startMs = parts.clock.monotonicMs();
   }
@@ -106,7 +106,7 @@ export class OwnDirectory {
   }
 
   /**
-   * Lists the history as `readHistory` does, and compares it. `chain` is what the member continues:
+   * Lists the history as `readTimeline` does, and compares it. `chain` is what the member continues:
    * all members' files if they take turns to upload, and otherwise its own.
    */
   async read(
@@ -114,7 +114,7 @@ export class OwnDirectory {
     { isWanted, after }: { isWanted?: (memberId: bigint) => boolean; after?: string } = {},
   ): Promise<{ found: MemberChain[]; chain: Chain }> {
     const { location, settings } = this.#parts;
-    const found = await readHistory(location.store, directory, isWanted, after);
+    const found = await readTimeline(location.store, directory, isWanted, after);
     await this.compare(directory, found);
     const continued = settings.hasOneUploader === true ? found : found.slice(0, 1);
     return { found, chain: joinChains(continued.map(({ chain }) => chain)) };
@@ -151,15 +151,15 @@ export class OwnDirectory {
     const found = await this.#list(incarnation, (await location.store.list("")).directories);
     for (const { number, match } of found ?? []) {
       if (match !== "same" && match !== "plausible") continue;
-      const history = nameHistory({ incarnation, number });
-      await writeMarker(location.store, directory, { relation: "continues", history });
+      const timeline = nameTimeline({ incarnation, number });
+      await writeMarker(location.store, directory, { relation: "continues", timeline });
     }
   }
 
   get #inUse(): string | undefined {
     if (this.#choice.state !== "using") return undefined;
     const { number } = this.#choice;
-    return this.#directoryIn(nameHistory({ incarnation: this.#incarnation, number }));
+    return this.#directoryIn(nameTimeline({ incarnation: this.#incarnation, number }));
   }
 
   /** Chooses the history, unless those of this incarnation cannot be compared yet. */
@@ -172,12 +172,12 @@ export class OwnDirectory {
     }
     const { number } = (this.#choice = choose(this.#choice, found, entropy));
     const own = found.find((one) => one.number === number)?.chains ?? [];
-    const directory = this.#directoryIn(nameHistory({ incarnation, number }));
+    const directory = this.#directoryIn(nameTimeline({ incarnation, number }));
     this.#others.setOwn(
       directory,
       own.map(({ chain }) => chain),
     );
-    const listed = [...historiesIn(directories)].map(readHistoryName);
+    const listed = [...timelinesIn(directories)].map(readTimelineName);
     const known = [number, ...found.map((one) => one.number)];
     if (listed.some((one) => one.incarnation === incarnation && !known.includes(one.number))) {
       return "awaitingFiles";
@@ -203,10 +203,10 @@ export class OwnDirectory {
   async #list(incarnation: string, directories: readonly string[]): Promise<Listed[] | undefined> {
     const { source, location } = this.#parts;
     const found: Listed[] = [];
-    for (const history of historiesIn(directories)) {
-      const id = readHistoryName(history);
+    for (const timeline of timelinesIn(directories)) {
+      const id = readTimelineName(timeline);
       if (id.incarnation !== incarnation) continue;
-      const chains = await readHistory(location.store, this.#directoryIn(history));
+      const chains = await readTimeline(location.store, this.#directoryIn(timeline));
       const lastIndex = lastIndexOf(chains);
       if (lastIndex === 0) continue;
       const match = await this.#match(chains);
@@ -217,11 +217,11 @@ export class OwnDirectory {
     return found;
   }
 
-  #directoryIn(history: string): string {
-    return `${history}-${formatId(this.#parts.source.id)}`;
+  #directoryIn(timeline: string): string {
+    return `${timeline}-${formatId(this.#parts.source.id)}`;
   }
 }
 
-function historiesIn(directories: readonly string[]): Set<string> {
-  return new Set(directories.filter((name) => memberIdOf(name) !== undefined).map(historyOf));
+function timelinesIn(directories: readonly string[]): Set<string> {
+  return new Set(directories.filter((name) => memberIdOf(name) !== undefined).map(timelineOf));
 }

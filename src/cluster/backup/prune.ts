@@ -5,7 +5,7 @@
 import { assert, codeOf, errorText } from "#base";
 import type { ObjectStore } from "#io";
 import { type BackupFile, type Chain, endOf, latestFilesOf, type LineageFile } from "./chain.ts";
-import { joinChains, type MemberChain } from "./history.ts";
+import { joinChains, type MemberChain } from "./timeline.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import { outdatedLineageFiles } from "./lineage-files.ts";
 import type { OwnDirectory } from "./own-directory.ts";

@@ -103,7 +103,7 @@ test("restoreBackups: replaying WAL files gives the rows that a snapshot of that
   const parts = { ...partsOf(direct), ...MEMBER, revisionBump: 5, skipHashCheck: false };
   await restoreSnapshot({
     ...parts,
-    permit: (restored) => permitToRestore(restored, plan.histories, true).permit,
+    permit: (restored) => permitToRestore(restored, plan.timelines, true).permit,
     snapshotPath: path,
   });
   const backend = await parts.openBackend("/new//member/store");

@@ -12,13 +12,13 @@ import { checkRestorePlace, restoreSnapshot } from "#datadir";
 import type { Logger } from "#io";
 import type { Lineage, Permit } from "#lineage";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
-import { historyNameOf, readHistoryName } from "./directory-names.ts";
+import { timelineNameOf, readTimelineName } from "./directory-names.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 import { fetchSnapshot, type Replayed, replaySegments } from "./materialize.ts";
 import { type LeftOut, permitToRestore, relatedTo } from "./restore-permit.ts";
-import type { BackupHistory } from "./succession.ts";
+import type { BackupTimeline } from "./succession.ts";
 
 const ATTEMPTS_MAX = 3;
 
@@ -33,7 +33,7 @@ export interface RestoreBackupsOptions
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
   /** The backups in another location of the same cluster. */
-  readonly elsewhere?: readonly BackupHistory[];
+  readonly elsewhere?: readonly BackupTimeline[];
   /** Shows the writes that an explicit target gives up. The new cluster records them as waived. */
   readonly onLeftOut?: (backups: LeftOut) => void;
   readonly onPlan: (plan: RestorePlan) => void;
@@ -123,13 +123,13 @@ async function restorePlan(
   };
   const permit = (restored: Lineage): Permit => {
     const isChosen = (target.incarnation ?? target.revision ?? target.timeMs) !== undefined;
-    const inSight = [...plan.histories, ...relatedTo(restored, options.elsewhere ?? [])];
+    const inSight = [...plan.timelines, ...relatedTo(restored, options.elsewhere ?? [])];
     const allowed = permitToRestore(restored, inSight, isChosen);
     for (const backups of allowed.leftOut) options.onLeftOut?.(backups);
     return allowed.permit;
   };
   try {
-    const parent = readHistoryName(historyNameOf(plan.directory)).incarnation;
+    const parent = readTimelineName(timelineNameOf(plan.directory)).incarnation;
     const verified = {
       ...(await fetchSnapshot(steps)),
       skipHashCheck: true,

@@ -8,7 +8,7 @@ import {
   permitToBegin,
 } from "#lineage";
 import { BackupRefused } from "./errors.ts";
-import { type BackupHistory, restorableOf } from "./succession.ts";
+import { type BackupTimeline, restorableOf } from "./succession.ts";
 
 /** Backups with writes that a restored state lacks. */
 export interface LeftOut {
@@ -23,7 +23,7 @@ export interface LeftOut {
  */
 export function permitToRestore(
   restored: Lineage,
-  inSight: readonly BackupHistory[],
+  inSight: readonly BackupTimeline[],
   isChosen: boolean,
 ): { permit: Permit; leftOut: LeftOut[] } {
   const lacked = (isChosen ? inSight : restorableOf(inSight)).flatMap(({ lineage, ...rest }) => {
@@ -49,6 +49,9 @@ export function permitToRestore(
 }
 
 /** Those of `histories` that have a common past with `restored`. */
-export function relatedTo(restored: Lineage, histories: readonly BackupHistory[]): BackupHistory[] {
-  return histories.filter(({ lineage }) => knowsPartOf(restored, lineage));
+export function relatedTo(
+  restored: Lineage,
+  timelines: readonly BackupTimeline[],
+): BackupTimeline[] {
+  return timelines.filter(({ lineage }) => knowsPartOf(restored, lineage));
 }

@@ -4,7 +4,7 @@ import { Prng } from "#base";
 import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
 import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 import { type Chain, lastFileOf, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
-import { planHistory } from "./history.ts";
+import { planTimeline } from "./timeline.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";
 import { expiredFiles, type Now, type RetentionPolicy } from "./retention.ts";
 
@@ -123,7 +123,7 @@ class Archive {
   }
 
   reach(target: { readonly revision?: number }): number {
-    return endOf(lastFileOf(planHistory(this.chains as Chain[], target)));
+    return endOf(lastFileOf(planTimeline(this.chains as Chain[], target)));
   }
 }
 

@@ -4,33 +4,33 @@ import type { Lineage } from "#lineage";
 import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { readMarker } from "./marker-files.ts";
 import { permitToRestore } from "./restore-permit.ts";
-import { type BackupHistory, chooseHistory } from "./succession.ts";
+import { type BackupTimeline, chooseTimeline } from "./succession.ts";
 
-function history(name: string, lineage: Lineage | undefined, ...files: string[]): BackupHistory {
+function timeline(name: string, lineage: Lineage | undefined, ...files: string[]): BackupTimeline {
   const markers = files.flatMap((file) => readMarker(file) ?? []);
   return { name, incarnation: name.replace(/\..*/, ""), lineage, revision: 9, markers };
 }
 
-function choice(...all: BackupHistory[]): string | undefined {
-  const { chosen, ambiguity } = chooseHistory(all);
-  assert.deepEqual(chooseHistory(all.toReversed()), chooseHistory(all));
+function choice(...all: BackupTimeline[]): string | undefined {
+  const { chosen, ambiguity } = chooseTimeline(all);
+  assert.deepEqual(chooseTimeline(all.toReversed()), chooseTimeline(all));
   return chosen?.name ?? ambiguity;
 }
 
 const [EARLY, LATE] = [lineageOf("a:5"), lineageOf("a:9")];
-const ORIGINAL = history("aa", LATE);
+const ORIGINAL = timeline("aa", LATE);
 
-test("chooseHistory: chooses only one that holds or has discarded the writes of all others", () => {
-  assert.equal(choice(ORIGINAL, history("bb", chosenOver(LATE))), "bb");
-  assert.equal(choice(ORIGINAL, history("bb", chosenOver(EARLY, LATE))), "bb");
-  assert.equal(choice(ORIGINAL, history("bb", chosenOver(EARLY))), "forked");
-  assert.equal(choice(ORIGINAL, history("bb", chosenOver(EARLY, lineageOf("a:8")))), "forked");
-  assert.equal(choice(ORIGINAL, history("bb", lineageOf("b:99"))), "unrelated");
-  assert.equal(choice(ORIGINAL, history("bb", undefined)), "unrelated");
-  assert.equal(choice(ORIGINAL, history("bb", lineageOf(""))), "aa");
+test("chooseTimeline: chooses only one that holds or has discarded the writes of all others", () => {
+  assert.equal(choice(ORIGINAL, timeline("bb", chosenOver(LATE))), "bb");
+  assert.equal(choice(ORIGINAL, timeline("bb", chosenOver(EARLY, LATE))), "bb");
+  assert.equal(choice(ORIGINAL, timeline("bb", chosenOver(EARLY))), "forked");
+  assert.equal(choice(ORIGINAL, timeline("bb", chosenOver(EARLY, lineageOf("a:8")))), "forked");
+  assert.equal(choice(ORIGINAL, timeline("bb", lineageOf("b:99"))), "unrelated");
+  assert.equal(choice(ORIGINAL, timeline("bb", undefined)), "unrelated");
+  assert.equal(choice(ORIGINAL, timeline("bb", lineageOf(""))), "aa");
 });
 
-test("chooseHistory: a wrong clock and overlapping revisions → the lineages decide", () => {
+test("chooseTimeline: a wrong clock and overlapping revisions → the lineages decide", () => {
   const at = (ms: number) => ({
     names: [],
     ancestors: [],
@@ -39,21 +39,21 @@ test("chooseHistory: a wrong clock and overlapping revisions → the lineages de
     lastMs: ms,
     lastWriteMs: ms,
   });
-  const restored = { ...history("bb", chosenOver(LATE)), files: at(0) };
+  const restored = { ...timeline("bb", chosenOver(LATE)), files: at(0) };
   assert.equal(choice({ ...ORIGINAL, files: at(5_000) }, restored), "bb");
 });
 
-test("chooseHistory: a copy does not succeed its idle original, unless an operator chose it", () => {
-  const [restored, running] = [chosenOver(LATE), history("aa", LATE, "beside_bb")];
-  assert.equal(choice(ORIGINAL, history("aa.2", lineageOf("a:9 b:12"))), "diverged");
-  assert.equal(choice(ORIGINAL, history("bb", restored, "copies_aa")), "beside");
-  assert.equal(choice(running, history("bb", restored)), "beside");
-  assert.equal(choice(running, history("bb", chosenOver(EARLY, LATE))), "beside");
-  assert.equal(choice(running, history("bb", restored, "replaces_aa")), "bb");
-  assert.equal(choice(running, history("bb", chosenOver(chosenOver(EARLY), LATE))), "bb");
-  assert.equal(choice(ORIGINAL, history("aa.2", chosenOver(EARLY, LATE))), "aa.2");
+test("chooseTimeline: a copy does not succeed its idle original, unless an operator chose it", () => {
+  const [restored, running] = [chosenOver(LATE), timeline("aa", LATE, "beside_bb")];
+  assert.equal(choice(ORIGINAL, timeline("aa.2", lineageOf("a:9 b:12"))), "diverged");
+  assert.equal(choice(ORIGINAL, timeline("bb", restored, "copies_aa")), "beside");
+  assert.equal(choice(running, timeline("bb", restored)), "beside");
+  assert.equal(choice(running, timeline("bb", chosenOver(EARLY, LATE))), "beside");
+  assert.equal(choice(running, timeline("bb", restored, "replaces_aa")), "bb");
+  assert.equal(choice(running, timeline("bb", chosenOver(chosenOver(EARLY), LATE))), "bb");
+  assert.equal(choice(ORIGINAL, timeline("aa.2", chosenOver(EARLY, LATE))), "aa.2");
   assert.equal(
-    choice(history("aa", chosenOver(LATE, restored)), history("bb", restored, "copies_aa")),
+    choice(timeline("aa", chosenOver(LATE, restored)), timeline("bb", restored, "copies_aa")),
     "aa",
   );
 });

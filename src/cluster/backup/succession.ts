@@ -1,11 +1,11 @@
 /** Decides which history of backups may be restored in place of the others. Pure. */
 import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
-import { readHistoryName } from "./directory-names.ts";
+import { readTimelineName } from "./directory-names.ts";
 import type { Marker } from "./marker-files.ts";
 import { type FileFacts, inferAmbiguity } from "./old-backups.ts";
 
 /** The newest state in the backups of one Raft log. */
-export interface BackupHistory {
+export interface BackupTimeline {
   /** Its directories are named `<name>-<member>`. */
   readonly name: string;
   readonly incarnation: string;
@@ -34,8 +34,8 @@ const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];
 
 /** Undefined if `successor` may be restored in place of `other`. */
 export function ambiguityBetween(
-  successor: BackupHistory,
-  other: BackupHistory,
+  successor: BackupTimeline,
+  other: BackupTimeline,
 ): Ambiguity | undefined {
   const found = coverageOfBackup(successor.lineage, other.lineage);
   // A clone holds all writes of its idle original, so only an operator can choose between them.
@@ -51,10 +51,14 @@ export function ambiguityBetween(
   return knowsPartOf(successor.lineage, other.lineage) ? "forked" : "unrelated";
 }
 
-function hasMarker(one: BackupHistory, wanted: Marker["relation"], about: BackupHistory): boolean {
+function hasMarker(
+  one: BackupTimeline,
+  wanted: Marker["relation"],
+  about: BackupTimeline,
+): boolean {
   return (one.markers ?? []).some(
-    ({ relation, history }) =>
-      relation === wanted && readHistoryName(history).incarnation === about.incarnation,
+    ({ relation, timeline }) =>
+      relation === wanted && readTimelineName(timeline).incarnation === about.incarnation,
   );
 }
 
@@ -68,8 +72,8 @@ function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefin
 }
 
 /** Those of `others` that `successor` does not succeed. */
-export function uncoveredBy<T extends BackupHistory>(
-  successor: BackupHistory,
+export function uncoveredBy<T extends BackupTimeline>(
+  successor: BackupTimeline,
   others: readonly T[],
 ): T[] {
   const covered = new Set(others.filter((one) => ambiguityBetween(successor, one) === undefined));
@@ -86,22 +90,22 @@ export function uncoveredBy<T extends BackupHistory>(
 }
 
 /** Omits incarnations without a snapshot: a cluster lost before its first must come back. */
-export function restorableOf<T extends BackupHistory>(all: readonly T[]): readonly T[] {
+export function restorableOf<T extends BackupTimeline>(all: readonly T[]): readonly T[] {
   const whole = new Set(all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation));
   return whole.size === 0 ? all : all.filter(({ incarnation }) => whole.has(incarnation));
 }
 
 /** The history that succeeds all others, or why an operator must choose. */
-export function chooseHistory<T extends BackupHistory>(
+export function chooseTimeline<T extends BackupTimeline>(
   all: readonly T[],
 ): { chosen: T; ambiguity?: undefined } | { chosen?: undefined; ambiguity: Ambiguity } {
-  const histories = restorableOf(all);
+  const timelines = restorableOf(all);
   const rivalsOf = (one: T): T[] =>
     uncoveredBy(
       one,
-      histories.filter((other) => other !== one),
+      timelines.filter((other) => other !== one),
     );
-  const successors = histories.filter((one) => rivalsOf(one).length === 0);
+  const successors = timelines.filter((one) => rivalsOf(one).length === 0);
   // Several heirs have the same writes, unless one restore was repeated to undo later ones.
   const isDiscarded = (one: T): boolean =>
     successors.some((other) => coverage(other.lineage, one.lineage) === "discarded");
@@ -110,7 +114,7 @@ export function chooseHistory<T extends BackupHistory>(
     .find((one) => !isDiscarded(one));
   if (chosen !== undefined) return { chosen };
   const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(ambiguityBetween(a, b) ?? "forked");
-  const ranks = histories.flatMap((one) =>
+  const ranks = timelines.flatMap((one) =>
     rivalsOf(one)
       .filter((other) => rivalsOf(other).includes(one))
       .map((other) => Math.max(rank(one, other), rank(other, one))),

@@ -158,8 +158,8 @@ class Uploaders {
     assert.equal((await fixture.restore({}, plan)).revision, this.member.position.revision);
   }
 
-  files(id: bigint, history = INCARNATION): Promise<string[]> {
-    return this.disk.list(`/backups/${history}-${id}`);
+  files(id: bigint, timeline = INCARNATION): Promise<string[]> {
+    return this.disk.list(`/backups/${timeline}-${id}`);
   }
 }
 
@@ -276,7 +276,7 @@ test("takeover: a member of an earlier release always uploads → the upgraded o
   await cluster.assertRestorable();
 });
 
-test("takeover: a member that is behind the archive joins it, but a rolled-back cluster starts a new history", async () => {
+test("takeover: a member that is behind the archive joins it, but a rolled-back cluster starts a new timeline", async () => {
   const cluster = await Uploaders.running();
   cluster.start(4n).frozenAt = { applied: { index: 1, term: 2 }, revision: 1 };
   await cluster.pass(3);
@@ -289,7 +289,7 @@ test("takeover: a member that is behind the archive joins it, but a rolled-back 
   await back.assertRestorable({ incarnation: `${INCARNATION}.2` });
 });
 
-test("takeover: a cloned cluster uploads under another member's ID → all members move to one new history", async () => {
+test("takeover: a cloned cluster uploads under another member's ID → all members move to one new timeline", async () => {
   const cluster = await Uploaders.running();
   await cluster.pass(11, Infinity);
   const clone = new Uploaders(await cluster.member.clone(7), {}, cluster.disk);

@@ -1,7 +1,7 @@
 /** Lists the location for the takeover rule, and reports what the uploading member has achieved. */
 import { errorText } from "#base";
 import { type Chain, compareSnapshots, endOf, newestFileOf, type SnapshotFile } from "./chain.ts";
-import { joinChains, type MemberChain, readHistory } from "./history.ts";
+import { joinChains, type MemberChain, readTimeline } from "./timeline.ts";
 import { listedAfter } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { type DirectoryEnd, type LocationView, type Situation, Takeover } from "./takeover.ts";
@@ -58,7 +58,7 @@ export class UploadRole {
       found === undefined ||
       this.#takeover.wouldTakeOver(this.#viewOf(found), this.#situation())
     ) {
-      found = await readHistory(location.store, directory);
+      found = await readTimeline(location.store, directory);
       whole = joinChains(found.map(({ chain }) => chain));
       this.#snapshot = undefined;
     }
@@ -84,7 +84,7 @@ export class UploadRole {
     const after = listedAfter(this.#snapshot?.timeMs ?? 0);
     const isCurrent = (id: bigint): boolean => !source.isRemovedMember(id);
     try {
-      return await readHistory(location.store, directory, isCurrent, after);
+      return await readTimeline(location.store, directory, isCurrent, after);
     } catch (error) {
       if (!this.isUploading) throw error;
       // Keep uploading. If the location is down, the uploads report it.

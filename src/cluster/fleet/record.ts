@@ -91,12 +91,12 @@ export function isRunOn(
 export function relationsIn(
   row: string | undefined,
   own = "",
-): { relation: "replaces" | "copies"; history: string }[] {
+): { relation: "replaces" | "copies"; timeline: string }[] {
   const { predecessors, copiedFrom } = readRecord(row, own);
   const relation = copiedFrom === undefined ? "replaces" : "copies";
   return (copiedFrom === undefined ? predecessors : [copiedFrom]).map(({ id, incarnation }) => ({
     relation,
-    history: incarnation ?? id,
+    timeline: incarnation ?? id,
   }));
 }
 

@@ -6,11 +6,11 @@ import { ForkFilter } from "./fork-filter.ts";
 
 const { APP, HELLO, HELLO_RESP, PRE_VOTE } = MessageType;
 
-function member(id: bigint, writes: string, { isRolledBack = false, ...history } = {}) {
+function member(id: bigint, writes: string, { isRolledBack = false, ...timeline } = {}) {
   const [sent, forks] = [[], []];
   const filter = new ForkFilter({
     id,
-    own: () => ({ lineage: lineageOf(writes), hasLeader: false, ...history }),
+    own: () => ({ lineage: lineageOf(writes), hasLeader: false, ...timeline }),
     showsRollback: () => isRolledBack,
     send: (message) => void sent.push(message),
     onFork: (peer) => void forks.push(peer),

@@ -29,8 +29,8 @@ const VOTE_SPANS_MAX = 64;
 const APART_TIMEOUTS = 4;
 
 /** What a member tells its peers about its data. */
-export type History = Infer<typeof HISTORY>;
-const HISTORY = object({
+export type TimelineReport = Infer<typeof TIMELINE_REPORT>;
+const TIMELINE_REPORT = object({
   /** The writes that it knows to be committed. */
   lineage: LINEAGE,
   hasLeader: boolean,
@@ -41,20 +41,20 @@ const HISTORY = object({
 });
 
 /** Undefined for etcd and for releases before 0.6.0, which send none. */
-export function parseHistory(json: string | undefined): History | undefined {
-  return json === undefined ? undefined : parseAs(HISTORY, json);
+export function parseTimelineReport(json: string | undefined): TimelineReport | undefined {
+  return json === undefined ? undefined : parseAs(TIMELINE_REPORT, json);
 }
 
 export interface ForkFilterOptions {
   readonly id: bigint;
-  readonly own: () => History;
+  readonly own: () => TimelineReport;
   /** Whether the watermarks in a message show that this member's disk was rolled back. */
   readonly showsRollback: (message: Message) => boolean;
   readonly send: (message: Message) => void;
   readonly nowMs: () => number;
   readonly electionTimeoutMs: number;
   /** Called for each message that shows its sender to be forked. */
-  readonly onFork: (peer: bigint, theirs: History) => void;
+  readonly onFork: (peer: bigint, theirs: TimelineReport) => void;
 }
 
 export class ForkFilter {
@@ -71,23 +71,23 @@ export class ForkFilter {
   sends(message: Message): boolean {
     const { type, to } = message;
     if (type === HELLO || type === HELLO_RESP) {
-      message.history = JSON.stringify(this.#options.own());
+      message.timeline = JSON.stringify(this.#options.own());
       return true;
     }
     if (VOTING.has(type)) {
       const own = this.#options.own();
       const lineage = abridged(own.lineage, VOTE_SPANS_MAX);
       const logged = own.logged && abridged(own.logged, VOTE_SPANS_MAX);
-      message.history = JSON.stringify({ ...own, lineage, logged });
+      message.timeline = JSON.stringify({ ...own, lineage, logged });
     }
     return !this.#isForked(to);
   }
 
   /** Whether Raft and the rollback detector may see an incoming message. */
   takes(message: Message): boolean {
-    const { type, from, history } = message;
+    const { type, from, timeline } = message;
     const { id, own, send, onFork } = this.#options;
-    const theirs = parseHistory(history);
+    const theirs = parseTimelineReport(timeline);
     const lineage = theirs && this.#forkIn(message, theirs);
     if (theirs === undefined || lineage === undefined) {
       // The peer has started again with other data.
@@ -98,14 +98,14 @@ export class ForkFilter {
     if (type === HELLO) {
       const response = { ...emptyRaftMessage(), type: HELLO_RESP, from: id, to: from };
       const wasRolledBack = lineage === theirs.logged || this.#hasNothingNew(message, theirs);
-      send({ ...response, history: JSON.stringify({ ...own(), wasRolledBack }) });
+      send({ ...response, timeline: JSON.stringify({ ...own(), wasRolledBack }) });
     }
     onFork(from, { ...theirs, lineage });
     return false;
   }
 
   /** The sender's writes, if they are forked from this member's. */
-  #forkIn(message: Message, theirs: History): Lineage | undefined {
+  #forkIn(message: Message, theirs: TimelineReport): Lineage | undefined {
     const { lineage, logged = lineage, hasLeader } = this.#options.own();
     if (areForked(theirs.wasRolledBack ? logged : lineage, theirs.lineage)) return theirs.lineage;
     if (this.#hasNothingNew(message, theirs)) return theirs.lineage;
@@ -115,13 +115,13 @@ export class ForkFilter {
     return isForked && this.#options.showsRollback(message) ? theirs.logged : undefined;
   }
 
-  #hasNothingNew(message: Message, theirs: History): boolean {
+  #hasNothingNew(message: Message, theirs: TimelineReport): boolean {
     if (theirs.hasLeader || !this.#options.showsRollback(message)) return false;
     const { lineage, hasLeader } = this.#options.own();
     return hasLeader && coverage(lineage, theirs.logged ?? theirs.lineage) === "holds";
   }
 
-  #isKeptApart(peer: bigint, { wasRolledBack, hasLeader }: History): boolean {
+  #isKeptApart(peer: bigint, { wasRolledBack, hasLeader }: TimelineReport): boolean {
     const { own, nowMs, electionTimeoutMs } = this.#options;
     if (wasRolledBack !== true || !hasLeader || own().hasLeader) {
       this.#apartSinceMs.delete(peer);

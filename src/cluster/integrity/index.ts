@@ -11,7 +11,7 @@ export {
   type RepairEventRow,
   EventLog,
 } from "./event-log.ts";
-export { ForkFilter, type History, parseHistory } from "./fork-filter.ts";
+export { ForkFilter, type TimelineReport, parseTimelineReport } from "./fork-filter.ts";
 export { IncarnationFilter } from "./incarnation-filter.ts";
 export { Scrubber } from "./scrubber.ts";
 export {

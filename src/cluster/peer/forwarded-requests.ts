@@ -59,7 +59,7 @@ interface Answer {
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
 export const CALLS_TARGET = "/holdfast/calls";
-export const HISTORY_TARGET = "/holdfast/history";
+export const TIMELINE_TARGET = "/holdfast/history";
 export const REPLACE_TARGET = "/holdfast/members/replace";
 export const PREPARE_REMOVAL_TARGET = "/holdfast/members/prepare-removal";
 export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
@@ -145,9 +145,9 @@ export class ForwardedRequests {
     };
   }
 
-  async history(): Promise<string | undefined> {
+  async timeline(): Promise<string | undefined> {
     const { dialTimeoutMs: timeoutMs } = this.#context;
-    const answer = await this.#request({ method: "GET", target: HISTORY_TARGET, timeoutMs });
+    const answer = await this.#request({ method: "GET", target: TIMELINE_TARGET, timeoutMs });
     return answer.status === 404 ? undefined : expected(answer).toString("utf8");
   }
 

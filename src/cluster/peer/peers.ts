@@ -226,8 +226,8 @@ class Network implements PeerNetwork {
     return this.#requestsTo(id).promote(learnerId, token);
   }
 
-  async history(id: bigint): Promise<string | undefined> {
-    return this.#requestsTo(id).history();
+  async timeline(id: bigint): Promise<string | undefined> {
+    return this.#requestsTo(id).timeline();
   }
 
   async replace(id: bigint, lost: LostMember): Promise<readonly PeerMember[]> {

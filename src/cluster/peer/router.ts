@@ -21,7 +21,7 @@ import {
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import {
   CALLS_TARGET,
-  HISTORY_TARGET,
+  TIMELINE_TARGET,
   PREPARE_REMOVAL_TARGET,
   REMOVAL_BLOCKERS_TARGET,
   REPLACE_TARGET,
@@ -81,7 +81,7 @@ export class Router {
       ["/raft/snapshot/offset", (request, response) => snapshots.offset(request, response)],
       ["/members", (request, response) => this.#members(request, response)],
       [CALLS_TARGET, (request, response) => this.#calls(request, response)],
-      [HISTORY_TARGET, (request, response) => this.#history(request, response)],
+      [TIMELINE_TARGET, (request, response) => this.#timeline(request, response)],
       [REPLACE_TARGET, (request, response) => this.#replace(request, response)],
       [REMOVAL_BLOCKERS_TARGET, (request, response) => this.#removalBlockers(request, response)],
       [PREPARE_REMOVAL_TARGET, (request, response) => this.#prepareRemoval(request, response)],
@@ -248,10 +248,10 @@ export class Router {
     response.send(200, headers, `${encodeMembers(report.members)}\n`);
   }
 
-  #history(request: HttpStreamRequest, response: HttpStreamResponse): void {
+  #timeline(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
     this.#checkSender(request);
-    response.send(200, this.#headers(JSON_TYPE), this.#context.handler.history?.());
+    response.send(200, this.#headers(JSON_TYPE), this.#context.handler.timeline?.());
   }
 
   async #promote(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {

@@ -1,7 +1,7 @@
 /** Problems that only a comparison of all members reveals. */
 import { ctlLine } from "#base";
 import { flagsAt } from "./place.ts";
-import { related, TWO_HISTORIES, VOTER_EFFECTS } from "./relations.ts";
+import { related, TWO_TIMELINES, VOTER_EFFECTS } from "./relations.ts";
 import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } from "./row.ts";
 
 const SEE_MEMBERS = "see the findings about the voters that cannot be reached or have no leader";
@@ -105,7 +105,7 @@ export const CLUSTER_STATES = {
   /** The endpoints given to `holdfast health` belong to more than one cluster. */
   "different-clusters": related(
     ({ isOneFleet }) => ({
-      ...(isOneFleet === true && TWO_HISTORIES),
+      ...(isOneFleet === true && TWO_TIMELINES),
       kind: "other-cluster",
       isSplit: true,
     }),

@@ -1,7 +1,7 @@
 /** Problems that a member detects in itself. */
 import { ctlLine } from "#base";
 import { flagsAt, replacement } from "./place.ts";
-import { related, type Relations, TWO_HISTORIES, VOTER_EFFECTS } from "./relations.ts";
+import { related, type Relations, TWO_TIMELINES, VOTER_EFFECTS } from "./relations.ts";
 import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } from "./row.ts";
 
 /** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
@@ -64,9 +64,9 @@ const CHOOSE =
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
 const FORK: Relations = {
-  ...TWO_HISTORIES,
+  ...TWO_TIMELINES,
   kind: "fork",
-  explains: ["fork", "conflict", ...(TWO_HISTORIES.explains ?? [])],
+  explains: ["fork", "conflict", ...(TWO_TIMELINES.explains ?? [])],
 };
 const DATA_LOSS: Relations = { kind: "data-loss", isOutOfRaft: true, fails: "time_travel" };
 const REPAIR: Relations = { kind: "repair", explains: VOTER_EFFECTS };
@@ -79,7 +79,7 @@ const STUCK: Relations = {
   isClusterWide: true,
   needsLeader: true,
 };
-const DIVERGENCE: Relations = { ...DATA_LOSS, ...TWO_HISTORIES, kind: "divergence" };
+const DIVERGENCE: Relations = { ...DATA_LOSS, ...TWO_TIMELINES, kind: "divergence" };
 
 export const MEMBER_STATES = {
   /**
@@ -87,7 +87,7 @@ export const MEMBER_STATES = {
    * See [Split brain](docs/operating/split-brain.md).
    */
   "incarnation-conflict": related(
-    { ...TWO_HISTORIES, kind: "conflict", fails: "incarnation" },
+    { ...TWO_TIMELINES, kind: "conflict", fails: "incarnation" },
     (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
       // Sort the two conflicting groups of members, so that both report the same text.
       const { ours, theirs } = facts;
@@ -116,7 +116,7 @@ export const MEMBER_STATES = {
    * member keeps its data. See [Split brain](docs/operating/split-brain.md).
    */
   fenced: related(
-    { ...TWO_HISTORIES, kind: "divergence", fails: "incarnation" },
+    { ...TWO_TIMELINES, kind: "divergence", fails: "incarnation" },
     ({ reason }: Facts<{ reason: string }>) =>
       error(
         `it keeps its data and refuses clients: ${reason}`,

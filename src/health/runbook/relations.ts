@@ -65,7 +65,7 @@ export const REFUSAL_EFFECTS: readonly Kind[] = [
   ...VOTER_EFFECTS,
 ];
 
-export const TWO_HISTORIES: Relations = {
+export const TWO_TIMELINES: Relations = {
   explains: [
     "divergence",
     "data-loss",

@@ -8,7 +8,7 @@ import {
   type HashDisagreement,
   isIntact,
   mostAdvanced,
-  sameHistory,
+  sameTimeline,
 } from "./verdict.ts";
 
 const SCAN_BYTES = 4 * 1024 * 1024;
@@ -25,7 +25,7 @@ export async function compareHashes(
   const sound = intact.filter(({ log }) => !divergent.has(log.memberId));
   const best = mostAdvanced(sound);
   // A fork differs without being corrupt.
-  const trusted = best === undefined ? [] : sameHistory(best, sound);
+  const trusted = best === undefined ? [] : sameTimeline(best, sound);
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));
   // HashKV depends on the compaction revision, so hash all stores at the highest one.

@@ -1,8 +1,8 @@
 /** Reads the survivors' backup locations. One that fails or hangs does not stop a recovery. */
 import {
-  type BackupHistory,
+  type BackupTimeline,
   type NotedLocation,
-  readBackupHistories,
+  readBackupTimelines,
   readNotedLocation,
   withLocation,
 } from "#backup";
@@ -14,7 +14,7 @@ import type { Place } from "./survivor.ts";
 const READ_MS_MAX = 30_000;
 
 export interface SeenBackups {
-  readonly histories: readonly (BackupHistory & { readonly location: string })[];
+  readonly timelines: readonly (BackupTimeline & { readonly location: string })[];
   /** Why a location could not be read. */
   readonly errors: readonly string[];
 }
@@ -24,7 +24,7 @@ export async function readBackups(
   places: readonly Place[],
   env: CliOutput["env"] = {},
 ): Promise<SeenBackups> {
-  const histories: SeenBackups["histories"][number][] = [];
+  const timelines: SeenBackups["timelines"][number][] = [];
   const errors: string[] = [];
   const tried = new Set<string>();
   for (const { directory } of places) {
@@ -36,27 +36,27 @@ export async function readBackups(
     tried.add(location);
     try {
       const found = await readLocation({ allowsInstanceMetadata: false, ...noted, location }, env);
-      histories.push(...found.map((one) => ({ ...one, location })));
+      timelines.push(...found.map((one) => ({ ...one, location })));
     } catch (error) {
       errors.push(errorText(error));
     }
   }
-  return { histories, errors };
+  return { timelines, errors };
 }
 
 function readLocation(
   { location, allowsInstanceMetadata }: NotedLocation,
   env: NonNullable<CliOutput["env"]>,
-): Promise<BackupHistory[]> {
+): Promise<BackupTimeline[]> {
   const flagNames = { identity: "", instanceMetadata: "the member's --backup-instance-metadata" };
   return withLocation(
     location,
     { disk: hostDisk, env, allowsInstanceMetadata, flagNames },
     (opened) => {
-      const read = async (): Promise<BackupHistory[]> => {
+      const read = async (): Promise<BackupTimeline[]> => {
         if ((await opened.local?.exists("")) === false)
           throw new Error(`${location} does not exist`);
-        return readBackupHistories(opened);
+        return readBackupTimelines(opened);
       };
       const late = Promise.withResolvers<never>();
       const timer = systemTimers.after(READ_MS_MAX, () =>

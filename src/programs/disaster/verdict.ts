@@ -39,7 +39,7 @@ export interface RecoveryAssessment {
 /** The writes in sight that a recovery from the chosen survivor gives up. */
 export interface LeftOut extends OtherSides {
   readonly survivors: readonly Survivor[];
-  readonly backups: SeenBackups["histories"];
+  readonly backups: SeenBackups["timelines"];
   readonly revisionSeen: number;
 }
 
@@ -87,7 +87,7 @@ function noneText(survivors: readonly Survivor[]): string {
 export function assessSurvivors(
   survivors: readonly Survivor[],
   disagreement: HashDisagreement | undefined,
-  backups: SeenBackups = { histories: [], errors: [] },
+  backups: SeenBackups = { timelines: [], errors: [] },
 ): RecoveryAssessment {
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
@@ -106,7 +106,7 @@ export function assessSurvivors(
     };
   }
   const leftOut = leftOutBy(chosen, survivors, backups);
-  const missing = missingFrom(chosen, sameHistory(chosen, intact));
+  const missing = missingFrom(chosen, sameTimeline(chosen, intact));
   const majority = quorumSize(missing.voters);
   if (missing.present >= majority) refusals.push(noNeed(missing));
   const unread = backups.errors.map(
@@ -121,15 +121,15 @@ export function assessSurvivors(
 function leftOutBy(
   chosen: Survivor,
   all: readonly Survivor[],
-  { histories }: SeenBackups,
+  { timelines }: SeenBackups,
 ): LeftOut {
   const [self, hosts] = [factsOf(chosen), all.map(factsOf)];
-  const backups = newerBackups(self, histories);
+  const backups = newerBackups(self, timelines);
   const readable = hosts.filter(({ member }) => member !== undefined);
   const sides = otherSides(self, readable, backups);
   const survivors = all.filter(({ directory }) => sides.names.includes(directory));
   const stored = all.map(({ store }) => store?.revision ?? 0);
-  const revisionSeen = Math.max(highestRevision(hosts, histories), ...stored);
+  const revisionSeen = Math.max(highestRevision(hosts, timelines), ...stored);
   return { ...sides, survivors, backups, revisionSeen };
 }
 
@@ -146,7 +146,7 @@ function isBehind(one: Survivor, other: Survivor): boolean {
 }
 
 /** Omits those that have forked from `chosen`, or that Raft would wrongly elect in its place. */
-export function sameHistory(
+export function sameTimeline(
   chosen: IntactSurvivor,
   among: readonly IntactSurvivor[],
 ): IntactSurvivor[] {

@@ -1,5 +1,5 @@
 /** `backup list`: what a backup location can restore. */
-import { type HistoryInventory, readInventory, withLocation } from "#backup";
+import { type TimelineInventory, readInventory, withLocation } from "#backup";
 import { BACKUP_ACCESS_FLAGS, badArgs, CliError, readBackupAccess, table } from "#cli";
 import { hostDisk } from "#host";
 import { checkBackupLocation, LOCATION_FLAG } from "./backup-target.ts";
@@ -44,14 +44,15 @@ export const backupList: UtlCommand = {
     const inventory = await withLocation(flags.text("from"), options, readInventory);
     const { ambiguity } = inventory;
     const needsIncarnation = ambiguity !== undefined;
-    const histories = inventory.histories.map(listedOf);
-    if (format === "json") return io.stdout(`${JSON.stringify({ histories, needsIncarnation })}\n`);
-    io.stdout(table(COLUMNS, histories.flatMap(rowsOf)));
+    const timelines = inventory.timelines.map(listedOf);
+    if (format === "json")
+      return io.stdout(`${JSON.stringify({ histories: timelines, needsIncarnation })}\n`);
+    io.stdout(table(COLUMNS, timelines.flatMap(rowsOf)));
     if (needsIncarnation) io.stdout(`These are ${ambiguity}, so a restore needs --incarnation.\n`);
   },
 };
 
-function listedOf({ incarnation, id, directories, ranges, stranded }: HistoryInventory): Listed {
+function listedOf({ incarnation, id, directories, ranges, stranded }: TimelineInventory): Listed {
   const listed = ranges.map(({ first, last, snapshots }) => ({
     from: pointOf(first),
     to: pointOf(last),

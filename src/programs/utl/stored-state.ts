@@ -109,9 +109,9 @@ export class Backups {
    * Oldest first, each with its newest file. An incarnation has several if copies of its data have
    * diverged, and `id` selects one. Rejects if there are no backups.
    */
-  async histories(): Promise<{ incarnation: string; id: string; last: Archived | undefined }[]> {
-    const { histories } = await readInventory(this.#location);
-    return histories.map(({ incarnation, id, ranges, stranded }) => ({
+  async timelines(): Promise<{ incarnation: string; id: string; last: Archived | undefined }[]> {
+    const { timelines } = await readInventory(this.#location);
+    return timelines.map(({ incarnation, id, ranges, stranded }) => ({
       incarnation,
       id,
       last: stranded ?? ranges.at(-1)?.last,

@@ -203,7 +203,7 @@ export interface PeerNetwork {
   promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
   /** The `history` of member `id`. Undefined for etcd, and before Holdfast 0.6. */
-  history?(id: bigint): Promise<string | undefined>;
+  timeline?(id: bigint): Promise<string | undefined>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
   /** Asks the leader `id` which members must be removed before `member` to keep a quorum. */
@@ -245,7 +245,7 @@ export interface PeerHandler {
   /** As in `PeerReport`. */
   readonly lineage?: string | undefined;
   /** As JSON, the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
-  history?(): string;
+  timeline?(): string;
   /** False if the caller must be refused, because its data is of another history. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;

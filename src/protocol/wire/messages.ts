@@ -363,7 +363,7 @@ export interface Message {
   /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
   /** As JSON, which writes the sender holds (integrity/fork-filter.ts). */
-  history: string | undefined;
+  timeline: string | undefined;
   /** The sender, which leads in `term`, understands BOUND_PROP. */
   takesBound: true | undefined;
   /** In a voter's MsgReadIndex: the term that the voter had after its read began. */

@@ -256,7 +256,7 @@ const INCARNATION_TAG = (2005 << 3) | 2;
 /** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */
 const DISCONNECTED_TAG = (2006 << 3) | 2;
 /** Field 2010 of raftpb.Message, a string that etcd and Holdfast up to 0.5 skip. */
-const HISTORY_TAG = (2010 << 3) | 2;
+const TIMELINE_TAG = (2010 << 3) | 2;
 /** Field 2011 of raftpb.Message, a bool that etcd and Holdfast up to 0.6 skip. */
 const TAKES_BOUND_TAG = 2011 << 3;
 /** Field 2012 of raftpb.Message, a varint that etcd and Holdfast up to 0.6 skip. */
@@ -281,7 +281,7 @@ export function emptyRaftMessage(): Message {
     note: undefined,
     disconnected: undefined,
     incarnation: undefined,
-    history: undefined,
+    timeline: undefined,
     takesBound: undefined,
     readTerm: undefined,
   };
@@ -331,9 +331,9 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
     writer.uint(INCARNATION_TAG);
     writer.utf8(message.incarnation);
   }
-  if (message.history !== undefined) {
-    writer.uint(HISTORY_TAG);
-    writer.utf8(message.history);
+  if (message.timeline !== undefined) {
+    writer.uint(TIMELINE_TAG);
+    writer.utf8(message.timeline);
   }
   if (message.takesBound !== undefined) {
     writer.uint(TAKES_BOUND_TAG);
@@ -426,8 +426,8 @@ function readAddedField(reader: ByteReader, tag: number, message: Message): void
     case READ_TERM_TAG:
       message.readTerm = reader.uint();
       return;
-    case HISTORY_TAG:
-      message.history = reader.utf8();
+    case TIMELINE_TAG:
+      message.timeline = reader.utf8();
       return;
     case TAKES_BOUND_TAG:
       message.takesBound = reader.bool() || undefined;

@@ -104,7 +104,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
   });
 }
 
-test("utl diff: --since is after the revision where the histories parted → an error, not reversed marks", async (t) => {
+test("utl diff: --since is after the revision where the timelines parted → an error, not reversed marks", async (t) => {
   const [old, now] = await Promise.all([scene(t, "holdfast"), scene(t, "holdfast")]);
   for (const { kv } of [old, now]) await kv.put("common", "1");
   await old.kv.put("given-up", "1");

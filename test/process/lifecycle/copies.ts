@@ -10,7 +10,7 @@ import { Violation } from "./shell.ts";
 import type { Site } from "./site.ts";
 import { hasPeers, type Steps, toleratesLoss } from "./step.ts";
 
-/** How a finding names the directories of one history, without the final "*". */
+/** How a finding names the directories of one timeline, without the final "*". */
 const BACKUP_DIRECTORIES = /[0-9a-f]{16}[\w.]*-/g;
 /** The manual demands this of every copy. */
 const NO_BACKUPS = "--backup-location= --backup-encrypt-to=";

@@ -1,4 +1,4 @@
-/** A cluster has lost its quorum or has two histories, and one command on either side ends that. */
+/** A cluster has lost its quorum or has two timelines, and one command on either side ends that. */
 import assert from "node:assert/strict";
 import { cpSync, existsSync } from "node:fs";
 import { test } from "node:test";

@@ -446,7 +446,7 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);
-  // The operator accepts the data loss, so from here on the members' histories may differ.
+  // The operator accepts the data loss, so from here on the members' timelines may differ.
   cluster.invariants.applied.clear();
   cluster.invariants.chronicle.clear();
   cluster.invariants.excused.add(leader.host);

@@ -18,7 +18,7 @@ async function diverged() {
     size: 3,
     settings: { logSegmentBytes: 65_536 },
   });
-  // Disable the safety checks: this test makes the members' histories diverge on purpose.
+  // Disable the safety checks: this test makes the members' timelines diverge on purpose.
   cluster.invariants.check = () => undefined;
   const [intact, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const restart = (node: ClusterNode, options: StartOptions = {}) => {

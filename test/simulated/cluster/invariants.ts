@@ -45,9 +45,9 @@ export class Invariants {
   /** Revision -> what the first member to apply it changed, as clients see it. */
   readonly chronicle = new Map<number, readonly HistoryEvent[]>();
   readonly breaches: string[] = [];
-  /** Each time that a member or an agent asked an operator to choose between two histories. */
+  /** Each time that a member or an agent asked an operator to choose between two timelines. */
   readonly forkReports: string[] = [];
-  /** The run has forked the history on purpose, so terms and indexes no longer name one thing. */
+  /** The run has forked the timeline on purpose, so terms and indexes no longer name one thing. */
   mayFork = false;
   /** "index/term" -> the lineage mark of the first member that stored one there. */
   readonly #marks = new Map<string, { readonly mark: string; readonly by: string }>();

@@ -69,7 +69,7 @@ const CRASHED = new DiskCrashed().message;
 const OWN_FINDINGS = new Set<unknown>(["suspect", "damage", "quarantined", "hardware"]);
 /** Repair events that report a mismatch between members. */
 const FINDINGS = new Set<unknown>(["difference", "split"]);
-/** States in which a member asks an operator to choose between two histories. */
+/** States in which a member asks an operator to choose between two timelines. */
 const FORK_STATES = new Set<unknown>([
   "history-fork",
   "diverged",

@@ -1,4 +1,4 @@
-/** `npm run explore`: runs the explorer of histories, that of Raft or, without arguments, both. */
+/** `npm run explore`: runs the explorer of timelines, that of Raft or, without arguments, both. */
 const [first] = process.argv.slice(2);
 if (first === "histories") process.argv.splice(2, 1);
 if (first === "histories" || first === undefined) await import("./histories/main.ts");

@@ -1,5 +1,5 @@
 /**
- * A simulated fleet whose history forks. The two sides take writes apart and then meet, and an
+ * A simulated fleet whose timeline forks. The two sides take writes apart and then meet, and an
  * operator keeps the one that the seed chooses. Consecutive seeds take each mishap in turn.
  *
  * The fleet must end as one cluster with every acknowledged write, except for those that the

@@ -6,7 +6,7 @@
  *   faults       random faults (the default)
  *   replicas     the same with voter zones, replicas and switchovers
  *   hardware     only crashes, partitions, moves, and wipes and rollbacks of one disk
- *   forks        a rollback, a copy or a recovery forks the history, and an operator chooses
+ *   forks        a rollback, a copy or a recovery forks the timeline, and an operator chooses
  *   incidents    one mishap, or planned work, as `holdfast health` reports it
  *   pause        a switchover without faults
  *   switchover   one fault at one step of a switchover

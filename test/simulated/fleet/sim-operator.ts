@@ -21,7 +21,7 @@ function forksOn(hosts: readonly SimulatedHost[]): string[] {
   );
 }
 
-/** For a fleet that has only ever had one history. */
+/** For a fleet that has only ever had one timeline. */
 export function assertNoOperatorNeeded({ cluster, hosts }: World): void {
   const [request] = [...cluster.invariants.forkReports, ...forksOn(hosts)];
   assert.ok(request === undefined, `an operator is asked to choose a history: ${request}`);

@@ -431,7 +431,7 @@ export class SimulatedFleet implements World {
     await this.#pass(5_000);
   }
 
-  /** The disk of a voter that could elect itself would fork the history. */
+  /** The disk of a voter that could elect itself would fork the timeline. */
   #takeImage(host: SimulatedHost): void {
     if (this.#images.has(host) || this.#unaware.has(host)) return;
     const rows = host.agent?.report().member?.members ?? [];

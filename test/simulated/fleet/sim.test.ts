@@ -34,7 +34,7 @@ test("fleet simulation: single hardware faults → no host asks for an operator"
   assert.ok(faults.includes("rollback"), faults.join());
 });
 
-test("fleet simulation: rollbacks, copies and recoveries fork the history → one command resolves it, and discards only what it showed", async () => {
+test("fleet simulation: rollbacks, copies and recoveries fork the timeline → one command resolves it, and discards only what it showed", async () => {
   const outcomes = await simulate("forks", 0, randomRuns(2 * MISHAPS.length, 300));
   for (const command of ["keep", "recover", "no command"])
     assert.ok(

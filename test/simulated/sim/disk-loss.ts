@@ -3,7 +3,7 @@
  * moments with the flags they always had, or one with --force-new-cluster. An operator then follows
  * the members' own advice.
  *
- * Several histories may arise, so the checks of simulate.ts, which assume one, do not apply. Here
+ * Several timelines may arise, so the checks of simulate.ts, which assume one, do not apply. Here
  * no member may discard its data, or accept keys from another incarnation of the cluster, without
  * an operator's command, and the advice must lead to one healthy cluster with the chosen data.
  */

@@ -3,7 +3,7 @@ import { AUTH } from "./auth.ts";
 import { CLIENT_LIBRARY } from "./client.ts";
 import { CONSENSUS } from "./consensus.ts";
 import { FORWARDING } from "./forwarding.ts";
-import { HISTORIES } from "./histories.ts";
+import { TIMELINES } from "./timelines.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
@@ -18,7 +18,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READS,
   ...MEMBER,
   ...PROPOSALS,
-  ...HISTORIES,
+  ...TIMELINES,
   ...STORE,
   ...WATCH,
   ...FORWARDING,

@@ -4,8 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { explore } from "../../simulated/explore/explorer.ts";
-import { HISTORY_SCOPES } from "../../simulated/explore/histories/scopes.ts";
-import { breachText, exploreHistories } from "../../simulated/explore/histories/search.ts";
+import { TIMELINE_SCOPES } from "../../simulated/explore/histories/scopes.ts";
+import { breachText, exploreTimelines } from "../../simulated/explore/histories/search.ts";
 import { SCOPES } from "../../simulated/explore/scopes.ts";
 import { makePlan } from "../../simulated/sim/plan.ts";
 import { simulate } from "../../simulated/sim/simulate.ts";
@@ -70,10 +70,10 @@ function explored(scope: string): Found {
   };
 }
 
-function exploredHistories(name: string): Found {
-  const scope = HISTORY_SCOPES.find((one) => one.name === name);
+function exploredTimelines(name: string): Found {
+  const scope = TIMELINE_SCOPES.find((one) => one.name === name);
   if (scope === undefined) throw new Error(`there is no scope "${name}"`);
-  const { breaches, states } = exploreHistories(scope, scope.small);
+  const { breaches, states } = exploreTimelines(scope, scope.small);
   return {
     isCaught: breaches.length > 0,
     check: `explorer: ${breaches.map(({ text }) => text).join("; ")}`,
@@ -98,7 +98,7 @@ async function main([name = "", first = "1", count = "100"]: string[]): Promise<
   const { trial } = mutantNamed(name);
   let found: Found;
   if (trial.kind === "simulate") found = await simulated(trial, Number(first), Number(count));
-  else if (trial.kind === "histories") found = exploredHistories(trial.scope);
+  else if (trial.kind === "histories") found = exploredTimelines(trial.scope);
   else found = trial.kind === "explore" ? explored(trial.scope) : tested(trial);
   console.log(JSON.stringify({ ...found, text: found.text.slice(0, 1_000) }));
   process.exit(0);

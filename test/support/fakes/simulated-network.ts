@@ -430,7 +430,7 @@ export class EndpointNetwork implements PeerNetwork {
   readonly hashKv: PeerNetwork["hashKv"];
   readonly removalBlockers: PeerNetwork["removalBlockers"];
   readonly prepareRemoval: PeerNetwork["prepareRemoval"];
-  readonly history: NonNullable<PeerNetwork["history"]>;
+  readonly timeline: NonNullable<PeerNetwork["timeline"]>;
   readonly replace: NonNullable<PeerNetwork["replace"]>;
 
   constructor(network: SimulatedNetwork, open: (handler: PeerHandler) => Endpoint) {
@@ -446,7 +446,7 @@ export class EndpointNetwork implements PeerNetwork {
     this.hashKv = (id, revision) => ask(id, (peer) => peer.hashKvForPeer(revision));
     this.removalBlockers = (id, member) => ask(id, (peer) => peer.blockersForPeer(member.id));
     this.prepareRemoval = (id) => ask(id, (peer) => peer.prepareRemoval());
-    this.history = (id) => ask(id, (peer) => peer.history?.());
+    this.timeline = (id) => ask(id, (peer) => peer.timeline?.());
     this.replace = (id, lost) =>
       ask(id, (peer) => peer.replaceForPeer(lost, this.#endpoint.handler.id));
   }

@@ -64,8 +64,8 @@ export class PeerSide implements PeerHandler {
     return JSON.stringify(abridged(this.#core.writes.applied, REQUEST_SPANS_MAX));
   }
 
-  history(): string {
-    return JSON.stringify(this.#core.repair.history());
+  timeline(): string {
+    return JSON.stringify(this.#core.repair.timeline());
   }
 
   admits(caller: PeerCaller): boolean {

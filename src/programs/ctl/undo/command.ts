@@ -1,7 +1,7 @@
 /** `undo`: puts the keys under a prefix back as they were, on the running cluster. */
 import { CliError, type CliIo, Exit, exitCodeOfSignal } from "#cli";
 import { isRefusal } from "#client";
-import { checkSameHistory, positionOf, Spool, Tally, UndoWriter } from "#undo";
+import { checkSameTimeline, positionOf, Spool, Tally, UndoWriter } from "#undo";
 import type { Command } from "../command.ts";
 import { connectionWords } from "../connection-words.ts";
 import { type Job, type Plan, planFromHistory } from "./plan.ts";
@@ -100,7 +100,7 @@ async function confirm(io: CliIo): Promise<void> {
 async function write(job: Job, plan: Plan, report: Report): Promise<Tally> {
   const { context, cluster, span, leased } = job;
   const before = await positionOf(cluster, span);
-  checkSameHistory(job.start, before);
+  checkSameTimeline(job.start, before);
   // This is printed first, because the process may be killed.
   context.err(
     `Writing after revision ${before.revision}. If this is interrupted, run it again with ` +

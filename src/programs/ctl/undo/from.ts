@@ -37,7 +37,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
       `${backups.name} is not a snapshot file; with scheduled backups, undo needs --to-revision or --to-time`,
     );
   }
-  const all = await backups.histories();
+  const all = await backups.timelines();
   const own = all.find((one) => one.incarnation === job.start.incarnation)?.incarnation;
   const incarnation = given.incarnation ?? (job.allowsOtherCluster ? undefined : own);
   const target = incarnation === undefined ? given : { ...given, incarnation };

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { after, before, describe, test } from "node:test";
 import { Flags, parseFlags } from "#cli";
 import { type Client, connect, op } from "#client";
-import { checkSameHistory, positionOf, Spool, UndoWriter } from "#undo";
+import { checkSameTimeline, positionOf, Spool, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/support/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/support/harness/ctl.ts";
 import {
@@ -69,9 +69,9 @@ test("undo: a doubtful command line is refused before anything is sent", async (
 
 test("undo: a wipe or restore after the preview is noticed", () => {
   const seen = { revision: 9, clusterId: 1n, incarnation: "a" };
-  checkSameHistory(seen, { ...seen, revision: 10 });
+  checkSameTimeline(seen, { ...seen, revision: 10 });
   for (const change of [{ revision: 8 }, { clusterId: 2n }, { incarnation: "b" }]) {
-    assert.throws(() => checkSameHistory(seen, { ...seen, ...change }), /wiped or restored/);
+    assert.throws(() => checkSameTimeline(seen, { ...seen, ...change }), /wiped or restored/);
   }
 });
 

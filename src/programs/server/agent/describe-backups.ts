@@ -3,13 +3,13 @@ import { basename } from "node:path";
 import {
   type BackupLocation,
   BackupRefused,
-  chooseHistory,
+  chooseTimeline,
   endOf,
   hasBackups,
   listBackups,
   chainsOf,
   locatePlan,
-  readBackupHistories,
+  readBackupTimelines,
 } from "#backup";
 import { closing } from "#base";
 import type { HostBackups } from "#fleet";
@@ -26,13 +26,13 @@ const SPANS_MAX = 64;
 export async function describeBackups(location: BackupLocation): Promise<HostBackups | undefined> {
   const listing = await listBackups(location.store);
   if (!(await hasBackups(location, listing))) return undefined;
-  const all = await readBackupHistories(location, listing);
+  const all = await readBackupTimelines(location, listing);
   // If none succeeds the others, the report carries the restore's refusal.
-  const last = chooseHistory(all).chosen ?? all.at(-1);
+  const last = chooseTimeline(all).chosen ?? all.at(-1);
   const originals = (last?.markers ?? []).filter(({ relation }) => relation === "copies");
   const others = all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation);
   const earlier = [...new Set([...(last?.files?.ancestors ?? []), ...others.reverse()])].filter(
-    (id) => id !== last?.incarnation && !originals.some(({ history }) => history === id),
+    (id) => id !== last?.incarnation && !originals.some(({ timeline }) => timeline === id),
   );
   const chains = last === undefined ? [] : chainsOf(last, listing);
   const files = chains.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);

@@ -1,5 +1,5 @@
 /** The large parts of `holdfast disaster`, which a member loads only when that command runs. */
-import { readBackupHistories, withLocation } from "#backup";
+import { readBackupTimelines, withLocation } from "#backup";
 import type { Logger } from "#io";
 import type { BackupSide } from "#recovery";
 import { backupAccess } from "../config/backup-access.ts";
@@ -14,5 +14,5 @@ export async function readBackups(
   const location = config.flags["backup-location"];
   return location === ""
     ? []
-    : withLocation(location, backupAccess(config, logger), readBackupHistories);
+    : withLocation(location, backupAccess(config, logger), readBackupTimelines);
 }

@@ -6,12 +6,12 @@
 import { stat } from "node:fs/promises";
 import { openLmdbBackend } from "#backend";
 import {
-  type BackupHistory,
+  type BackupTimeline,
   BackupRefused,
   hasBackups,
   loggedRestore,
   permitToRestore,
-  readBackupHistories,
+  readBackupTimelines,
   relatedTo,
   restoreBackups,
   withLocation,
@@ -121,11 +121,11 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
 }
 
 /** The backups in --backup-location. A member starts without that location, so this does too. */
-async function ownBackups(config: ServerConfig, logger: Logger): Promise<BackupHistory[]> {
+async function ownBackups(config: ServerConfig, logger: Logger): Promise<BackupTimeline[]> {
   const location = config.backup?.location;
   if (location === undefined) return [];
   try {
-    return await withLocation(location, backupAccess(config, logger), readBackupHistories);
+    return await withLocation(location, backupAccess(config, logger), readBackupTimelines);
   } catch (error) {
     const fields = { location, error: errorText(error) };
     logger.warn("cannot check whether --backup-location holds newer backups", fields);

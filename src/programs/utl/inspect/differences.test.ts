@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { verdictOf } from "./differences.ts";
 
-test("verdictOf: says which side created, changed or deleted a key after the histories parted", () => {
+test("verdictOf: says which side created, changed or deleted a key after the timelines parted", () => {
   const pair = (createRevision: number, modRevision: number) => ({ createRevision, modRevision });
   const [kept, changed, created] = [pair(2, 5), pair(2, 11), pair(11, 11)];
   const cases = [

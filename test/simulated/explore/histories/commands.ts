@@ -2,7 +2,7 @@
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
 import { checkDisaster, choiceOf } from "#recovery";
 import { permitToRestore } from "../../../../src/cluster/backup/restore-permit.ts";
-import { chooseHistory } from "../../../../src/cluster/backup/succession.ts";
+import { chooseTimeline } from "../../../../src/cluster/backup/succession.ts";
 import {
   readRecord,
   recordAfterDisaster,
@@ -78,7 +78,7 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
     ...truth,
     ...aloneIn(id, host),
     ...(plan.isCopy ? { family: id } : { replaced: [...truth.replaced!, log.cluster.incarnation] }),
-    entry: { kind: "new-history", waived: permitByConsent(lineageOn(host), plan.shown).waived },
+    entry: { kind: "new-incarnation", waived: permitByConsent(lineageOn(host), plan.shown).waived },
     term: log.term + 1,
     revision: log.revision + REVISION_BUMP,
     record: readRecord(recordAfterDisaster(JSON.stringify(log.record), log.cluster, recovery), id),
@@ -128,7 +128,7 @@ export function restores(world: World, host: Host): Move[] {
         replaced: [],
         restoredAs: id,
       },
-      entry: { kind: "new-history", waived: permit.waived },
+      entry: { kind: "new-incarnation", waived: permit.waived },
       record: readRecord(undefined, id),
     });
     const isLost = (one: Log): boolean =>
@@ -139,7 +139,7 @@ export function restores(world: World, host: Host): Move[] {
       breach: world.backups.some(isLost) ? "a write is lost (restore)" : undefined,
     };
   };
-  const newest = chooseHistory(all).chosen;
+  const newest = chooseTimeline(all).chosen;
   return all.map((one) => restore(one.log, one !== newest));
 }
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HISTORY_SCOPES } from "./scopes.ts";
-import { breachText, exploreHistories } from "./search.ts";
+import { TIMELINE_SCOPES } from "./scopes.ts";
+import { breachText, exploreTimelines } from "./search.ts";
 
-for (const scope of HISTORY_SCOPES) {
+for (const scope of TIMELINE_SCOPES) {
   test(`explore histories, ${scope.name}: every order of mishaps → no breach`, (t) => {
-    const { states, breaches } = exploreHistories(scope, scope.small);
+    const { states, breaches } = exploreTimelines(scope, scope.small);
     t.diagnostic(`${states} states`);
     assert.ok(breaches.length === 0, breaches.map(breachText).join("\n"));
     assert.ok(states > 50);
@@ -19,8 +19,8 @@ for (const [name, loss] of [
   ["single", "a write is lost (copy)"],
 ]) {
   test(`explore histories without the gate: finds that ${loss}`, () => {
-    const scope = HISTORY_SCOPES.find((one) => one.name === name)!;
-    const { breaches } = exploreHistories(scope, scope.small, false);
+    const scope = TIMELINE_SCOPES.find((one) => one.name === name)!;
+    const { breaches } = exploreTimelines(scope, scope.small, false);
     assert.ok(breaches.some(({ text }) => text === loss));
   });
 }

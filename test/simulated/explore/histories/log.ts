@@ -11,7 +11,7 @@ export interface Seat {
 
 type Entry =
   | { readonly kind: "write" | "housekeeping" }
-  | { readonly kind: "choice" | "new-history"; readonly waived: Permit["waived"] };
+  | { readonly kind: "choice" | "new-incarnation"; readonly waived: Permit["waived"] };
 
 /** What the checks know. No decision of the product sees it. */
 interface Truth {
@@ -110,7 +110,7 @@ function recorderOf(log: Log, upgradedAt: Log | undefined): LineageRecorder {
     if (log === upgradedAt) return open(log);
     if (parent === undefined) return open({ index: 0, term: 0 });
     const recorder = recorderOf(parent, upgradedAt).copy();
-    if (entry.kind === "new-history") {
+    if (entry.kind === "new-incarnation") {
       const decision = { seed: String(serial), index, waived: entry.waived };
       const lineage = withDecision({ ...recorder.current, revision }, decision);
       writeLineage({ put: (_, key, row) => void rows.set(String(key), row) }, lineage, log);

@@ -1,10 +1,10 @@
 /** `npm run explore -- histories`: prints the number of states. Exits with 1 on a breach. */
 import { flagsOf, misused } from "../../../support/harness/arguments.ts";
-import { HISTORY_SCOPES } from "./scopes.ts";
-import { breachText, exploreHistories } from "./search.ts";
+import { TIMELINE_SCOPES } from "./scopes.ts";
+import { breachText, exploreTimelines } from "./search.ts";
 
 const USAGE = `npm run explore -- histories [options]
-  --scope a,b    only these: ${HISTORY_SCOPES.map(({ name }) => name).join(" ")}
+  --scope a,b    only these: ${TIMELINE_SCOPES.map(({ name }) => name).join(" ")}
   --large        the bounds of the qualification, not those of CI
   --no-gate      hosts decide without lineages, as 0.5.0 does, which loses writes
   --mishaps N, --writes N, --changes N, --uploads N
@@ -29,17 +29,17 @@ const chosen = flags.scope
   ?.split(",")
   .map(
     (wanted) =>
-      HISTORY_SCOPES.find(({ name }) => name === wanted) ??
+      TIMELINE_SCOPES.find(({ name }) => name === wanted) ??
       misused(`there is no scope "${wanted}"`, USAGE),
   );
-for (const scope of chosen ?? HISTORY_SCOPES) {
+for (const scope of chosen ?? TIMELINE_SCOPES) {
   const bounds = { ...(flags.large ? scope.large : scope.small) };
   for (const name of ["mishaps", "writes", "changes", "uploads"] as const) {
     if (!/^\d$/.test(flags[name] ?? "0")) misused(`--${name} must be from 0 to 9`, USAGE);
     bounds[name] = Number(flags[name] ?? bounds[name]);
   }
   const before = process.cpuUsage();
-  const { states, breaches } = exploreHistories(scope, bounds, !flags["no-gate"]);
+  const { states, breaches } = exploreTimelines(scope, bounds, !flags["no-gate"]);
   const seconds = (process.cpuUsage(before).user / 1e6).toFixed(1);
   const limits = Object.entries(bounds).map(([name, most]) => `${name} ${most}`);
   console.log(`${scope.name}: ${states} states (${limits.join(", ")}), ${seconds} s of CPU`);

@@ -36,11 +36,11 @@ function takesEntries(host: Holder, sender: Holder): boolean {
     send: ignore,
     onFork: ignore,
   });
-  const history = theirs && JSON.stringify({ lineage: theirs, hasLeader: true });
+  const timeline = theirs && JSON.stringify({ lineage: theirs, hasLeader: true });
   filter.takes({
     ...emptyRaftMessage(),
     type: MessageType.HELLO_RESP,
-    ...(history && { history }),
+    ...(timeline && { timeline }),
   });
   return filter.takes({ ...emptyRaftMessage(), type: MessageType.APP });
 }

@@ -155,7 +155,7 @@ function mixedRestores({ first, world }: Situation): Move[] {
       cluster: { id, incarnation: id },
       // Each file makes a decision of its own.
       writes: file.writes | (nextBit(world, "mishaps") << (file === old ? 0 : 8)),
-      entry: { kind: "new-history", waived: [] },
+      entry: { kind: "new-incarnation", waived: [] },
       record: readRecord(undefined, id),
     });
   const files = new Set(world.hosts.filter(hasData).map(({ data }) => data.log));

@@ -2,7 +2,7 @@
 import type { Lineage } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import type { MemberRow } from "#recovery";
-import type { BackupHistory } from "../../../../src/cluster/backup/succession.ts";
+import type { BackupTimeline } from "../../../../src/cluster/backup/succession.ts";
 import type { HostReport, MemberReport } from "../../../../src/cluster/fleet/report.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { lineageOf, type Log } from "./log.ts";
@@ -29,7 +29,7 @@ function rowsOf({ seats }: Log): MemberRow[] {
 function isJustRestored(log: Log): boolean {
   if (log.entry.kind === "housekeeping")
     return log.parent !== undefined && isJustRestored(log.parent);
-  return log.entry.kind === "new-history" && log.restoredAs === log.cluster.id;
+  return log.entry.kind === "new-incarnation" && log.restoredAs === log.cluster.id;
 }
 
 function memberReport(sight: Sight, host: Holder): MemberReport {
@@ -124,7 +124,7 @@ export function peerReport(sight: Sight, host: Holder): PeerReport {
   };
 }
 
-export function backupOf(log: Log): BackupHistory & { readonly log: Log } {
+export function backupOf(log: Log): BackupTimeline & { readonly log: Log } {
   const {
     serial,
     cluster: { incarnation },

@@ -172,7 +172,7 @@ const SCOPES: readonly Scope[] = [
 
 const IN_BOTH_MODES = ["volumes", "restores", "starts", "fleet", "choices", "replicas", "backups"];
 
-export const HISTORY_SCOPES: readonly Scope[] = [
+export const TIMELINE_SCOPES: readonly Scope[] = [
   ...SCOPES,
   ...SCOPES.filter(({ name }) => IN_BOTH_MODES.includes(name)).map((scope) => ({
     ...scope,

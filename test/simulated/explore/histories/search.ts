@@ -74,7 +74,7 @@ function pathTo({ from }: Visit): string[] {
   return from === undefined ? [] : [...pathTo(from.visit), from.step];
 }
 
-export function exploreHistories(scope: Scope, bounds: Bounds, hasGate = true): Result {
+export function exploreTimelines(scope: Scope, bounds: Bounds, hasGate = true): Result {
   const first = firstWorld(scope, hasGate);
   const visits = new Map<string, Visit>([[keyOf(first), { world: first }]]);
   const known = new Map<string, Meeting>();

@@ -41,7 +41,7 @@ export interface Bounds {
 
 export interface World {
   readonly hosts: readonly Host[];
-  /** The newest state of each history in the one backup location. */
+  /** The newest state of each timeline in the one backup location. */
   readonly backups: readonly Log[];
   readonly used: Bounds;
 }

@@ -5,9 +5,9 @@
 import { formatId } from "#datadir";
 import {
   ForkFilter,
-  type History,
+  type TimelineReport,
   IncarnationFilter,
-  parseHistory,
+  parseTimelineReport,
   type RollbackDetector,
 } from "#integrity";
 import { type Permit, permitToDiscard } from "#lineage";
@@ -55,12 +55,12 @@ export class Repair {
     const filter = new IncarnationFilter(options);
     const onRemoved = (): void => this.checkRemoval(options.onRemoved);
     const forks = new ForkMonitor(options);
-    const sends = (message: Message): boolean => this.#addHistory(message);
+    const sends = (message: Message): boolean => this.#addTimeline(message);
     const rollback = new RollbackRecovery({ ...options, filter: { sends }, onRemoved });
     this.#forkMonitor = forks;
     this.forks = new ForkFilter({
       id: options.id,
-      own: () => this.history(),
+      own: () => this.timeline(),
       showsRollback: (message) => rollback.detector.showsRollback(message),
       send: (message) => {
         filter.sends(message);
@@ -121,7 +121,7 @@ export class Repair {
   }
 
   /** What this member tells its peers about its data. */
-  history(): History {
+  timeline(): TimelineReport {
     const { writes, raft } = this.#options;
     // A member that has left Raft only remembers who led then.
     const hasLeader = raft.leader !== NONE && !this.detector.isQuarantined;
@@ -135,7 +135,7 @@ export class Repair {
    */
   permitToInstall(message: Message, index: number): Permit | undefined {
     const { writes, raft } = this.#options;
-    const successor = parseHistory(message.history)?.lineage;
+    const successor = parseTimelineReport(message.timeline)?.lineage;
     // Entries beyond the snapshot stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
     // etcd and earlier releases send no lineage. By Raft's rules, their snapshot has these writes.
@@ -148,10 +148,10 @@ export class Repair {
 
   /** Attaches the incarnation and the watermarks that the peer needs; false drops the message. */
   sends(message: Message): boolean {
-    return this.#addHistory(message) && this.detector.sends(message);
+    return this.#addTimeline(message) && this.detector.sends(message);
   }
 
-  #addHistory(message: Message): boolean {
+  #addTimeline(message: Message): boolean {
     this.filter.sends(message);
     return this.forks.sends(message);
   }

@@ -10,14 +10,14 @@ const OLD_RELEASE = undefined;
 const WITHOUT_QUORUM = peer("a:7");
 
 /** A member with the writes "a:5" asks peers that grant the request if they can. */
-async function outcomeWith(...histories: (string | undefined)[]): Promise<string> {
+async function outcomeWith(...timelines: (string | undefined)[]): Promise<string> {
   const outcome = await requestReplacement(
     {
-      history: async (id) => histories[Number(id)],
+      timeline: async (id) => timelines[Number(id)],
       replace: async (id) =>
-        histories[Number(id)] === WITHOUT_QUORUM ? Promise.reject(new Error("timed out")) : [],
+        timelines[Number(id)] === WITHOUT_QUORUM ? Promise.reject(new Error("timed out")) : [],
     },
-    histories.map((_, at) => BigInt(at)),
+    timelines.map((_, at) => BigInt(at)),
     { id: 9n, peerUrls: [], isLearner: false },
     (successor) => permitToDiscard(lineageOf("a:5"), successor, "allow"),
   );

@@ -1,7 +1,7 @@
 /** Sends a quarantined member's request to be replaced. replacements.ts handles it. */
 import { errorText } from "#base";
 import { errors } from "#errors";
-import { type History, parseHistory } from "#integrity";
+import { type TimelineReport, parseTimelineReport } from "#integrity";
 import { coverage, EMPTY_LINEAGE, type Lineage, type Permit } from "#lineage";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#peer-api";
 import type { Blockage } from "./recovery-state.ts";
@@ -21,19 +21,19 @@ export type ReplacementOutcome =
  * for whose data `permitFor` allows giving up its own. Never rejects.
  */
 export async function requestReplacement(
-  network: Pick<PeerNetwork, "history" | "replace">,
+  network: Pick<PeerNetwork, "timeline" | "replace">,
   peers: Iterable<bigint>,
   lost: LostMember,
   permitFor: (successor: Lineage | undefined) => Permit | undefined,
 ): Promise<ReplacementOutcome> {
   const refusals: unknown[] = [];
   const hasNothingToLose = permitFor(EMPTY_LINEAGE)?.losesWrites === false;
-  const histories = await historiesOf(hasNothingToLose ? {} : network, peers, refusals);
-  const isUncovered = [...histories.values()].some(
+  const timelines = await timelinesOf(hasNothingToLose ? {} : network, peers, refusals);
+  const isUncovered = [...timelines.values()].some(
     (theirs) => theirs?.hasLeader === true && permitFor(theirs.lineage) === undefined,
   );
   let blockage: Blockage = isUncovered ? "uncovered" : "no-quorum";
-  for (const [peer, theirs] of histories) {
+  for (const [peer, theirs] of timelines) {
     // A peer forwards the request, so its own data must say something about its leader's.
     if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
     const permit = permitFor(theirs?.lineage);
@@ -58,24 +58,25 @@ export async function requestReplacement(
 
 /** Whether a peer that has a leader is known to hold the writes `own`, or to have waived them. */
 export async function isCoveredByLeader(
-  network: Pick<PeerNetwork, "history">,
+  network: Pick<PeerNetwork, "timeline">,
   peers: Iterable<bigint>,
   own: Lineage,
 ): Promise<boolean> {
-  return [...(await historiesOf(network, peers, [])).values()].some(
+  return [...(await timelinesOf(network, peers, [])).values()].some(
     (theirs) =>
       theirs?.hasLeader === true && ["holds", "discarded"].includes(coverage(theirs.lineage, own)),
   );
 }
 
 /** Of the peers that respond, in the order given. The others' errors are added to `failures`. */
-async function historiesOf(
-  network: Pick<PeerNetwork, "history">,
+async function timelinesOf(
+  network: Pick<PeerNetwork, "timeline">,
   peers: Iterable<bigint>,
   failures: unknown[],
-): Promise<Map<bigint, History | undefined>> {
-  const ask = async (id: bigint) => [id, parseHistory(await network.history?.(id))] as const;
-  const found = new Map<bigint, History | undefined>();
+): Promise<Map<bigint, TimelineReport | undefined>> {
+  const ask = async (id: bigint) =>
+    [id, parseTimelineReport(await network.timeline?.(id))] as const;
+  const found = new Map<bigint, TimelineReport | undefined>();
   for (const outcome of await Promise.allSettled([...peers].map(ask))) {
     if (outcome.status === "fulfilled") found.set(...outcome.value);
     else failures.push(outcome.reason);

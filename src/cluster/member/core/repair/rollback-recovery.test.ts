@@ -64,7 +64,7 @@ async function setUp({
       all: () => ({ committed: lineageOf("a:5"), logged: lineageOf("a:5") }),
     },
     network: {
-      history: async () => JSON.stringify({ lineage: lineageOf(leaderHas), hasLeader: true }),
+      timeline: async () => JSON.stringify({ lineage: lineageOf(leaderHas), hasLeader: true }),
       mayRespond: () => mayRespond,
       releaseOf: (id: bigint) => releases.get(id),
       send: ({ type }: Message) => void sent.push(type),

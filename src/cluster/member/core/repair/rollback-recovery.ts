@@ -77,7 +77,7 @@ export interface RollbackRecoveryOptions
   readonly filter: Pick<IncarnationFilter, "sends">;
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly writes: Pick<OwnWrites, "all" | "countWholeLog" | "hold">;
-  readonly network: Pick<PeerNetwork, "history" | "mayRespond" | "releaseOf" | "replace" | "send">;
+  readonly network: Pick<PeerNetwork, "timeline" | "mayRespond" | "releaseOf" | "replace" | "send">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;

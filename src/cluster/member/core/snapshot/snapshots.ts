@@ -21,7 +21,7 @@ import {
   type SnapshotName,
   takeStore,
 } from "#datadir";
-import type { History } from "#integrity";
+import type { TimelineReport } from "#integrity";
 import { type Clock, type Disk, type Logger, type Timers, yieldToLoop } from "#io";
 import type { Permit } from "#lineage";
 import type { PeerNetwork, SnapshotArrival, SnapshotFormat, SnapshotSource } from "#peer-api";
@@ -190,8 +190,11 @@ export class Snapshots {
       const isResync = context.equals(RESYNC);
       const sent = isResync ? pacedSnapshot(source, pacer.begin()) : source;
       this.#sending.set(to, { to, index: applied.index, sizeBytes: source.sizeBytes });
-      const history: History = { lineage: state.current.machine.lineage.current, hasLeader: true };
-      network.sendSnapshot({ ...named, snapshot, history: JSON.stringify(history) }, sent);
+      const timeline: TimelineReport = {
+        lineage: state.current.machine.lineage.current,
+        hasLeader: true,
+      };
+      network.sendSnapshot({ ...named, snapshot, timeline: JSON.stringify(timeline) }, sent);
     } catch (error) {
       logger.error("failed to create a snapshot of the store", {
         error: errorText(error),

@@ -39,7 +39,7 @@ function discard({ member }: Fixture, other: Fixture): Promise<void> {
 const reasonOf = ({ service }: Fixture) => service.metrics.divergence?.reason;
 const RECOVERED = { incarnation: "bb", ancestors: [INCARNATION] };
 
-test("OtherHistories: a cluster begins empty beside backups → reported at once, until they are moved", async () => {
+test("OtherTimelines: a cluster begins empty beside backups → reported at once, until they are moved", async () => {
   const { disk } = await archive(await Fixture.open(), 10);
   const member = Object.assign(await FakeMember.open(2), { incarnation: "bb" });
   const empty = new Fixture(member, SETTINGS, disk);
@@ -52,7 +52,7 @@ test("OtherHistories: a cluster begins empty beside backups → reported at once
   assert.equal(reasonOf(empty), undefined);
 });
 
-test("OtherHistories: a rollback that the log no longer shows → the lost writes are reported until discarded, and never pruned", async () => {
+test("OtherTimelines: a rollback that the log no longer shows → the lost writes are reported until discarded, and never pruned", async () => {
   const lost = await archive(await Fixture.open(), 10);
   const back = await copyOf(lost);
   await archive(lost, 10);
@@ -74,7 +74,7 @@ for (const [writes, reason] of [
   [0, "copy"],
   [10, "missing-writes"],
 ] as const) {
-  test(`OtherHistories: the lost members return long after a recovery, and take ${writes} writes → reported`, async () => {
+  test(`OtherTimelines: the lost members return long after a recovery, and take ${writes} writes → reported`, async () => {
     const old = await archive(await Fixture.open(), 10);
     const recovered = await archive(await copyOf(old, RECOVERED), 5);
     await recovered.pass(2 * SCAN_PERIOD_MS);
@@ -91,7 +91,7 @@ for (const [writes, reason] of [
 test("BackupService: a fleet learns after its first backup that it is a copy → a restore no longer prefers it", async () => {
   const original = await archive(await Fixture.open(), 10);
   const copy = await archive(await copyOf(original, RECOVERED), 5);
-  copy.relations.push({ relation: "copies", history: INCARNATION });
+  copy.relations.push({ relation: "copies", timeline: INCARNATION });
   await copy.pass(CHECK_MS);
   assert.equal(reasonOf(copy), "copy");
   await assert.rejects(locatePlan(copy.location, {}), /ran at the same time/);

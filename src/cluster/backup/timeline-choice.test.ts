@@ -3,14 +3,14 @@ import { test } from "node:test";
 import {
   type Choice,
   choose,
-  type FoundHistory,
-  historyAfter,
-  historyAtStart,
+  type FoundTimeline,
+  timelineAfter,
+  timelineAtStart,
   type Match,
-} from "./history-choice.ts";
+} from "./timeline-choice.ts";
 
-/** Histories 1, 2 and so on. Earlier ones reach further. */
-function found(...matches: Match[]): FoundHistory[] {
+/** Timelines 1, 2 and so on. Earlier ones reach further. */
+function found(...matches: Match[]): FoundTimeline[] {
   return matches.map((match, at) => ({
     number: at + 1,
     match,
@@ -19,7 +19,7 @@ function found(...matches: Match[]): FoundHistory[] {
   }));
 }
 
-test("historyAtStart: continues the history with the best evidence, and never guesses beside a copy", () => {
+test("timelineAtStart: continues the timeline with the best evidence, and never guesses beside a copy", () => {
   const rows: [Match[], number][] = [
     [[], 1],
     [["unknown"], 1],
@@ -34,11 +34,11 @@ test("historyAtStart: continues the history with the best evidence, and never gu
     [["unknown", "diverged", "held"], 3],
   ];
   for (const [matches, number] of rows) {
-    assert.equal(historyAtStart(found(...matches)), number, matches.join());
+    assert.equal(timelineAtStart(found(...matches)), number, matches.join());
   }
 });
 
-test("historyAfter: stays unless the history has diverged or other members have moved on", () => {
+test("timelineAfter: stays unless the timeline has diverged or other members have moved on", () => {
   const rows: [Match[], boolean, number][] = [
     [["same", "diverged"], false, 1],
     [["same", "plausible"], false, 1],
@@ -50,17 +50,17 @@ test("historyAfter: stays unless the history has diverged or other members have 
   ];
   for (const [matches, hasDiverged, number] of rows) {
     assert.equal(
-      historyAfter(found(...matches), { number: 1, hasDiverged }),
+      timelineAfter(found(...matches), { number: 1, hasDiverged }),
       number,
       matches.join(),
     );
   }
 });
 
-test("historyAfter: never goes back, nor into a directory that a copy has written to", () => {
-  assert.equal(historyAfter(found("same", "diverged"), { number: 2, hasDiverged: true }, 5), 8);
+test("timelineAfter: never goes back, nor into a directory that a copy has written to", () => {
+  assert.equal(timelineAfter(found("same", "diverged"), { number: 2, hasDiverged: true }, 5), 8);
   const taken = found("diverged", "plausible").map((one) => ({ ...one, hasOwnFiles: true }));
-  assert.equal(historyAfter(taken, { number: 1, hasDiverged: true }), 3);
+  assert.equal(timelineAfter(taken, { number: 1, hasDiverged: true }), 3);
 });
 
 test("choose: stays, or moves on for good, and skips at random only after an earlier move", () => {

@@ -1,10 +1,10 @@
-/** Mutants in the comparison of histories and its gate, at least one for each invariant. */
+/** Mutants in the comparison of timelines and its gate, at least one for each invariant. */
 import type { Mutant } from "./mutant.ts";
 
 const GATE = "src/state/lineage/gate.ts";
 const VERDICT = "src/cluster/recovery/verdict.ts";
 
-export const HISTORIES: readonly Mutant[] = [
+export const TIMELINES: readonly Mutant[] = [
   {
     name: "history-given-up-uncovered",
     story:

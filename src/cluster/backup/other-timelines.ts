@@ -7,13 +7,13 @@ import { formatId } from "#datadir";
 import type { ObjectListing } from "#io";
 import { countLacking, coverage, EMPTY_LINEAGE } from "#lineage";
 import { type Chain, chainOf, hasFiles, newestFileOf } from "./chain.ts";
-import { historyOf, memberIdOf, readHistoryName } from "./directory-names.ts";
-import { groupByHistory, linkContinued } from "./incarnations.ts";
+import { timelineOf, memberIdOf, readTimelineName } from "./directory-names.ts";
+import { groupByTimeline, linkContinued } from "./incarnations.ts";
 import { listedAfter, SCAN_PERIOD_MS } from "./limits.ts";
 import { catchUp } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
-import { historiesOf } from "./read-histories.ts";
-import { type BackupHistory, ambiguityBetween, uncoveredBy } from "./succession.ts";
+import { timelinesOf } from "./read-timelines.ts";
+import { type BackupTimeline, ambiguityBetween, uncoveredBy } from "./succession.ts";
 import type { BackupMetrics, BackupParts, Divergence } from "./types.ts";
 
 type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger" | "relations">;
@@ -26,14 +26,14 @@ const MESSAGES: Record<Divergence["reason"], string> = {
   copy: "another copy of this cluster has written to the backup location; stop the copy that is not in use, and move its backups out of the location",
 };
 
-export class OtherHistories {
+export class OtherTimelines {
   readonly #parts: Parts;
   readonly #metrics: Pick<BackupMetrics, "divergence">;
   /** The member's directory, and where the backups of its history begin. */
   #own = { directory: "", firstMs: 0, firstRevision: 0 };
   /** The last names in each other directory. While they stay, it is not listed in full again. */
   #tails = new Map<string, { readonly after: string; readonly names: string }>();
-  #histories: readonly BackupHistory[] = [];
+  #timelines: readonly BackupTimeline[] = [];
   #dueMs = Infinity;
 
   constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
@@ -44,7 +44,7 @@ export class OtherHistories {
   /** The member uses `directory`, whose history has `chains`. Makes the next check due. */
   setOwn(directory: string, chains: readonly Chain[]): void {
     const { clock, source } = this.#parts;
-    const [own] = groupByHistory(chains.filter(hasFiles));
+    const [own] = groupByTimeline(chains.filter(hasFiles));
     const { firstMs = clock.wallMs(), firstRevision = source.position.revision } = own ?? {};
     this.#own = { directory, firstMs, firstRevision };
     this.#dueMs = Number.NEGATIVE_INFINITY;
@@ -73,12 +73,12 @@ export class OtherHistories {
   }
 
   #isOther(directory: string): boolean {
-    const [history, own] = [historyOf(directory), historyOf(this.#own.directory)];
-    if (memberIdOf(directory) === undefined || history === own) return false;
+    const [timeline, own] = [timelineOf(directory), timelineOf(this.#own.directory)];
+    if (memberIdOf(directory) === undefined || timeline === own) return false;
     const { incarnation, clusterId } = this.#parts.source;
     // The cluster backed up under its ID while it had no incarnation.
     return (
-      incarnation === undefined || readHistoryName(history).incarnation !== formatId(clusterId)
+      incarnation === undefined || readTimelineName(timeline).incarnation !== formatId(clusterId)
     );
   }
 
@@ -94,7 +94,7 @@ export class OtherHistories {
       tails.set(directory, { after, names: namesAfter(listing, after) });
       chains.push(chain);
     }
-    this.#histories = await historiesOf(store, linkContinued(chains).filter(hasFiles));
+    this.#timelines = await timelinesOf(store, linkContinued(chains).filter(hasFiles));
     this.#tails = tails;
   }
 
@@ -115,11 +115,11 @@ export class OtherHistories {
   }
 
   /** The running cluster, as its backups will show it. */
-  #self(): BackupHistory {
+  #self(): BackupTimeline {
     const { source, clock, relations } = this.#parts;
     const { directory, ...first } = this.#own;
-    const name = historyOf(directory);
-    const { incarnation } = readHistoryName(name);
+    const name = timelineOf(directory);
+    const { incarnation } = readTimelineName(name);
     const times = { lastMs: clock.wallMs(), lastWriteMs: first.firstMs };
     return {
       name,
@@ -131,11 +131,11 @@ export class OtherHistories {
     };
   }
 
-  #uncovered(): BackupHistory[] {
-    if (this.#histories.length === 0) return [];
+  #uncovered(): BackupTimeline[] {
+    if (this.#timelines.length === 0) return [];
     const self = this.#self();
     // A restored cluster that was lost before its first snapshot may never have taken a write.
-    return uncoveredBy(self, this.#histories).filter(
+    return uncoveredBy(self, this.#timelines).filter(
       (one) =>
         !one.lacksSnapshot || one.incarnation === self.incarnation || lacked(self, one) !== 0,
     );
@@ -148,12 +148,12 @@ export class OtherHistories {
     if (coverage(EMPTY_LINEAGE, self.lineage) === "holds") return;
     const origins = [
       ...(source.ancestors ?? []),
-      ...(self.markers ?? []).map((one) => one.history),
+      ...(self.markers ?? []).map((one) => one.timeline),
     ];
     for (const other of this.#uncovered()) {
       if ([self.incarnation, ...origins].includes(other.incarnation)) continue;
       if (ambiguityBetween(other, self) === "unrelated") continue;
-      const marker = { relation: "beside", history: other.name } as const;
+      const marker = { relation: "beside", timeline: other.name } as const;
       await writeMarker(location.store, this.#own.directory, marker);
     }
   }
@@ -161,7 +161,7 @@ export class OtherHistories {
   #report(): void {
     const { location, logger } = this.#parts;
     const [self, uncovered] = [this.#self(), this.#uncovered()];
-    const patternOf = ({ name }: BackupHistory): string => `${location.store.describe(name)}-*`;
+    const patternOf = ({ name }: BackupTimeline): string => `${location.store.describe(name)}-*`;
     const [own, others] = [patternOf(self), uncovered.map(patternOf)];
     const reason = reasonFor(self, uncovered);
     const divergence = others.length === 0 ? undefined : { own, others, reason };
@@ -184,15 +184,18 @@ function namesAfter({ objects }: ObjectListing, after: string): string {
 }
 
 /** How many writes of `other` the cluster lacks, if that is known. */
-function lacked({ lineage }: BackupHistory, other: BackupHistory): number | undefined {
+function lacked({ lineage }: BackupTimeline, other: BackupTimeline): number | undefined {
   if (lineage === undefined || other.lineage === undefined) return undefined;
   const found = coverage(lineage, other.lineage);
   if (found === "unknown") return undefined;
   return found === "lacks" ? countLacking(lineage, other.lineage) : 0;
 }
 
-function reasonFor(self: BackupHistory, uncovered: readonly BackupHistory[]): Divergence["reason"] {
-  const isUnrelated = (one: BackupHistory): boolean =>
+function reasonFor(
+  self: BackupTimeline,
+  uncovered: readonly BackupTimeline[],
+): Divergence["reason"] {
+  const isUnrelated = (one: BackupTimeline): boolean =>
     ambiguityBetween(self, one) === "unrelated" &&
     !one.files?.ancestors?.includes(self.incarnation);
   if (uncovered.some(isUnrelated)) return "unrelated";

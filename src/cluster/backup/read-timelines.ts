@@ -1,22 +1,22 @@
 /** Reads what is compared of the histories in a location. It needs no identity. */
 import type { ObjectStore } from "#io";
 import { type Chain, newestRevisionOf } from "./chain.ts";
-import { nameHistory, readHistoryName } from "./directory-names.ts";
-import { groupByHistory, historyIdOf, namesOf } from "./incarnations.ts";
+import { nameTimeline, readTimelineName } from "./directory-names.ts";
+import { groupByTimeline, timelineIdOf, namesOf } from "./incarnations.ts";
 import { readLineage } from "./lineage-files.ts";
-import type { BackupHistory } from "./succession.ts";
+import type { BackupTimeline } from "./succession.ts";
 
 /** Each chain must hold a file. */
-export async function historiesOf(
+export async function timelinesOf(
   store: ObjectStore,
   all: readonly Chain[],
-): Promise<BackupHistory[]> {
-  const histories: BackupHistory[] = [];
-  for (const group of groupByHistory(all)) {
+): Promise<BackupTimeline[]> {
+  const timelines: BackupTimeline[] = [];
+  for (const group of groupByTimeline(all)) {
     const { id, chains, lastRevision, ...files } = group;
-    histories.push({
-      name: nameHistory(readHistoryName(id)),
-      incarnation: readHistoryName(id).incarnation,
+    timelines.push({
+      name: nameTimeline(readTimelineName(id)),
+      incarnation: readTimelineName(id).incarnation,
       lineage: await readLineage(store, chains),
       revision: lastRevision,
       markers: chains.flatMap(({ markers = [] }) => markers),
@@ -24,12 +24,12 @@ export async function historiesOf(
       files: { ...files, names: namesOf(group) },
     });
   }
-  return histories;
+  return timelines;
 }
 
 /** The directories of a history, with the one that reaches furthest first. */
-export function chainsOf({ name }: BackupHistory, all: readonly Chain[]): Chain[] {
+export function chainsOf({ name }: BackupTimeline, all: readonly Chain[]): Chain[] {
   return all
-    .filter((chain) => nameHistory(historyIdOf(chain)) === name)
+    .filter((chain) => nameTimeline(timelineIdOf(chain)) === name)
     .sort((a, b) => newestRevisionOf(b) - newestRevisionOf(a));
 }

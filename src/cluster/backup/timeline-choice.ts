@@ -17,7 +17,7 @@ export type Match =
   | "unknown"
   | "diverged";
 
-export interface FoundHistory {
+export interface FoundTimeline {
   readonly number: number;
   readonly match: Match;
   /** The highest log index in its files. A history without files does not count as found. */
@@ -35,17 +35,17 @@ export type Choice =
 /** The history to use after a comparison with all that the location has. */
 export function choose(
   before: Choice,
-  found: readonly FoundHistory[],
+  found: readonly FoundTimeline[],
   entropy: Entropy,
 ): Choice & { readonly state: "using" } {
   if (before.state === "unchosen") {
-    return { state: "using", number: historyAtStart(found), hasMoved: false };
+    return { state: "using", number: timelineAtStart(found), hasMoved: false };
   }
   const hasDiverged =
     before.state === "diverged" ||
     found.some(({ number, match }) => number === before.number && match === "diverged");
   const skip = before.hasMoved ? entropy.bytes(2).readUInt16BE() % SKIP_MAX : 0;
-  const number = historyAfter(found, { number: before.number, hasDiverged }, skip);
+  const number = timelineAfter(found, { number: before.number, hasDiverged }, skip);
   const hasMoved = number > before.number;
   assert(number >= before.number, "a member must not go back to an earlier history", number);
   assert(hasMoved || !hasDiverged, "a member must leave a history that has diverged", number);
@@ -53,7 +53,7 @@ export function choose(
 }
 
 /** At startup: the history that the member's log continues, or else the number of a new one. */
-export function historyAtStart(found: readonly FoundHistory[]): number {
+export function timelineAtStart(found: readonly FoundTimeline[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
   // If a copy of the cluster exists, a history that cannot be compared may be a copy's too.
@@ -67,8 +67,8 @@ export function historyAtStart(found: readonly FoundHistory[]): number {
  * does not stay in two histories. If `current` has diverged, it skips `skip` unused numbers: two
  * copies that keep meeting in the same new directory must come to different ones.
  */
-export function historyAfter(
-  found: readonly FoundHistory[],
+export function timelineAfter(
+  found: readonly FoundTimeline[],
   current: { readonly number: number; readonly hasDiverged: boolean },
   skip = 0,
 ): number {
@@ -80,11 +80,11 @@ export function historyAfter(
   return newest(later, "plausible") ?? Math.max(highest(found), current.number) + 1 + skip;
 }
 
-function newest(found: readonly FoundHistory[], wanted: Match): number | undefined {
+function newest(found: readonly FoundTimeline[], wanted: Match): number | undefined {
   const matching = found.filter(({ match }) => match === wanted);
   return matching.length === 0 ? undefined : highest(matching);
 }
 
-function highest(found: readonly FoundHistory[]): number {
+function highest(found: readonly FoundTimeline[]): number {
   return Math.max(0, ...found.map(({ number }) => number));
 }
