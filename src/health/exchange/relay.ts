@@ -28,7 +28,8 @@ const CLIENT = object({
   /** Its certificates in base64, leaf first. */
   chain: array(string),
   /** If not, the host only asks whether the client is admitted. */
-  wantsClusterReport: boolean,
+  /** Whether the client asks for the cluster report. Older releases read this name. */
+  wantsPicture: boolean,
 });
 const REFUSED = 403;
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
@@ -54,7 +55,7 @@ export function relayedRoutes(
     const refusal = refusalOf(client);
     if (refusal !== undefined)
       return plainResponse(REFUSED, `a member refuses this client: ${refusal}\n`);
-    if (!client.wantsClusterReport) return plainResponse(200, "admitted\n");
+    if (!client.wantsPicture) return plainResponse(200, "admitted\n");
     const { authorization } = headers;
     return await page({
       ...{ method, path, query, target: path, body: Buffer.alloc(0), isWebSocket: false },
@@ -143,21 +144,19 @@ export class Relay {
   async #ask(
     url: string,
     { peer, headers, query }: HttpRequest,
-    wantsClusterReport: boolean,
+    wantsPicture: boolean,
   ): Promise<{ status: number; text: string }> {
     const { address, isTls, certificateCommonName: name } = peer;
-    const authorization = wantsClusterReport ? headers["authorization"] : undefined;
+    const authorization = wantsPicture ? headers["authorization"] : undefined;
     if (authorization !== undefined && isTls && url.startsWith("http:")) {
       throw new Error("credentials that came over TLS are not sent to a peer port without it");
     }
-    const client = { address, isTls, name, chain: this.#chainOf(peer), wantsClusterReport };
-    const answerTimeoutMs = wantsClusterReport ? ANSWER_MS : ADMISSION_MS;
+    const client = { address, isTls, name, chain: this.#chainOf(peer), wantsPicture };
+    const answerTimeoutMs = wantsPicture ? ANSWER_MS : ADMISSION_MS;
     const { status, body } = await this.#http.request({
       method: "GET",
       url,
-      target: wantsClusterReport
-        ? `${CLUSTER_REPORT_PATH}?${query.toString()}`
-        : CLUSTER_REPORT_PATH,
+      target: wantsPicture ? `${CLUSTER_REPORT_PATH}?${query.toString()}` : CLUSTER_REPORT_PATH,
       headers: {
         [CLIENT_HEADER]: Buffer.from(JSON.stringify(client)).toString("base64"),
         ...(authorization !== undefined && { authorization }),

@@ -143,7 +143,7 @@ test("holdfast disaster: the backups are newer → it says so, and a recovery di
   assert.match(stdout, /reach revision 51, with 30 writes/);
   assert.doesNotMatch(stdout, /Most advanced/);
   assert.match(stdout, /revision +1000000051 \(was 21\)/);
-  assert.equal(coverage(await committedIn(directory), lost), "waived");
+  assert.equal(coverage(await committedIn(directory), lost), "discarded");
 });
 
 test("holdfast disaster: a survivor has a later term but fewer writes → the other is chosen", async (t) => {
@@ -170,7 +170,7 @@ test("holdfast disaster: two survivors have forked → it shows that, and its co
   assert.match(recovery.stdout, /utl diff DATA-OF-A-LOST-HOST$/m, "they parted before any --since");
   const { logged } = (await readSurvivor({ directory: first, walDirectory: undefined }))
     .storedWrites;
-  assert.equal(coverage(await committedIn(second), logged), "waived");
+  assert.equal(coverage(await committedIn(second), logged), "discarded");
 });
 
 test("holdfast disaster: control characters in what it reads → none is printed", async (t) => {

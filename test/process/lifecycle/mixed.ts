@@ -27,13 +27,15 @@ const MISHAPS: Readonly<Record<string, (site: Site, host: number) => Promise<voi
 };
 
 /** With these, etcd does not stay the leader, or a wiped member waits for something else. */
-const REFUSALS = ["fleet", "priorities", "witness"];
+const BLOCKING_FEATURES = ["fleet", "priorities", "witness"];
 
 export const MIXED_MIGRATION: Step = {
   isForAll: true,
   weight: 2,
   applies: ({ program, members, features }) =>
-    program === "etcd" && members === 3 && !features.some((name) => REFUSALS.includes(name)),
+    program === "etcd" &&
+    members === 3 &&
+    !features.some((name) => BLOCKING_FEATURES.includes(name)),
   variants: () => Object.keys(MISHAPS),
   take: (site, { variant }) =>
     changeProgram(site, "current", async () => {
