@@ -75,7 +75,7 @@ export class BackupService {
     problem: undefined,
     cutFiles: [],
     hold: undefined,
-    divergence: undefined,
+    timelineConflict: undefined,
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;

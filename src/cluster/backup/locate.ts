@@ -169,7 +169,7 @@ async function askToChoose(
 ): Promise<BackupRefused> {
   const chains = timelines.flatMap(({ own }) => own);
   const [groups, id] =
-    ambiguity === "diverged"
+    ambiguity === "sameIncarnation"
       ? [groupByTimeline(chains), "<id>.<n>"]
       : [groupByIncarnation(chains), "<id>"];
   return new BackupRefused(

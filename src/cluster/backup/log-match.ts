@@ -47,17 +47,17 @@ export class LogMatcher {
    */
   async match(found: readonly MemberChain[]): Promise<Match | undefined> {
     const source = this.#source;
-    if (found.some((one) => this.#hasFilesOfCopy(one))) return "diverged";
+    if (found.some((one) => this.#hasFilesOfCopy(one))) return "forked";
     const lastIndex = lastIndexOf(found);
     if (lastIndex > source.position.applied.index) {
       if (!(await catchUp(source))) return undefined;
-      if (lastIndex > source.position.applied.index) return "diverged";
+      if (lastIndex > source.position.applied.index) return "forked";
     }
     let isProven = false;
     const chains = found.map(({ chain }) => chain);
     for (const file of await looseEndsOf(this.#location.store, chains)) {
       const isSame = await this.#endsInLog(file);
-      if (isSame === false) return "diverged";
+      if (isSame === false) return "forked";
       isProven ||= isSame === true;
     }
     if (isProven) return "same";

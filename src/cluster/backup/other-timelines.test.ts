@@ -36,7 +36,7 @@ function discard({ member }: Fixture, other: Fixture): Promise<void> {
   return member.apply({ kind: "memberAttributesSet", memberId: member.id, attributes, waived });
 }
 
-const reasonOf = ({ service }: Fixture) => service.metrics.divergence?.reason;
+const reasonOf = ({ service }: Fixture) => service.metrics.timelineConflict?.reason;
 const RECOVERED = { incarnation: "bb", ancestors: [INCARNATION] };
 
 test("OtherTimelines: a cluster begins empty beside backups → reported at once, until they are moved", async () => {

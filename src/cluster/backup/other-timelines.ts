@@ -14,11 +14,11 @@ import { catchUp } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
 import { timelinesOf } from "./read-timelines.ts";
 import { type BackupTimeline, ambiguityBetween, uncoveredBy } from "./succession.ts";
-import type { BackupMetrics, BackupParts, Divergence } from "./types.ts";
+import type { BackupMetrics, BackupParts, TimelineConflict } from "./types.ts";
 
 type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger" | "relations">;
 
-const MESSAGES: Record<Divergence["reason"], string> = {
+const MESSAGES: Record<TimelineConflict["reason"], string> = {
   unrelated:
     "this cluster started without the data in its backup location; if it lost its data, stop it and restore",
   "missing-writes":
@@ -69,7 +69,7 @@ export class OtherTimelines {
 
   /** Ends the report as soon as an operator has waived the writes. It makes no request. */
   review(): void {
-    if (this.#metrics.divergence !== undefined) this.#report();
+    if (this.#metrics.timelineConflict !== undefined) this.#report();
   }
 
   #isOther(directory: string): boolean {
@@ -164,8 +164,11 @@ export class OtherTimelines {
     const patternOf = ({ name }: BackupTimeline): string => `${location.store.describe(name)}-*`;
     const [own, others] = [patternOf(self), uncovered.map(patternOf)];
     const reason = reasonFor(self, uncovered);
-    const divergence = others.length === 0 ? undefined : { own, others, reason };
-    if (divergence && JSON.stringify(divergence) !== JSON.stringify(this.#metrics.divergence)) {
+    const timelineConflict = others.length === 0 ? undefined : { own, others, reason };
+    if (
+      timelineConflict &&
+      JSON.stringify(timelineConflict) !== JSON.stringify(this.#metrics.timelineConflict)
+    ) {
       const from = `--from ${shellLine(location.store.describe(""))} --incarnation ${uncovered.at(-1)?.name}`;
       logger.warn(MESSAGES[reason], {
         "own-backups": own,
@@ -175,7 +178,7 @@ export class OtherTimelines {
         }),
       });
     }
-    this.#metrics.divergence = divergence;
+    this.#metrics.timelineConflict = timelineConflict;
   }
 }
 
@@ -194,7 +197,7 @@ function lacked({ lineage }: BackupTimeline, other: BackupTimeline): number | un
 function reasonFor(
   self: BackupTimeline,
   uncovered: readonly BackupTimeline[],
-): Divergence["reason"] {
+): TimelineConflict["reason"] {
   const isUnrelated = (one: BackupTimeline): boolean =>
     ambiguityBetween(self, one) === "unrelated" &&
     !one.files?.ancestors?.includes(self.incarnation);

@@ -109,7 +109,7 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   await source.write(309);
   const [clock, logger] = [new ManualTime(0), recordingLogger([])];
   const parts = { source, location, clock, logger, entropy: new Prng(1), settings: {} };
-  const own = `/backups/${await new OwnDirectory(parts, { divergence: undefined }).update()}`;
+  const own = `/backups/${await new OwnDirectory(parts, { timelineConflict: undefined }).update()}`;
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
   const { directory, segments } = await locatePlan(location, IN_SECOND);
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
@@ -127,15 +127,15 @@ test("OwnDirectory: a member joins by a snapshot, beside a copy's backups → co
   const source = Object.assign(await kept.member.clone(1), { id: 0x4n, firstIndex });
   const [{ location, time: clock }, logger] = [kept, recordingLogger([])];
   const parts = { source, location, clock, logger, entropy: new Prng(1), settings: {} };
-  const directory = await new OwnDirectory(parts, { divergence: undefined }).update();
+  const directory = await new OwnDirectory(parts, { timelineConflict: undefined }).update();
   assert.equal(directory, `${INCARNATION}-4`);
 });
 
 test("OwnDirectory: a copy's directory gets its first file late → the next check reports it", async () => {
   for (const emptyChecks of [1, 6]) {
     const [disk, clock] = [new SimulatedDisk(), new ManualTime(0)];
-    const metrics: { divergence: { own: string; others: readonly string[] } | undefined } = {
-      divergence: undefined,
+    const metrics: { timelineConflict: { own: string; others: readonly string[] } | undefined } = {
+      timelineConflict: undefined,
     };
     const [source, location] = [await grown(1, 0), locationAt(disk, "/backups")];
     const [logger, entropy] = [recordingLogger([]), new Prng(1)];
@@ -144,7 +144,7 @@ test("OwnDirectory: a copy's directory gets its first file late → the next che
     const check = async () => {
       clock.advance(CHECK_MS);
       await own.update();
-      return metrics.divergence?.others;
+      return metrics.timelineConflict?.others;
     };
     await disk.makeDirectory(SECOND);
     for (let count = 0; count < emptyChecks; count += 1) assert.equal(await check(), undefined);
@@ -180,7 +180,7 @@ async function passTogether(fixtures: readonly Fixture[], seconds: number, write
 
 /** Restores from the timeline that the member reports as its own, or from the only one. */
 async function assertRestoresOwn(fixture: Fixture): Promise<void> {
-  const own = /(\w+)(\.\d+)?-\*$/.exec(fixture.service.metrics.divergence?.own ?? "");
+  const own = /(\w+)(\.\d+)?-\*$/.exec(fixture.service.metrics.timelineConflict?.own ?? "");
   const target = own === null ? {} : { incarnation: `${own[1]}${own[2] ?? ".1"}` };
   const plan = await locatePlan(fixture.location, target);
   assert.equal(endOf(lastFileOf(plan)), fixture.member.position.applied.index);
@@ -212,7 +212,7 @@ for (const isCompressed of [false, true]) {
     assert.equal((await real.restore({}, plan)).revision, clone.member.position.revision);
     await real.disk.remove(DIRECTORY);
     await real.pass(31_000);
-    assert.equal(real.service.metrics.divergence, undefined, "the remedy works");
+    assert.equal(real.service.metrics.timelineConflict, undefined, "the remedy works");
     await assertRestoresOwn(real);
   });
 }
@@ -228,7 +228,7 @@ test("OwnDirectory: an operator unpacks the member's files in their directory �
   await real.member.write(5);
   await real.pass(40_000);
   assert.deepEqual(await real.disk.list("/backups"), [nameOf(DIRECTORY)]);
-  assert.equal(real.service.metrics.divergence, undefined);
+  assert.equal(real.service.metrics.timelineConflict, undefined);
 });
 
 test("OwnDirectory: a clone of an older image → the idle member reports it, and keeps its directory at a restart", async () => {
@@ -246,11 +246,11 @@ test("OwnDirectory: a clone of an older image → the idle member reports it, an
     reason: "missing-writes",
   };
   await real.pass(31_000);
-  assert.deepEqual(real.service.metrics.divergence, expected);
+  assert.deepEqual(real.service.metrics.timelineConflict, expected);
   real.killService();
   await real.member.write(50);
   await real.pass(12_000);
-  assert.deepEqual(real.service.metrics.divergence, expected);
+  assert.deepEqual(real.service.metrics.timelineConflict, expected);
   await assertRestoresOwn(real);
 });
 
@@ -260,7 +260,10 @@ test("OwnDirectory: two copies run in lockstep → each ends up with a timeline 
   clone.time.advance(3);
   await passTogether([real, clone], 60, 1);
   await passTogether([real, clone], 40);
-  assert.notEqual(real.service.metrics.divergence?.own, clone.service.metrics.divergence?.own);
+  assert.notEqual(
+    real.service.metrics.timelineConflict?.own,
+    clone.service.metrics.timelineConflict?.own,
+  );
   for (const fixture of [real, clone]) await assertRestoresOwn(fixture);
 });
 
@@ -304,7 +307,7 @@ test("OwnDirectory: a restored copy backs up beside an idle cluster → reported
   const real = await archived();
   await addRestored(real);
   await real.pass(31_000);
-  assert.deepEqual(real.service.metrics.divergence?.others, ["/backups/ffff-*"]);
+  assert.deepEqual(real.service.metrics.timelineConflict?.others, ["/backups/ffff-*"]);
   await assert.rejects(locatePlan(real.location, {}), /ran at the same time/);
   await addRestored(real, 25 * 3_600_000);
   assert.equal((await locatePlan(real.location, {})).directory, "/backups/ffff-1");
@@ -315,7 +318,7 @@ test("OwnDirectory: a member without a quorum does not take the cluster that rep
   old.member.readIndex = (waiter) => waiter.refused(new Error("no leader"));
   await addRestored(old);
   await old.pass(31_000);
-  assert.equal(old.service.metrics.divergence, undefined);
+  assert.equal(old.service.metrics.timelineConflict, undefined);
   assert.equal((await locatePlan(old.location, {})).directory, "/backups/ffff-1");
 });
 
@@ -335,7 +338,7 @@ for (const isRestarted of [false, true]) {
     await member.write(10);
     await fixture.pass(40_000);
     assert.deepEqual(await fixture.disk.list("/backups"), [nameOf(DIRECTORY), "cdf8-8e9e"]);
-    assert.equal(fixture.service.metrics.divergence, undefined);
+    assert.equal(fixture.service.metrics.timelineConflict, undefined);
     const { timelines, ambiguity } = await readInventory(fixture.location);
     assert.deepEqual([timelines.map(({ id }) => id), ambiguity], [[INCARNATION], undefined]);
     await assertRestoresOwn(fixture);

@@ -99,8 +99,8 @@ export class OwnDirectory {
   /** Rejects with DirectoryLeft if `found`, a listing of its history, has diverged. */
   async compare(directory: string, found: readonly MemberChain[]): Promise<void> {
     const match = await this.#matcher.match(found);
-    if (match === "diverged" && this.#choice.state === "using" && this.#inUse === directory) {
-      this.#choice = { ...this.#choice, state: "diverged" };
+    if (match === "forked" && this.#choice.state === "using" && this.#inUse === directory) {
+      this.#choice = { ...this.#choice, state: "forked" };
     }
     this.require(directory);
   }
@@ -195,7 +195,7 @@ export class OwnDirectory {
       found.map(({ chain }) => chain),
     );
     const own = source.lineageRecorder.current;
-    if (isWithout(own, lineage)) return "diverged";
+    if (isWithout(own, lineage)) return "forked";
     return match === "unknown" && coverage(own, lineage) === "holds" ? "held" : match;
   }
 

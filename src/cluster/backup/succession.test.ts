@@ -45,7 +45,7 @@ test("chooseTimeline: a wrong clock and overlapping revisions → the lineages d
 
 test("chooseTimeline: a copy does not succeed its idle original, unless an operator chose it", () => {
   const [restored, running] = [chosenOver(LATE), timeline("aa", LATE, "beside_bb")];
-  assert.equal(choice(ORIGINAL, timeline("aa.2", lineageOf("a:9 b:12"))), "diverged");
+  assert.equal(choice(ORIGINAL, timeline("aa.2", lineageOf("a:9 b:12"))), "sameIncarnation");
   assert.equal(choice(ORIGINAL, timeline("bb", restored, "copies_aa")), "beside");
   assert.equal(choice(running, timeline("bb", restored)), "beside");
   assert.equal(choice(running, timeline("bb", chosenOver(EARLY, LATE))), "beside");

@@ -26,7 +26,7 @@ export const AMBIGUITY_REASONS = {
   forked:
     "cluster incarnations of which none has all writes, as after a restore of an older snapshot",
   beside: "cluster incarnations that ran at the same time, as after a rehearsal of a restore",
-  diverged:
+  sameIncarnation:
     "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy",
 };
 export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
@@ -40,7 +40,7 @@ export function ambiguityBetween(
   const found = coverageOfBackup(successor.lineage, other.lineage);
   // A clone holds all writes of its idle original, so only an operator can choose between them.
   if (successor.incarnation === other.incarnation)
-    return found === "discarded" ? undefined : "diverged";
+    return found === "discarded" ? undefined : "sameIncarnation";
   if (found === "discarded" && wasChosenLater(successor.lineage, other.lineage)) return undefined;
   if (hasMarker(successor, "copies", other)) return "beside";
   const ranBeside =

@@ -304,7 +304,7 @@ test("takeover: a cloned cluster uploads under another member's ID → all membe
   assert.equal(cluster.uploaders.length, 1);
   for (const { service } of cluster.hosts.values()) {
     const others = [`/backups/${INCARNATION}-*`];
-    assert.deepEqual(service.metrics.divergence, {
+    assert.deepEqual(service.metrics.timelineConflict, {
       own: `/backups/${INCARNATION}.2-*`,
       others,
       reason: "copy",
@@ -334,7 +334,7 @@ for (const hasOneUploader of [true, false]) {
     for (const name of await cluster.disk.list("/backups")) assert.doesNotMatch(name, /\./);
     for (const { service } of hosts.values()) {
       assert.deepEqual(
-        [service.metrics.divergence, service.metrics.problem],
+        [service.metrics.timelineConflict, service.metrics.problem],
         [undefined, undefined],
       );
     }

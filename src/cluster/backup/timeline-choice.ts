@@ -15,7 +15,7 @@ export type Match =
   | "held"
   /** The files end before the retained log, and the lineages cannot be compared. */
   | "unknown"
-  | "diverged";
+  | "forked";
 
 export interface FoundTimeline {
   readonly number: number;
@@ -30,7 +30,7 @@ export interface FoundTimeline {
 export type Choice =
   | { readonly state: "unchosen" }
   /** It writes to history `number`. If that diverges, it writes nothing until it has moved. */
-  | { readonly state: "using" | "diverged"; readonly number: number; readonly hasMoved: boolean };
+  | { readonly state: "using" | "forked"; readonly number: number; readonly hasMoved: boolean };
 
 /** The history to use after a comparison with all that the location has. */
 export function choose(
@@ -41,14 +41,14 @@ export function choose(
   if (before.state === "unchosen") {
     return { state: "using", number: timelineAtStart(found), hasMoved: false };
   }
-  const hasDiverged =
-    before.state === "diverged" ||
-    found.some(({ number, match }) => number === before.number && match === "diverged");
+  const hasForked =
+    before.state === "forked" ||
+    found.some(({ number, match }) => number === before.number && match === "forked");
   const skip = before.hasMoved ? entropy.bytes(2).readUInt16BE() % SKIP_MAX : 0;
-  const number = timelineAfter(found, { number: before.number, hasDiverged }, skip);
+  const number = timelineAfter(found, { number: before.number, hasForked }, skip);
   const hasMoved = number > before.number;
   assert(number >= before.number, "a member must not go back to an earlier history", number);
-  assert(hasMoved || !hasDiverged, "a member must leave a history that has diverged", number);
+  assert(hasMoved || !hasForked, "a member must leave a history that has diverged", number);
   return { state: "using", number, hasMoved: hasMoved || before.hasMoved };
 }
 
@@ -57,7 +57,7 @@ export function timelineAtStart(found: readonly FoundTimeline[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
   // If a copy of the cluster exists, a history that cannot be compared may be a copy's too.
-  const hasCopy = found.some(({ match }) => match === "diverged");
+  const hasCopy = found.some(({ match }) => match === "forked");
   const possible = found.filter(({ match }) => !hasCopy || match === "held");
   return possible.sort((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? highest(found) + 1;
 }
@@ -69,14 +69,14 @@ export function timelineAtStart(found: readonly FoundTimeline[]): number {
  */
 export function timelineAfter(
   found: readonly FoundTimeline[],
-  current: { readonly number: number; readonly hasDiverged: boolean },
+  current: { readonly number: number; readonly hasForked: boolean },
   skip = 0,
 ): number {
   // Files under this member's ID in a later history can only be a copy's.
   const later = found.filter(({ number, hasOwnFiles }) => number > current.number && !hasOwnFiles);
   const followed = newest(later, "same");
   if (followed !== undefined) return followed;
-  if (!current.hasDiverged) return current.number;
+  if (!current.hasForked) return current.number;
   return newest(later, "plausible") ?? Math.max(highest(found), current.number) + 1 + skip;
 }
 

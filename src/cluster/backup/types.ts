@@ -93,7 +93,7 @@ export interface BackupParts {
 }
 
 /** The location has backups that the cluster does not succeed. Each is a pattern of paths. */
-export interface Divergence {
+export interface TimelineConflict {
   readonly own: string;
   readonly others: readonly string[];
   readonly reason: "unrelated" | "missing-writes" | "copy";
@@ -127,7 +127,7 @@ export interface BackupMetrics {
   cutFiles: readonly string[];
   /** Why this member, which does not encrypt, writes no backups; undefined if it may. */
   hold: string | undefined;
-  divergence: Divergence | undefined;
+  timelineConflict: TimelineConflict | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */
   isUploading: boolean;
   /** What the location could restore at the last full listing. Undefined unless uploading. */

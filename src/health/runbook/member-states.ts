@@ -79,7 +79,7 @@ const STUCK: Relations = {
   isClusterWide: true,
   needsLeader: true,
 };
-const DIVERGENCE: Relations = { ...DATA_LOSS, ...TWO_TIMELINES, kind: "divergence" };
+const UNREPLICATED_WRITES: Relations = { ...DATA_LOSS, ...TWO_TIMELINES, kind: "divergence" };
 
 export const MEMBER_STATES = {
   /**
@@ -167,7 +167,7 @@ export const MEMBER_STATES = {
    * each have writes that the other lacks. See [Split brain](docs/operating/split-brain.md).
    */
   "rolled-back-forked": related(
-    DIVERGENCE,
+    UNREPLICATED_WRITES,
     (facts: Facts<{ evidence: string; revision: number }>) =>
       error(
         `it has run on after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
@@ -181,7 +181,7 @@ export const MEMBER_STATES = {
    * A member has committed writes that the leader lacks, probably because the disks of other
    * members were rolled back. See [Split brain](docs/operating/split-brain.md).
    */
-  diverged: related(DIVERGENCE, (facts: Facts<{ evidence: string; revision: number }>) =>
+  diverged: related(UNREPLICATED_WRITES, (facts: Facts<{ evidence: string; revision: number }>) =>
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
         `it holds revision ${facts.revision}, and other members were probably rolled back`,
@@ -194,7 +194,7 @@ export const MEMBER_STATES = {
    * has no leader. See [Split brain](docs/operating/split-brain.md).
    */
   "diverged-no-quorum": related(
-    DIVERGENCE,
+    UNREPLICATED_WRITES,
     (facts: Facts<{ evidence: string; revision: number }>) =>
       error(
         `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +

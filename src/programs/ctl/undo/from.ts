@@ -46,8 +46,8 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
   );
   const isOwn = incarnation !== undefined && own !== undefined && chosen[0]?.incarnation === own;
   // Copies of a cluster that diverged have used the same revisions for different writes.
-  const hasDiverged = chosen.some((one) => one.id !== one.incarnation);
-  const isUndecided = hasDiverged && chosen.length > 1;
+  const hasForked = chosen.some((one) => one.id !== one.incarnation);
+  const isUndecided = hasForked && chosen.length > 1;
   const end = isUndecided ? undefined : chosen.at(-1)?.last;
   if (end !== undefined && (target.timeMs ?? 0) > end.timeMs) {
     throw new CliError(
@@ -61,7 +61,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
       target.revision === undefined
         ? await backups.resolve(target)
         : { revision: target.revision, timeMs: undefined };
-    const isUnique = !hasDiverged || (timeMs === undefined && given.incarnation === undefined);
+    const isUnique = !hasForked || (timeMs === undefined && given.incarnation === undefined);
     const mayBeInHistory = isOwn && isUnique && revision <= job.start.revision;
     const plan =
       (mayBeInHistory ? await planFromHistory(job, revision) : undefined) ??

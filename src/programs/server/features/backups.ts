@@ -60,7 +60,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       close: { stage: "member", run: () => backups.close().then(() => noted) },
       findings: () => {
         const { name, isQuarantined } = member;
-        const { isUploading, problem, hold, divergence, cutFiles: files } = backups.metrics;
+        const { isUploading, problem, hold, timelineConflict, cutFiles: files } = backups.metrics;
         const whileIdle = isUploading ? undefined : directory?.check();
         const cause = problem ?? whileIdle;
         return [
@@ -75,7 +75,9 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
                 }),
               ]),
           ...(hold ? [diagnose("backup-unencrypted", { name, place, cause: hold })] : []),
-          ...(divergence ? [diagnose("backup-diverged", { name, place, ...divergence })] : []),
+          ...(timelineConflict
+            ? [diagnose("backup-diverged", { name, place, ...timelineConflict })]
+            : []),
           ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
         ];
       },

@@ -74,7 +74,7 @@ export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
     gauge(
       "holdfast_backup_failing",
       "1 if backups fail or stall, or if a clone writes to their location.",
-      () => Number((metrics.problem ?? metrics.divergence ?? metrics.hold) !== undefined),
+      () => Number((metrics.problem ?? metrics.timelineConflict ?? metrics.hold) !== undefined),
     ),
     gauge("holdfast_backup_uploading", "1 if this member uploads backups, 0 if it stands by.", () =>
       Number(metrics.isUploading),

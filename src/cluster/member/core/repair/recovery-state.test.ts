@@ -19,7 +19,7 @@ test("lossIn: the reason code of a data loss recorded by Holdfast 0.2 is derived
   assert.deepEqual(reasons, ["empty", "diverged", "rolled-back"]);
 });
 
-test("transition: illegal steps fail an assertion, such as requesting replacement before the data loss is recorded, or when diverged", () => {
+test("transition: illegal steps fail an assertion, such as requesting replacement before the data loss is recorded, or when its log has forked", () => {
   const diverged: Loss = { ...loss, reason: "diverged" };
   const illegal = [
     [{ name: "healthy" }, { name: "requesting", loss }],

@@ -34,6 +34,6 @@ test("requestReplacement: one peer lags, or none can be compared → the member 
   assert.equal(await outcomeWith(OLD_RELEASE, OLD_RELEASE), "granted");
 });
 
-test("requestReplacement: one peer lags, and one with all writes cannot commit → no divergence is reported", async () => {
+test("requestReplacement: one peer lags, and one with all writes cannot commit → no fork is reported", async () => {
   assert.equal(await outcomeWith(peer("a:4"), WITHOUT_QUORUM), "no-quorum");
 });

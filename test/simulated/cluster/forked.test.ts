@@ -12,13 +12,13 @@ function untilHealthy(cluster: SimulatedCluster, only?: readonly ClusterNode[]) 
 }
 
 /** The rolled-back members elect a leader, but take no write. */
-async function diverged() {
+async function forkedCluster() {
   const cluster = await SimulatedCluster.start({
     seed: 2,
     size: 3,
     settings: { logSegmentBytes: 65_536 },
   });
-  // Disable the safety checks: this test makes the members' timelines diverge on purpose.
+  // Disable the safety checks: this test makes the members' timelines fork on purpose.
   cluster.invariants.check = () => undefined;
   const [intact, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const restart = (node: ClusterNode, options: StartOptions = {}) => {
@@ -44,8 +44,8 @@ async function diverged() {
   return { cluster, intact, others, restart };
 }
 
-test("diverged cluster: --force-new-cluster keeps the intact member's data", async () => {
-  const { cluster, intact, others, restart } = await diverged();
+test("forked cluster: --force-new-cluster keeps the intact member's data", async () => {
+  const { cluster, intact, others, restart } = await forkedCluster();
   for (const node of others) node.crash();
   await restart(intact, { forceNewCluster: true });
   await untilHealthy(cluster, [intact]);
@@ -53,8 +53,8 @@ test("diverged cluster: --force-new-cluster keeps the intact member's data", asy
   await cluster.close();
 });
 
-test("diverged cluster: --accept-rollback keeps the other members' data", async () => {
-  const { cluster, intact, others, restart } = await diverged();
+test("forked cluster: --accept-rollback keeps the other members' data", async () => {
+  const { cluster, intact, others, restart } = await forkedCluster();
   const { id } = intact;
   await restart(others[1], { acceptsRollback: true });
   await cluster.put("new", "1");
