@@ -187,7 +187,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/process/fleet/ start it",
   "src/cluster/recovery/start/clones.ts": "the tests in src/programs/server/startup/ run it",
-  "src/cluster/recovery/start/rejoin-choice.ts": "test/simulated/explore/histories/ runs it",
+  "src/cluster/recovery/start/rejoin-choice.ts": "test/simulated/explore/timelines/ runs it",
   "src/programs/server/recovery/disaster-work.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/member-host.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/monitor.ts": "test/process/recovery/ runs it",

@@ -4,8 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { explore } from "../../simulated/explore/explorer.ts";
-import { TIMELINE_SCOPES } from "../../simulated/explore/histories/scopes.ts";
-import { breachText, exploreTimelines } from "../../simulated/explore/histories/search.ts";
+import { TIMELINE_SCOPES } from "../../simulated/explore/timelines/scopes.ts";
+import { breachText, exploreTimelines } from "../../simulated/explore/timelines/search.ts";
 import { SCOPES } from "../../simulated/explore/scopes.ts";
 import { makePlan } from "../../simulated/sim/plan.ts";
 import { simulate } from "../../simulated/sim/simulate.ts";
