@@ -218,11 +218,13 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "src/programs/server/program.test.ts reads what it writes",
   "src/foundation/io/http-body.ts": "the tests in src/cluster/peer/ read every body with it",
   "src/foundation/io/http.ts": "the HTTP tests of host and grpc read the responses that it builds",
-  "src/cluster/backup/codec-thread.ts": "src/cluster/backup/thread-codec.test.ts runs it",
+  "src/cluster/backup/format/codec-worker.ts":
+    "src/cluster/backup/format/codec-client.test.ts runs it",
   "src/programs/server/config/backup-access.ts": "test/process/e2e/backup-bucket.test.ts uses it",
   "src/clients/cli/backup-flags.ts": "test/process/e2e/backup-bucket.test.ts gives the flags",
-  "src/cluster/backup/inventory.ts": "src/programs/utl/backup-commands.test.ts runs it",
-  "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
+  "src/cluster/backup/restore/inventory.ts": "src/programs/utl/backup-commands.test.ts runs it",
+  "src/cluster/backup/format/snapshot-reader-worker.ts":
+    "src/cluster/backup/format/snapshot-reader-client.test.ts runs it",
   "src/api/load/metered-methods.ts": "test/process/e2e/top.test.ts counts calls of every kind",
   "src/programs/server/listeners/client-api.ts": "every suite under test/process/e2e/ uses it",
   "src/programs/server/features/all.ts": "every suite under test/process/e2e/ starts them",

@@ -8,10 +8,10 @@ import type { Clock, Digests, Disk, Entropy, Logger, Timers } from "#io";
 import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";
 import type { Entry } from "#wire";
-import type { BackupLocation } from "./location.ts";
-import type { Marker } from "./marker-files.ts";
-import type { RetentionPolicy } from "./retention.ts";
-import type { SnapshotReader } from "./snapshot-reader.ts";
+import type { BackupLocation } from "./location/location.ts";
+import type { Marker } from "./location/marker-files.ts";
+import type { RetentionPolicy } from "./upload/retention.ts";
+import type { SnapshotReader } from "./format/snapshot-reader.ts";
 
 /** The part of a member that backups use. RaftMember implements it. */
 export interface BackupSource {

@@ -1,8 +1,8 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
 import { checkDisaster, choiceOf } from "#recovery";
-import { permitToRestore } from "../../../../src/cluster/backup/restore-permit.ts";
-import { chooseTimeline } from "../../../../src/cluster/backup/succession.ts";
+import { permitToRestore } from "../../../../src/cluster/backup/restore/restore-permit.ts";
+import { chooseTimeline } from "../../../../src/cluster/backup/timelines/succession.ts";
 import {
   readRecord,
   recordAfterDisaster,

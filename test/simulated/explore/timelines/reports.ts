@@ -2,7 +2,7 @@
 import type { Lineage } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import type { MemberRow } from "#recovery";
-import type { BackupTimeline } from "../../../../src/cluster/backup/succession.ts";
+import type { BackupTimeline } from "../../../../src/cluster/backup/timelines/succession.ts";
 import type { HostReport, MemberReport } from "../../../../src/cluster/fleet/report.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { lineageOf, type Log } from "./log.ts";

@@ -1,0 +1,95 @@
+/**
+ * Checks age recipients and reads identity files. No error quotes its input, or passes on the
+ * library's message, since either may hold a secret key.
+ */
+import { codeOf } from "#base";
+import type { Disk } from "#io";
+import { BackupRefused } from "../errors.ts";
+
+/** Whether a key was given in place of a path, which must then not be logged. */
+export function holdsSecretKey(text: string): boolean {
+  return /AGE-SECRET-KEY-(PQ-)?1/i.test(text);
+}
+
+/** Throws BackupRefused unless each is a public key that age can encrypt to. */
+export async function checkRecipients(recipients: readonly string[]): Promise<void> {
+  if (recipients.length === 0) return;
+  const { Encrypter } = await import("age-encryption");
+  for (const [at, recipient] of recipients.entries()) {
+    if (accepts(() => new Encrypter().addRecipient(recipient))) continue;
+    const problem = /^AGE-SECRET-KEY-/i.test(recipient)
+      ? "is a secret key"
+      : "is not a valid age recipient (age1...)";
+    throw new BackupRefused(
+      `value ${at + 1} of --backup-encrypt-to ${problem}; give the public key that ` +
+        "`age-keygen -y FILE` prints",
+    );
+  }
+  // The age specification advises against this, and the library does not check it.
+  const postQuantum = recipients.filter((recipient) => /^age1(tag)?pq1/.test(recipient));
+  if (postQuantum.length === 0 || postQuantum.length === recipients.length) return;
+  throw new BackupRefused(
+    "--backup-encrypt-to mixes post-quantum (age1pq1...) and classic recipients, which leaves " +
+      "the backups without post-quantum protection; give only one kind",
+  );
+}
+
+/** Reads files as `age-keygen` writes them: one key a line, and comments. Throws BackupRefused. */
+export async function readIdentities(disk: Disk, paths: readonly string[]): Promise<string[]> {
+  if (paths.length === 0) return [];
+  const { Decrypter } = await import("age-encryption");
+  const identities: string[] = [];
+  for (const path of paths) {
+    const count = identities.length;
+    for (const [at, line] of (await readText(disk, path)).split(/\r\n?|\n/).entries()) {
+      const text = line.replace(/(^|\s)#.*/, "").trim();
+      // `age-keygen > FILE 2>&1` adds this line.
+      if (text === "" || text.startsWith("Public key: age1")) continue;
+      if (!accepts(() => new Decrypter().addIdentity(text))) {
+        throw new BackupRefused(`identity file ${path}, line ${at + 1}: ${problemOf(text)}`);
+      }
+      identities.push(text);
+    }
+    if (identities.length > count) continue;
+    throw new BackupRefused(`identity file ${path} holds no key; ${GIVE_KEY_FILE}`);
+  }
+  return identities;
+}
+
+const GIVE_KEY_FILE = "give the file that age-keygen wrote, with a line AGE-SECRET-KEY-1...";
+
+function problemOf(line: string): string {
+  if (/^(age-encryption\.org|-----BEGIN AGE)/.test(line)) {
+    return "the file is encrypted; decrypt it first with `age -d`";
+  }
+  if (line.startsWith("age1")) return `this is a public key; ${GIVE_KEY_FILE}`;
+  if (/^(-----BEGIN|AGE-PLUGIN-)/.test(line)) {
+    return `SSH keys and age plugins are not supported; ${GIVE_KEY_FILE}`;
+  }
+  if (line.startsWith("AGE-SECRET-KEY-")) return "the key is mistyped or incomplete; copy it again";
+  return `this is not an age identity; ${GIVE_KEY_FILE}`;
+}
+
+async function readText(disk: Disk, path: string): Promise<string> {
+  if (holdsSecretKey(path)) {
+    throw new BackupRefused("an identity is given as the path of its file, not as the key itself");
+  }
+  const bytes = await disk.readFile(path).catch((error: unknown) => {
+    throw new BackupRefused(
+      `cannot read identity file ${path} (${codeOf(error)}); check its path and permissions`,
+    );
+  });
+  // PowerShell's `>` writes UTF-16.
+  const mark = bytes.toString("hex", 0, 2);
+  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding).decode(bytes);
+}
+
+function accepts(parse: () => void): boolean {
+  try {
+    parse();
+    return true;
+  } catch {
+    return false;
+  }
+}

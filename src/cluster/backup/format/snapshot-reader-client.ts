@@ -1,0 +1,54 @@
+/** Reads a snapshot back in a worker thread (snapshot-reader-worker.ts), so the member is not blocked. */
+import { createHash } from "node:crypto";
+import { closing } from "#base";
+import type { Disk } from "#io";
+import { SupervisedThread } from "#thread";
+import type { ReaderMethods } from "./snapshot-reader-worker.ts";
+import {
+  FileSnapshotReader,
+  type SnapshotReader,
+  type SnapshotSummary,
+} from "./snapshot-reader.ts";
+
+/** A file up to this size is not worth the start of a thread. */
+const SMALL_BYTES = 128 * 1024;
+
+/** As `BackupParts.openReader`. `disk` is that of this host. */
+export async function openSnapshotReader(
+  disk: Disk,
+  path: string,
+  rest: (bytes: number) => Promise<void>,
+): Promise<SnapshotReader> {
+  const bytes = await closing(disk.open(path, "read"), (file) => file.size());
+  if (bytes > SMALL_BYTES) return new ThreadSnapshotReader(path, rest);
+  return new FileSnapshotReader(await disk.open(path, "read"), createHash("sha256"));
+}
+
+export class ThreadSnapshotReader implements SnapshotReader {
+  readonly #thread: SupervisedThread<ReaderMethods>;
+  readonly #rest: (bytes: number) => Promise<void>;
+
+  /** The thread waits for `rest` as it reads. If that rejects, so does the call in progress. */
+  constructor(path: string, rest: (bytes: number) => Promise<void>) {
+    this.#rest = rest;
+    this.#thread = new SupervisedThread({
+      feature: "backup reader",
+      entry: ["snapshot-reader-worker", import.meta.url],
+      workerData: () => ({ path }),
+    });
+  }
+
+  facts(): Promise<SnapshotSummary> {
+    return this.#thread.call("facts", undefined, { onItem: this.#rest });
+  }
+
+  hash(revision: number, compactRevision: number): Promise<number> {
+    return this.#thread.call("hash", [revision, compactRevision], { onItem: this.#rest });
+  }
+
+  close(): Promise<void> {
+    // The thread may be in a read from a hung file system, which nothing can interrupt.
+    void this.#thread.close();
+    return Promise.resolve();
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Which writes the backups hold. Each backup file is preceded by a small plain one with the lineage
+ * of the state at its end, under the same time and index. That counts only while its backup file is
+ * listed, so an interrupted upload claims nothing, and files of earlier releases have no lineage.
+ * Its name has the backup file's size, so that a listing shows any member if that is cut short.
+ */
+import { buffer } from "node:stream/consumers";
+import { ignoring, parentOf } from "#base";
+import type { ObjectStore } from "#io";
+import { type Lineage, parseLineage } from "#lineage";
+import { type BackupFile, type Chain, endOf, type LineageFile, newestFileOf } from "./chain.ts";
+import { pathIn } from "./location.ts";
+import {
+  formOf,
+  nameLineageFile,
+  type SegmentFileName,
+  type SnapshotFileName,
+} from "../format/names.ts";
+
+/** Call it before `file` is complete. */
+export function writeLineageFile(
+  store: ObjectStore,
+  directory: string,
+  file: SnapshotFileName | SegmentFileName,
+  lineage: Lineage,
+  bytes: number,
+): Promise<void> {
+  async function* content(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(JSON.stringify({ ...lineage, revision: file.revision }));
+  }
+  const name = nameLineageFile(file.timeMs, endOf(file), { form: formOf(file.name), bytes });
+  return store.write(pathIn(directory, name), content());
+}
+
+/** Looks up the size that a file of `chain` was written with, where that is recorded. */
+export function writtenSizesIn({ lineages = [] }: Chain): (file: BackupFile) => number | undefined {
+  const byIndex = new Map<number, LineageFile[]>();
+  for (const one of lineages) byIndex.set(one.index, [...(byIndex.get(one.index) ?? []), one]);
+  return (file) => {
+    const sizes = (byIndex.get(endOf(file)) ?? [])
+      .filter(
+        ({ path, timeMs }) => timeMs === file.timeMs && parentOf(path) === parentOf(file.path),
+      )
+      .flatMap(({ written }) => (written?.form === formOf(file.name) ? written.bytes : []));
+    // An upload that was repeated may have been compressed differently.
+    return sizes.length === 0 ? undefined : Math.min(...sizes);
+  };
+}
+
+function lastIndexIn(chain: Chain): number {
+  const newest = newestFileOf(chain);
+  return newest === undefined ? 0 : endOf(newest);
+}
+
+/**
+ * The lineage at the end of `chains`, which are of one history. Undefined if it is not recorded, or
+ * if the caller may only list and write the location.
+ */
+export async function readLineage(
+  store: ObjectStore,
+  chains: readonly Chain[],
+): Promise<Lineage | undefined> {
+  const lastIndex = Math.max(...chains.map(lastIndexIn));
+  for (const { snapshots, segments, lineages = [] } of chains) {
+    const last = [...snapshots, ...segments].filter((file) => endOf(file) === lastIndex);
+    for (const { index, timeMs, path } of lineages) {
+      if (index !== lastIndex || !last.some((file) => file.timeMs === timeMs)) continue;
+      const content = await buffer(store.read(path)).catch(ignoring("ENOENT", "EACCES"));
+      const lineage = parseLineage(content?.toString());
+      if (lineage !== undefined) return lineage;
+    }
+  }
+  return undefined;
+}
+
+/** The lineage files of one history that describe a state before its newest snapshot. */
+export function outdatedLineageFiles(chains: readonly Chain[]): LineageFile[] {
+  const snapshots = chains.flatMap((chain) => chain.snapshots.slice(-1));
+  const newest = Math.max(0, ...snapshots.map(({ index }) => index));
+  return chains.flatMap(({ lineages = [], snapshots: own }) =>
+    lineages.filter(
+      // An idle cluster takes snapshots at the same index.
+      ({ index, timeMs }) =>
+        index < newest || (index === own.at(-1)?.index && timeMs < (own.at(-1)?.timeMs ?? 0)),
+    ),
+  );
+}

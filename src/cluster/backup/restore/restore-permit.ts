@@ -1,0 +1,57 @@
+/** Takes a restore through the gate, with the backups that it can see. Pure. */
+import {
+  countLacking,
+  coverageOfBackup,
+  knowsPartOf,
+  type Lineage,
+  type Permit,
+  permitToBegin,
+} from "#lineage";
+import { BackupRefused } from "../errors.ts";
+import { type BackupTimeline, restorableOf } from "../timelines/succession.ts";
+
+/** Backups with writes that a restored state lacks. */
+export interface LeftOut {
+  readonly name: string;
+  readonly revision: number;
+  readonly writes: number;
+}
+
+/**
+ * `isChosen`: an operator named the state, and so gives up what it lacks. The caller must show
+ * `leftOut`. Otherwise throws BackupRefused unless the state covers all that could be restored.
+ */
+export function permitToRestore(
+  restored: Lineage,
+  inSight: readonly BackupTimeline[],
+  isChosen: boolean,
+): { permit: Permit; leftOut: LeftOut[] } {
+  const lacked = (isChosen ? inSight : restorableOf(inSight)).flatMap(({ lineage, ...rest }) => {
+    const found = coverageOfBackup(restored, lineage);
+    const counts = found === "lacks" || (isChosen && found === "unknown");
+    return lineage !== undefined && counts ? [{ ...rest, lineage }] : [];
+  });
+  const lineages = lacked.map(({ lineage }) => lineage);
+  const leftOut = lacked
+    .map(({ name, revision, lineage }) => ({
+      name,
+      revision,
+      writes: countLacking(restored, lineage),
+    }))
+    .filter(({ writes }) => writes > 0);
+  const permit = permitToBegin(restored, lineages, isChosen ? lineages : []);
+  if (permit !== undefined) return { permit, leftOut };
+  const named = lacked.map(({ name, revision }) => `${name}-* (up to revision ${revision})`);
+  throw new BackupRefused(
+    `the backups in ${named.join(", ")} hold writes that the state to restore lacks; restore ` +
+      "those instead, or move them out of the backup location",
+  );
+}
+
+/** Those of `histories` that have a common past with `restored`. */
+export function relatedTo(
+  restored: Lineage,
+  timelines: readonly BackupTimeline[],
+): BackupTimeline[] {
+  return timelines.filter(({ lineage }) => knowsPartOf(restored, lineage));
+}

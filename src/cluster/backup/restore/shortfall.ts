@@ -1,0 +1,35 @@
+/** Tells when a restore stops before the state that was asked for. Pure. */
+import { type BackupFile, type Chain, endOf } from "../location/chain.ts";
+import { formatTime } from "../format/names.ts";
+
+/** A restore may always stop one log period early. This allows for the default one. */
+const EXPECTED_MS = 15_000;
+
+/** What the state at the end of `reached`, a file of `chain`, may lack of the one at `timeMs`. */
+export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): string | undefined {
+  const later = [...chain.snapshots, ...chain.segments]
+    .filter((file) => endOf(file) >= endOf(reached))
+    .sort((a, b) => a.timeMs - b.timeMs);
+  // An idle cluster's snapshots show for how long the state stayed the same.
+  const unchanged = later.findLast(({ revision }) => revision === reached.revision) ?? reached;
+  if (timeMs - unchanged.timeMs <= EXPECTED_MS) return undefined;
+  const state =
+    `the state is that of ${formatTime(unchanged.timeMs)} (revision ${reached.revision}), ` +
+    `${Math.round((timeMs - unchanged.timeMs) / 1000)} s before --to-time`;
+  const next = later.find(({ revision }) => revision > reached.revision);
+  if (next === undefined) return `${state}: the backups end there`;
+  return (
+    `${state}. The next backup is of ${formatTime(next.timeMs)} (revision ${next.revision}), and ` +
+    "does not tell which of its writes came before that time"
+  );
+}
+
+/** Lineage files are written first, so one beyond `reached` tells of a backup that is not there. */
+export function missingEndOf(reached: BackupFile, { lineages = [] }: Chain): string | undefined {
+  const later = lineages.findLast(({ index }) => index > endOf(reached));
+  if (later === undefined) return undefined;
+  return (
+    `the backups end at revision ${reached.revision}, but ${later.path} describes a later file ` +
+    "that is missing; its upload has not finished, or this copy of the backups is incomplete"
+  );
+}

@@ -1,0 +1,101 @@
+/** Compares the files in a backup location with the member's own log. */
+import { endOf, newestFileOf, type SegmentFile } from "../location/chain.ts";
+import type { MemberChain } from "./timeline.ts";
+import type { Match } from "./timeline-choice.ts";
+import type { BackupLocation } from "../location/location.ts";
+import { archivedEntry, isSameEntry, looseEndsOf } from "./loose-ends.ts";
+import { plainNameOf } from "../format/names.ts";
+import { fingerprintOf } from "../format/segment-note.ts";
+import type { BackupSource } from "../types.ts";
+
+/** How many written files, and how many compared ones, are remembered. The oldest are forgotten. */
+const REMEMBERED_MAX = 4_096;
+
+export class LogMatcher {
+  readonly #source: BackupSource;
+  readonly #location: BackupLocation;
+  /**
+   * The last index of each file that this process has begun to write. The key is its path without
+   * `.zst` and `.age`: a file that an operator has unpacked or compressed is still the member's.
+   */
+  readonly #written = new Map<string, number>();
+  /** A file under this member's ID that reaches beyond this index is in `#written`, or a copy's. */
+  #writtenAfter: number;
+  /** The paths of the files that were found to match. */
+  readonly #matching = new Set<string>();
+
+  /** `startIndex` is at least what this data directory had applied before the process started. */
+  constructor(source: BackupSource, location: BackupLocation, startIndex: number) {
+    this.#source = source;
+    this.#location = location;
+    this.#writtenAfter = startIndex;
+  }
+
+  /** Call it before the write: one that fails may still have stored the file. */
+  willWrite(path: string, lastIndex: number): void {
+    this.#written.set(plainNameOf(path), lastIndex);
+    for (const [oldest, index] of this.#written) {
+      if (this.#written.size <= REMEMBERED_MAX) return;
+      this.#written.delete(oldest);
+      this.#writtenAfter = Math.max(this.#writtenAfter, index);
+    }
+  }
+
+  /**
+   * `found` are directories of one history, listed before this call. Undefined if they are ahead of
+   * a member that has no quorum: it cannot tell whether it is merely behind.
+   */
+  async match(found: readonly MemberChain[]): Promise<Match | undefined> {
+    const source = this.#source;
+    if (found.some((one) => this.#hasFilesOfCopy(one))) return "forked";
+    const lastIndex = lastIndexOf(found);
+    if (lastIndex > source.position.applied.index) {
+      if (!(await catchUp(source))) return undefined;
+      if (lastIndex > source.position.applied.index) return "forked";
+    }
+    let isProven = false;
+    const chains = found.map(({ chain }) => chain);
+    for (const file of await looseEndsOf(this.#location.store, chains)) {
+      const isSame = await this.#endsInLog(file);
+      if (isSame === false) return "forked";
+      isProven ||= isSame === true;
+    }
+    if (isProven) return "same";
+    return source.appliedLog.term(lastIndex) === undefined ? "unknown" : "plausible";
+  }
+
+  #hasFilesOfCopy({ memberId, chain }: MemberChain): boolean {
+    if (memberId !== this.#source.id) return false;
+    return [...chain.snapshots, ...chain.segments].some(
+      (file) => endOf(file) > this.#writtenAfter && !this.#written.has(plainNameOf(file.path)),
+    );
+  }
+
+  /** Whether the file's last entry is the log's. Undefined if either cannot be read. */
+  async #endsInLog(file: SegmentFile): Promise<boolean | undefined> {
+    if (this.#written.has(plainNameOf(file.path)) || this.#matching.has(file.path)) return true;
+    const entries = await this.#source.appliedLog.read(file.last, file.last + 1, 1);
+    const own = entries === "released" ? undefined : entries[0];
+    if (own === undefined) return undefined;
+    if (file.fingerprint !== undefined) return file.fingerprint === fingerprintOf(own);
+    const archived = await archivedEntry(this.#location, file, file.last);
+    if (archived === undefined) return undefined;
+    if (!isSameEntry(archived, own)) return false;
+    if (this.#matching.size >= REMEMBERED_MAX) this.#matching.clear();
+    this.#matching.add(file.path);
+    return true;
+  }
+}
+
+/** Waits until the member has applied all that is committed. False if it has no quorum. */
+export function catchUp(source: BackupSource): Promise<boolean> {
+  return new Promise((resolve) =>
+    source.readIndex({ done: () => resolve(true), refused: () => resolve(false) }),
+  );
+}
+
+/** The highest log index in the files; 0 without files. */
+export function lastIndexOf(found: readonly MemberChain[]): number {
+  const files = found.flatMap(({ chain }) => newestFileOf(chain) ?? []);
+  return Math.max(0, ...files.map(endOf));
+}

@@ -1,0 +1,123 @@
+/** Decides which history of backups may be restored in place of the others. Pure. */
+import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
+import { readTimelineName } from "../format/directory-names.ts";
+import type { Marker } from "../location/marker-files.ts";
+import { type FileFacts, inferAmbiguity } from "./old-backups.ts";
+
+/** The newest state in the backups of one Raft log. */
+export interface BackupTimeline {
+  /** Its directories are named `<name>-<member>`. */
+  readonly name: string;
+  readonly incarnation: string;
+  /** Undefined if a release before 0.6.0 wrote the newest file. */
+  readonly lineage: Lineage | undefined;
+  readonly revision: number;
+  readonly markers?: readonly Marker[];
+  readonly lacksSnapshot?: boolean;
+  /** Used only where lineages cannot be compared. */
+  readonly files?: FileFacts;
+}
+
+/** Why one history does not succeed another, from the most distant relation to the closest. */
+export const AMBIGUITY_REASONS = {
+  unrelated: "unrelated cluster incarnations, as after a cluster lost its data and started empty",
+  overlap:
+    "cluster incarnations whose revisions overlap, as after a restore without --bump-revision",
+  forked:
+    "cluster incarnations of which none has all writes, as after a restore of an older snapshot",
+  beside: "cluster incarnations that ran at the same time, as after a rehearsal of a restore",
+  sameIncarnation:
+    "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy",
+};
+export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
+const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];
+
+/** Undefined if `successor` may be restored in place of `other`. */
+export function ambiguityBetween(
+  successor: BackupTimeline,
+  other: BackupTimeline,
+): Ambiguity | undefined {
+  const found = coverageOfBackup(successor.lineage, other.lineage);
+  // A clone holds all writes of its idle original, so only an operator can choose between them.
+  if (successor.incarnation === other.incarnation)
+    return found === "discarded" ? undefined : "sameIncarnation";
+  if (found === "discarded" && wasChosenLater(successor.lineage, other.lineage)) return undefined;
+  if (hasMarker(successor, "copies", other)) return "beside";
+  const ranBeside =
+    hasMarker(other, "beside", successor) && !hasMarker(successor, "replaces", other);
+  if (found === "unknown") return inferAmbiguity(successor, other, ranBeside);
+  if (ranBeside) return "beside";
+  if (found !== "lacks") return undefined;
+  return knowsPartOf(successor.lineage, other.lineage) ? "forked" : "unrelated";
+}
+
+function hasMarker(
+  one: BackupTimeline,
+  wanted: Marker["relation"],
+  about: BackupTimeline,
+): boolean {
+  return (one.markers ?? []).some(
+    ({ relation, timeline }) =>
+      relation === wanted && readTimelineName(timeline).incarnation === about.incarnation,
+  );
+}
+
+/** Whether `other` was waived after the restore that began `successor`, which may have been a test. */
+function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefined): boolean {
+  if (successor === undefined || other === undefined) return false;
+  const shared = new Set(other.spans.map(({ name }) => name));
+  const lastShared = successor.spans.findLastIndex(({ name }) => shared.has(name));
+  const discardRecord = successor.waived.find(({ name }) => name === other.spans.at(-1)?.name);
+  return lastShared >= 0 && discardRecord?.by !== successor.spans[lastShared + 1]?.name;
+}
+
+/** Those of `others` that `successor` does not succeed. */
+export function uncoveredBy<T extends BackupTimeline>(
+  successor: BackupTimeline,
+  others: readonly T[],
+): T[] {
+  const covered = new Set(others.filter((one) => ambiguityBetween(successor, one) === undefined));
+  // Records of the past are bounded, so only a history in between may know a distant ancestor.
+  const distant = others.filter(
+    (one) =>
+      ambiguityBetween(successor, one) === "unrelated" &&
+      coverageOfBackup(successor.lineage, one.lineage) === "unknown",
+  );
+  for (const between of covered) {
+    for (const one of distant) if (ambiguityBetween(between, one) === undefined) covered.add(one);
+  }
+  return others.filter((one) => !covered.has(one));
+}
+
+/** Omits incarnations without a snapshot: a cluster lost before its first must come back. */
+export function restorableOf<T extends BackupTimeline>(all: readonly T[]): readonly T[] {
+  const whole = new Set(all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation));
+  return whole.size === 0 ? all : all.filter(({ incarnation }) => whole.has(incarnation));
+}
+
+/** The history that succeeds all others, or why an operator must choose. */
+export function chooseTimeline<T extends BackupTimeline>(
+  all: readonly T[],
+): { chosen: T; ambiguity?: undefined } | { chosen?: undefined; ambiguity: Ambiguity } {
+  const timelines = restorableOf(all);
+  const rivalsOf = (one: T): T[] =>
+    uncoveredBy(
+      one,
+      timelines.filter((other) => other !== one),
+    );
+  const successors = timelines.filter((one) => rivalsOf(one).length === 0);
+  // Several heirs have the same writes, unless one restore was repeated to undo later ones.
+  const isDiscarded = (one: T): boolean =>
+    successors.some((other) => coverage(other.lineage, one.lineage) === "discarded");
+  const chosen = successors
+    .sort((a, b) => a.name.localeCompare(b.name))
+    .find((one) => !isDiscarded(one));
+  if (chosen !== undefined) return { chosen };
+  const rank = (a: T, b: T): number => BY_DISTANCE.indexOf(ambiguityBetween(a, b) ?? "forked");
+  const ranks = timelines.flatMap((one) =>
+    rivalsOf(one)
+      .filter((other) => rivalsOf(other).includes(one))
+      .map((other) => Math.max(rank(one, other), rank(other, one))),
+  );
+  return { ambiguity: BY_DISTANCE[Math.min(...ranks)] ?? "forked" };
+}

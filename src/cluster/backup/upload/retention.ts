@@ -1,0 +1,165 @@
+/**
+ * The retention rule: which backup files can be removed. Pure.
+ *
+ * The time in a file's name is one reading of one clock, so it never expires a file by itself. A
+ * snapshot's age is the sum of the steps from it to each later one, and a step counts for at most
+ * the period, which a monotonic timer measured. Neither a clock that jumps ahead nor a long time
+ * without backups can therefore empty the window.
+ */
+import {
+  type BackupFile,
+  type Chain,
+  compareSnapshots,
+  type SnapshotFile,
+} from "../location/chain.ts";
+import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "../limits.ts";
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** The length of each tier's interval. Months count with their shortest. */
+const TIER_INTERVAL_MS = {
+  hourly: HOUR_MS,
+  daily: DAY_MS,
+  weekly: 7 * DAY_MS,
+  monthly: 28 * DAY_MS,
+} as const;
+
+/** Keeps the first snapshot of each hour, day, week or month in UTC, for `keepMs`. */
+export interface RetentionTier {
+  readonly every: keyof typeof TIER_INTERVAL_MS;
+  readonly keepMs: number;
+}
+
+export interface RetentionPolicy {
+  /** How far back every revision can be restored. Infinity: nothing is ever removed. */
+  readonly retentionMs: number;
+  /** Single snapshots that are kept for longer. */
+  readonly retentionTiers?: readonly RetentionTier[];
+  /** The interval between snapshots. */
+  readonly periodMs: number;
+}
+
+type Files = Pick<Chain, "snapshots" | "segments">;
+
+export interface Now {
+  readonly wallMs: number;
+  /** How long the caller has known the snapshot, by its monotonic clock. */
+  readonly knownMs: (snapshot: SnapshotFile) => number;
+}
+
+/**
+ * Returns the expired files of `chains`, which must be of one history: a restore may combine them.
+ *
+ * It keeps the newest snapshot that is at least `retentionMs` old and everything after it, unless
+ * that exceeds the limits on the files of one directory, and the snapshots that the tiers select.
+ * The snapshot with the highest index and the WAL after it are always kept.
+ */
+export function expiredFiles(
+  chains: readonly Files[],
+  policy: RetentionPolicy,
+  now: Now,
+): Set<BackupFile> {
+  const expired = new Set<BackupFile>();
+  if (policy.retentionMs === Infinity) return expired;
+  const snapshots = chains.flatMap((chain) => chain.snapshots).sort(compareSnapshots);
+  const first = Math.max(
+    windowStart(snapshots, policy, now),
+    ...chains.map((chain) => firstWithinLimits(snapshots, chain)),
+  );
+  const tiers = policy.retentionTiers ?? [];
+  const window = { first, periodMs: policy.periodMs, nowMs: now.wallMs };
+  const kept = new Set(tiers.flatMap((tier) => keptBy(tier, snapshots, window)));
+  for (const snapshot of snapshots.slice(0, first)) if (!kept.has(snapshot)) expired.add(snapshot);
+  const firstIndex = snapshots[first]?.index ?? 0;
+  for (const { segments } of chains) {
+    for (const segment of segments) if (segment.last <= firstIndex) expired.add(segment);
+  }
+  return expired;
+}
+
+/**
+ * The age of each snapshot. `counted` bounds the step from the one at a position to the next, or
+ * to now. No snapshot is older than one before it.
+ */
+function agesOf(
+  snapshots: readonly SnapshotFile[],
+  nowMs: number,
+  counted: (stepMs: number, at: number) => number,
+): number[] {
+  const ages = snapshots.map(() => 0);
+  let ageMs = 0;
+  let laterMs = nowMs;
+  for (let at = snapshots.length - 1; at >= 0; at -= 1) {
+    const { timeMs } = snapshots[at] as SnapshotFile;
+    ageMs += counted(laterMs - timeMs, at);
+    ages[at] = ageMs;
+    laterMs = timeMs;
+  }
+  let leastMs = Infinity;
+  return ages.map((one) => (leastMs = Math.min(leastMs, one)));
+}
+
+/** The position of the newest snapshot that is at least `retentionMs` old, or 0. */
+function windowStart(
+  snapshots: readonly SnapshotFile[],
+  { retentionMs, periodMs }: RetentionPolicy,
+  { wallMs, knownMs }: Now,
+): number {
+  // The last step ends now, so no later snapshot shows that a period has passed.
+  const limitMs = (at: number): number =>
+    at < snapshots.length - 1 ? periodMs : knownMs(snapshots[at] as SnapshotFile);
+  const ages = agesOf(snapshots, wallMs, (stepMs, at) =>
+    Math.max(0, Math.min(periodMs, limitMs(at), stepMs)),
+  );
+  // Files must also expire while no snapshot succeeds, as on a full disk. Both clocks must agree.
+  const isOld = (snapshot: SnapshotFile, at: number): boolean =>
+    (ages[at] as number) >= retentionMs ||
+    Math.min(knownMs(snapshot), wallMs - snapshot.timeMs) >= retentionMs;
+  return Math.max(0, snapshots.findLastIndex(isOld));
+}
+
+/** The position in `all` of the oldest snapshot from which on `chain` is within the file limits. */
+function firstWithinLimits(all: readonly SnapshotFile[], chain: Files): number {
+  const excess = chain.segments.at(-SEGMENTS_KEPT_MAX - 1)?.last ?? 0;
+  const bySegments = all.findIndex(({ index }) => index >= excess);
+  const oldest = chain.snapshots.at(-SNAPSHOTS_MAX - 1);
+  const bySnapshots = oldest === undefined ? 0 : all.indexOf(oldest) + 1;
+  return Math.max(bySegments < 0 ? all.length - 1 : bySegments, bySnapshots);
+}
+
+/**
+ * The snapshots that a tier keeps. Before the window, which begins at `first`, they are an interval
+ * apart, so a step there counts for up to two. A step back undoes as much.
+ */
+function keptBy(
+  { every, keepMs }: RetentionTier,
+  snapshots: readonly SnapshotFile[],
+  { first, periodMs, nowMs }: { first: number; periodMs: number; nowMs: number },
+): SnapshotFile[] {
+  const stepMsMax = 2 * Math.max(TIER_INTERVAL_MS[every], periodMs);
+  const ages = agesOf(snapshots, nowMs, (stepMs, at) =>
+    Math.max(-stepMsMax, Math.min(at < first ? stepMsMax : periodMs, stepMs)),
+  );
+  const kept: SnapshotFile[] = [];
+  for (let at = snapshots.length - 1; at >= 0 && kept.length < SNAPSHOTS_MAX; at -= 1) {
+    const snapshot = snapshots[at] as SnapshotFile;
+    const before = snapshots[at - 1];
+    const interval = intervalOf(every, snapshot.timeMs);
+    if (before !== undefined && intervalOf(every, before.timeMs) === interval) continue;
+    kept.push(snapshot);
+    // Like the window, a tier reaches back at least `keepMs`, so it ends with an older snapshot.
+    if ((ages[at] as number) >= keepMs) break;
+  }
+  return kept;
+}
+
+/** The number of the hour, day, week or month that contains `timeMs`. Weeks start on Monday. */
+function intervalOf(every: RetentionTier["every"], timeMs: number): number {
+  if (every === "monthly") {
+    const date = new Date(timeMs);
+    return date.getUTCFullYear() * 12 + date.getUTCMonth();
+  }
+  // 1 January 1970 was a Thursday.
+  return Math.floor((timeMs + 3 * DAY_MS) / TIER_INTERVAL_MS[every]);
+}

@@ -1,0 +1,28 @@
+/** Chooses the time between snapshots by the size of the store. Pure. */
+import type { BackupSettings } from "../types.ts";
+
+/** The period is `periodMs` for each started step of the store's size, up to STEPS_MAX of them. */
+const STEP_BYTES = 2 * 1024 ** 3;
+const STEPS_MAX = 24;
+
+type Settings = Pick<BackupSettings, "periodMs" | "isPeriodBySize">;
+
+/** The longest time between two snapshots of a store with `storeBytes` in use. */
+export function snapshotPeriodMs(settings: Settings, storeBytes: number): number {
+  if (settings.isPeriodBySize !== true) return settings.periodMs;
+  return settings.periodMs * Math.min(STEPS_MAX, Math.max(1, Math.ceil(storeBytes / STEP_BYTES)));
+}
+
+/**
+ * The time until the next snapshot, or until it is time to ask again; 0 if one is due. A snapshot
+ * comes early once a restore would replay more WAL than the store holds.
+ */
+export function snapshotDelayMs(
+  settings: Settings,
+  since: { readonly ageMs: number; readonly logBytes: number; readonly storeBytes: number },
+): number {
+  const { ageMs, logBytes, storeBytes } = since;
+  const periodMs =
+    logBytes > storeBytes ? settings.periodMs : snapshotPeriodMs(settings, storeBytes);
+  return Math.min(Math.max(0, periodMs - ageMs), settings.periodMs);
+}

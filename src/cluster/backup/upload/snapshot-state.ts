@@ -1,0 +1,103 @@
+/** When the next snapshot is taken: after a period, after a failure, or to close a gap. Pure. */
+import { assert } from "#base";
+import { GAP_SNAPSHOT_MS, RETRIES_MAX, RETRY_MS } from "../limits.ts";
+import { snapshotDelayMs } from "./snapshot-period.ts";
+import type { BackupSettings } from "../types.ts";
+
+/** Only a snapshot that starts after a gap in the archive closes it. Until then `hasGap` is set. */
+type Phase =
+  | { readonly kind: "standingBy" | "closed" }
+  /** The period depends on the store's size, so decide at `atMs`, when the last has `ageMs`. */
+  | { readonly kind: "undecided"; readonly atMs: number; readonly ageMs: number }
+  | { readonly kind: "scheduled"; readonly atMs: number; readonly hasGap: boolean }
+  | { readonly kind: "running"; readonly hasGap: boolean };
+
+/** Times are monotonic. */
+export interface SnapshotState {
+  readonly phase: Phase;
+  /** When the last upload started. */
+  readonly uploadMs: number;
+  /** Why the last attempt failed, and which retry is next; 0 if it waits for the next period. */
+  readonly failure?: { readonly error: string; readonly retry: number } | undefined;
+}
+
+export type SnapshotEvent =
+  /** The member starts to upload. `ageMs` is that of the newest snapshot, or Infinity. */
+  | { readonly kind: "begin"; readonly ageMs: number }
+  /** `timer`: the phase's `atMs` has come. */
+  | { readonly kind: "timer" | "gap" | "standBy" | "close" }
+  /** The steps of an attempt. Pruning comes before `uploading` and after `stored`. */
+  | { readonly kind: "uploading" | "stored" | "ended" }
+  | { readonly kind: "failed"; readonly error: string };
+
+export interface SnapshotInputs {
+  readonly settings: Pick<BackupSettings, "periodMs" | "isPeriodBySize">;
+  readonly nowMs: number;
+  /** `logBytes` were archived since the last snapshot. Not called once the store may be closed. */
+  readonly sizes: () => { readonly storeBytes: number; readonly logBytes: number };
+}
+
+export const SNAPSHOT_START: SnapshotState = { phase: { kind: "standingBy" }, uploadMs: -Infinity };
+
+/** Keeps the same `phase` object unless the phase changes. */
+export function nextSnapshotState(
+  state: SnapshotState,
+  event: SnapshotEvent,
+  inputs: SnapshotInputs,
+): SnapshotState {
+  const { phase, uploadMs, failure } = state;
+  const { nowMs, settings } = inputs;
+  const to = (next: Phase): SnapshotState => ({ ...state, phase: next });
+  if (phase.kind === "closed") return state;
+  switch (event.kind) {
+    case "close":
+      return to({ kind: "closed" });
+    case "standBy":
+      assert(phase.kind !== "running", "a member must not stand by while it takes a snapshot");
+      return { ...SNAPSHOT_START, uploadMs };
+    case "begin":
+      // A running snapshot schedules the next one when it ends.
+      return phase.kind === "running" ? state : to(regular(event.ageMs, inputs));
+    case "timer":
+      if (phase.kind !== "undecided") return to({ kind: "running", hasGap: false });
+      return to(regular(phase.ageMs + Math.max(0, nowMs - phase.atMs), inputs));
+    case "gap": {
+      if (phase.kind === "running") return to({ kind: "running", hasGap: true });
+      if (phase.kind === "standingBy" || (phase.kind === "scheduled" && phase.hasGap)) return state;
+      const dueMs = phase.kind === "scheduled" ? phase.atMs : Infinity;
+      const atMs = Math.min(dueMs, Math.max(nowMs, uploadMs + GAP_SNAPSHOT_MS));
+      return to({ kind: "scheduled", atMs, hasGap: true });
+    }
+    case "uploading":
+      return { ...state, uploadMs: nowMs };
+    case "stored":
+      return { phase, uploadMs };
+    case "failed": {
+      const retry = ((failure?.retry ?? 0) + 1) % (RETRIES_MAX + 1);
+      return { ...state, failure: { error: event.error, retry } };
+    }
+    case "ended": {
+      if (phase.kind !== "running") return state;
+      const { hasGap } = phase;
+      if (!hasGap && failure === undefined) return to(regular(0, inputs));
+      const delayMs = Math.min(retryDelayMs(state, settings), hasGap ? GAP_SNAPSHOT_MS : Infinity);
+      return to({ kind: "scheduled", atMs: nowMs + delayMs, hasGap });
+    }
+  }
+}
+
+export function retryDelayMs(
+  { failure }: SnapshotState,
+  { periodMs }: { periodMs: number },
+): number {
+  return failure?.retry ? Math.min(periodMs, RETRY_MS) : periodMs;
+}
+
+/** The phase that follows a snapshot of `ageMs`. */
+function regular(ageMs: number, { settings, nowMs, sizes }: SnapshotInputs): Phase {
+  const delayMs = snapshotDelayMs(settings, { ageMs, ...sizes() });
+  const atMs = nowMs + delayMs;
+  return delayMs === 0 || settings.isPeriodBySize !== true
+    ? { kind: "scheduled", atMs, hasGap: false }
+    : { kind: "undecided", atMs, ageMs: ageMs + delayMs };
+}
