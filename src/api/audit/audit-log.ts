@@ -1,5 +1,5 @@
 /** Turns records into lines, limits those of denials, and accounts for the lines that are lost. */
-import { clip, type Fields } from "#feature";
+import { clip, type AuditLineFields } from "#feature";
 import type { Clock, LineSink, Logger, Timer, Timers } from "#io";
 import { counter, gauge, type MetricSource } from "#prometheus";
 import { DenialBudget } from "./denial-budget.ts";
@@ -52,7 +52,7 @@ export class AuditLog {
   }
 
   /** Writes one line with the fields of all `parts`, whose names must differ. Returns the line. */
-  write(...parts: Fields[]): string {
+  write(...parts: AuditLineFields[]): string {
     const line = this.#line(parts);
     if (this.#options.sink.write(this.#gapLine() + line)) {
       this.#gap = undefined;
@@ -64,7 +64,7 @@ export class AuditLog {
   }
 
   /** Writes a line that anyone could cause, unless its client has caused too many. */
-  writeLimited(client: { name: string; isUser: boolean }, describe: () => Fields): void {
+  writeLimited(client: { name: string; isUser: boolean }, describe: () => AuditLineFields): void {
     const budget = client.isUser ? this.#users : this.#strangers;
     const write = (): number => Buffer.byteLength(this.write(describe()));
     if (!budget.spend(clip(client.name) ?? "", write)) this.#suppressed += 1;
@@ -124,7 +124,7 @@ export class AuditLog {
   }
 
   /** Joins the parts as text, which takes a fraction of the time of merging them as objects. */
-  #line(parts: readonly Fields[]): string {
+  #line(parts: readonly AuditLineFields[]): string {
     let json = `{"time":"${this.#now()}","member":${JSON.stringify(this.#options.memberName)}`;
     for (const part of parts) {
       const fields = JSON.stringify(part).slice(1, -1);

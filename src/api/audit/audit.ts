@@ -5,7 +5,7 @@
 import { type Caller, parseBasicAuth } from "#auth";
 import { type Key, MalformedError } from "#base";
 import { Code, type EtcdError } from "#errors";
-import { clip, type Fields, keyField } from "#feature";
+import { clip, type AuditLineFields, keyField } from "#feature";
 import type { ServerCall, ServerStream } from "#grpc";
 import { type HttpHandler, type HttpRequest, identityOfPeer, type PeerInfo } from "#io";
 import type { ChangeObserver, Member } from "#member";
@@ -140,8 +140,8 @@ export class Audit {
     }));
   }
 
-  #record({ peer, user, result, error }: Ended, describe: () => Fields): void {
-    const line = (): Fields => ({
+  #record({ peer, user, result, error }: Ended, describe: () => AuditLineFields): void {
+    const line = (): AuditLineFields => ({
       ...clientFields(user, peer),
       ...describe(),
       revision: this.#member.currentRevision,
@@ -159,7 +159,7 @@ export class Audit {
   }
 }
 
-function fieldsOf({ fields }: MethodAudit, request: Buffer): Fields | undefined {
+function fieldsOf({ fields }: MethodAudit, request: Buffer): AuditLineFields | undefined {
   try {
     return fields?.(request);
   } catch (error) {

@@ -3,12 +3,12 @@
  * is small. The services load this file even while the audit log is off.
  */
 import type { Key } from "#base";
-import { type Fields, idText, rangeFields } from "#feature";
+import { type AuditLineFields, idText, rangeFields } from "#feature";
 import type { RequestOp } from "#wire";
 
 export { alarmFields } from "#alarm";
 export { authFields } from "#auth";
-export { clip, type Fields, idText } from "#feature";
+export { clip, type AuditLineFields, idText } from "#feature";
 export { peerUrlsField } from "./fields.ts";
 
 const KEYS_MAX = 4;
@@ -22,7 +22,7 @@ export interface MethodAudit {
    */
   readonly when: "always" | "denied" | "login" | "composite";
   /** Describes a request from its bytes. May throw MalformedError. */
-  readonly fields?: ((request: Buffer) => Fields | undefined) | undefined;
+  readonly fields?: ((request: Buffer) => AuditLineFields | undefined) | undefined;
   /** The line's `operation`, if that is not the method's name. */
   readonly operation?: string;
 }
@@ -35,15 +35,15 @@ export function denials(fields?: MethodAudit["fields"]): MethodAudit {
   return { when: "denied", fields };
 }
 
-export function deniedKey(op: string, key: Key, rangeEnd = ""): Fields {
+export function deniedKey(op: string, key: Key, rangeEnd = ""): AuditLineFields {
   return { op, ...rangeFields(key, rangeEnd, KEY_BYTES_MAX) };
 }
 
-export function targetField(id: bigint): Fields {
+export function targetField(id: bigint): AuditLineFields {
   return { targetMember: idText(id) };
 }
 
-export function keysOf(operation: RequestOp): Fields {
+export function keysOf(operation: RequestOp): AuditLineFields {
   const named = [...namedKeys([operation])];
   const keys = named.slice(0, KEYS_MAX).map((args) => deniedKey(...args));
   return { keys, keysOmitted: named.length - keys.length || undefined };

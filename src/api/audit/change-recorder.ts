@@ -4,7 +4,7 @@
  */
 import { ROOT } from "#auth";
 import { IdTable } from "#base";
-import { clip, type Fields, idText } from "#feature";
+import { clip, type AuditLineFields, idText } from "#feature";
 import type { PeerInfo } from "#io";
 import type {
   AppliedEntry,
@@ -102,7 +102,7 @@ export class ChangeRecorder implements ChangeObserver {
     return proposed;
   }
 
-  #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): Fields {
+  #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): AuditLineFields {
     // An entry can name a user while authentication is off, and nothing has checked that name.
     const isDisabling = operation.kind === "auth" && operation.auth.type === "disable";
     const user = this.#member.auth.store.isEnabled || isDisabling ? header.username : undefined;

@@ -2,7 +2,7 @@
  * Limits the bytes that denials may add to the log in one period, for each client and in total, so
  * that a flood of them cannot rotate the history away. Denials beyond that are only counted.
  */
-import type { Fields } from "#feature";
+import type { AuditLineFields } from "#feature";
 
 /** The clients that a summary names. */
 const NAMED_CLIENTS_MAX = 20;
@@ -39,7 +39,7 @@ export class DenialBudget {
   }
 
   /** Starts the next period. Returns a summary of what this one suppressed, if anything. */
-  reset(): Fields | undefined {
+  reset(): AuditLineFields | undefined {
     const summary = {
       count: this.#suppressed,
       clients: Object.fromEntries(this.#suppressedByClient),

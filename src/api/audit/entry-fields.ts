@@ -2,7 +2,7 @@
 import { FEATURE_OF_KIND, operationsOn } from "#apply";
 import type { Key } from "#base";
 import { EtcdError } from "#errors";
-import { type Fields, idText, keyField, type Line, rangeFields } from "#feature";
+import { type AuditLineFields, idText, keyField, type Line, rangeFields } from "#feature";
 import type { AppliedEntry } from "#member";
 import { V2Failure } from "#v2store";
 import type { PutRequest, RequestOp } from "#wire";
@@ -35,13 +35,13 @@ export function entryFields(entry: AppliedEntry): Line | undefined {
   }
 }
 
-function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry): Fields {
+function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry): AuditLineFields {
   const deleted = changes?.changes.filter(({ type }) => type === "delete") ?? [];
   const count = changes?.unlisted?.deletes ?? deleted.length;
   const listed = withinLimits(deleted);
   const listedKeys = new Set(listed.map(({ key }) => key));
-  const keys: Fields[] = [];
-  const ranges: Fields[] = [];
+  const keys: AuditLineFields[] = [];
+  const ranges: AuditLineFields[] = [];
   for (const operation of operations) {
     if (operation.kind === "put") {
       keys.push(putFields(operation.put));
@@ -59,7 +59,7 @@ function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry
   };
 }
 
-function putFields({ key, lease }: PutRequest): Fields {
+function putFields({ key, lease }: PutRequest): AuditLineFields {
   return { op: "put", ...keyField("key", key), lease: idText(lease) };
 }
 

@@ -1,15 +1,15 @@
 /** The fields that describe a client and a member. */
-import { clip, type Fields } from "#feature";
+import { clip, type AuditLineFields } from "#feature";
 import type { PeerInfo } from "#io";
 
 const PEER_URLS_MAX = 8;
 
-export function clientFields(user: string | undefined, peer: PeerInfo): Fields {
+export function clientFields(user: string | undefined, peer: PeerInfo): AuditLineFields {
   return { user: clip(user), certificate: clip(peer.certificateCommonName), address: peer.address };
 }
 
 /** Leaves out the credentials that a URL may have. */
-export function peerUrlsField(urls: readonly string[]): Fields {
+export function peerUrlsField(urls: readonly string[]): AuditLineFields {
   const shown = urls.slice(0, PEER_URLS_MAX);
   return { peerUrls: shown.map((url) => clip(url.slice(0, 4096).replace(/\/\/.*@/s, "//"))) };
 }

@@ -17,7 +17,7 @@ import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { JsonCall, type Target } from "./json-call.ts";
 import { metadataOf } from "./metadata.ts";
-import { ChannelOutput, HttpOutput, JSON_HEADERS, type Output } from "./outputs.ts";
+import { ChannelOutput, HttpOutput, JSON_HEADERS, type ResponseOutput } from "./outputs.ts";
 import { methodTypes } from "./schema.ts";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
@@ -80,7 +80,8 @@ export class JsonGateway {
         return respond(this.#error(Code.INVALID_ARGUMENT, `invalid grpc-timeout: ${timeout}`));
       }
       const format = { isStream: target.method.kind !== "unary", isLegacy: this.#isLegacy };
-      const start = (output: Output): JsonCall => this.#start(target, request, output, timeoutMs);
+      const start = (output: ResponseOutput): JsonCall =>
+        this.#start(target, request, output, timeoutMs);
       if (request.isWebSocket) {
         const stream = (channel: HttpChannel): void => serveWebSocket(channel, format, start);
         return respond({ status: 101, headers: {}, body: "", stream });
@@ -96,7 +97,12 @@ export class JsonGateway {
     });
   }
 
-  #start(target: Target, request: HttpRequest, output: Output, timeoutMs: number): JsonCall {
+  #start(
+    target: Target,
+    request: HttpRequest,
+    output: ResponseOutput,
+    timeoutMs: number,
+  ): JsonCall {
     const { clock, timers } = this.#options;
     // A timeout of 0 means none.
     const deadlineMs = timeoutMs > 0 ? clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
@@ -144,7 +150,7 @@ export class JsonGateway {
 function serveWebSocket(
   channel: HttpChannel,
   format: ErrorFormat,
-  start: (output: Output) => JsonCall,
+  start: (output: ResponseOutput) => JsonCall,
 ): void {
   const json = start(new ChannelOutput(channel, format, ""));
   channel.onClose = () => json.cancel();

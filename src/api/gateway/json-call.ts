@@ -9,7 +9,7 @@ import type { ServedMethod } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
-import type { Output } from "./outputs.ts";
+import type { ResponseOutput } from "./outputs.ts";
 import { ProtoToJson } from "./proto-to-json.ts";
 import type { MethodTypes } from "./schema.ts";
 
@@ -36,7 +36,7 @@ export class JsonCall implements LocalReceiver {
   /** Called whenever all requests received so far have been passed to the gRPC handler. */
   onInputTaken = (): void => {};
   readonly #target: Target;
-  readonly #output: Output;
+  readonly #output: ResponseOutput;
   readonly #scheduler: Scheduler;
   readonly #inputs: JsonReader[] = [];
   #hasRequest = false;
@@ -48,7 +48,7 @@ export class JsonCall implements LocalReceiver {
   #isOutputFull = false;
   #isPumping = false;
 
-  constructor(target: Target, caller: CallOrigin, output: Output, scheduler: Scheduler) {
+  constructor(target: Target, caller: CallOrigin, output: ResponseOutput, scheduler: Scheduler) {
     this.#target = target;
     this.#output = output;
     this.#scheduler = scheduler;

@@ -4,7 +4,7 @@
  */
 import { ByteWriter } from "#base";
 import { InvalidJson, REPEATED_NAME } from "./json-reader.ts";
-import type { Field, MessageType } from "./schema.ts";
+import type { JsonField, MessageType } from "./schema.ts";
 
 const RANGES = {
   enum: [-(2n ** 31n), 2n ** 31n - 1n],
@@ -28,8 +28,8 @@ export function jsonToProto(type: MessageType, json: object): Buffer {
 }
 
 function writeMessage(type: MessageType, json: object): void {
-  let oneof: Field | undefined;
-  const seen: Field[] = [];
+  let oneof: JsonField | undefined;
+  const seen: JsonField[] = [];
   for (const name in json) {
     const field = type.byName.get(
       name.startsWith(REPEATED_NAME) ? name.slice(REPEATED_NAME.length) : name,
@@ -51,7 +51,7 @@ function writeMessage(type: MessageType, json: object): void {
   }
 }
 
-function writeField(field: Field, value: unknown): void {
+function writeField(field: JsonField, value: unknown): void {
   if (field.kind === "enum" && typeof value === "string") {
     const known = field.values.find(([name]) => name === value);
     if (known !== undefined) writeField(field, known[1]);
@@ -106,7 +106,7 @@ function decodeBase64(given: string): Buffer | undefined {
   return Buffer.from(text, "base64");
 }
 
-function invalid(field: Field, expected: string): InvalidJson {
+function invalid(field: JsonField, expected: string): InvalidJson {
   return new InvalidJson(
     `invalid value for ${field.kind} field ${field.name}: expected ${expected}`,
   );

@@ -5,7 +5,7 @@ import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
 export const JSON_HEADERS = { "content-type": "application/json" };
 
-export interface Output {
+export interface ResponseOutput {
   /** Called when the output can accept more data. */
   onDrain: () => void;
   /** Writes a message, or part of a large one. Returns false if the caller must await `onDrain`. */
@@ -14,7 +14,7 @@ export interface Output {
 }
 
 /** Writes to an open channel: one chunk or one WebSocket message for each response message. */
-export class ChannelOutput implements Output {
+export class ChannelOutput implements ResponseOutput {
   onDrain = (): void => {};
   readonly #channel: HttpChannel;
   readonly #format: ErrorFormat;
@@ -45,14 +45,14 @@ export class ChannelOutput implements Output {
  * Starts the HTTP response at the call's first message or error, which decides the HTTP status. A
  * unary response of ordinary size is sent whole; anything else is streamed.
  */
-export class HttpOutput implements Output {
+export class HttpOutput implements ResponseOutput {
   onDrain = (): void => {};
   readonly #respond: (response: HttpResponse) => void;
   readonly #format: ErrorFormat;
   #state: "new" | "opening" | "responded" = "new";
   #open: ChannelOutput | undefined;
   /** `write` and `finish` calls made before the response stream opened, to replay once it has. */
-  #early: ((output: Output) => void)[] = [];
+  #early: ((output: ResponseOutput) => void)[] = [];
 
   constructor(respond: (response: HttpResponse) => void, format: ErrorFormat) {
     this.#respond = respond;

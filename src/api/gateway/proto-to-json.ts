@@ -5,7 +5,7 @@
  * The input comes from our own encoders, which write the elements of a repeated field together.
  */
 import { assert, ByteReader } from "#base";
-import type { Field, MessageType } from "./schema.ts";
+import type { JsonField, MessageType } from "./schema.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -14,7 +14,7 @@ interface Frame {
   readonly type: MessageType;
   /** The byte offset at which this nested message ends, counted from the outermost one's start. */
   readonly end: number;
-  last: Field | undefined;
+  last: JsonField | undefined;
 }
 
 export class ProtoToJson {
@@ -93,7 +93,7 @@ export class ProtoToJson {
     return true;
   }
 
-  #add(frame: Frame, field: Field, json: string): void {
+  #add(frame: Frame, field: JsonField, json: string): void {
     const { last } = frame;
     frame.last = field;
     if (last === field && field.isRepeated) {
@@ -106,7 +106,7 @@ export class ProtoToJson {
 }
 
 /** Whether the field is left out when it has its default value. */
-function isOptional(field: Field): boolean {
+function isOptional(field: JsonField): boolean {
   return !field.isRepeated && !field.isOneof;
 }
 
@@ -115,7 +115,7 @@ function hasVarint({ buffer, pos, end }: ByteReader): boolean {
   return false;
 }
 
-function varintToJson(reader: ByteReader, field: Field): string {
+function varintToJson(reader: ByteReader, field: JsonField): string {
   switch (field.kind) {
     case "bool":
       return String(reader.bool());

@@ -5,7 +5,7 @@ import type { FieldRow } from "./schema-types.ts";
 
 type Scalar = "bool" | "uint32" | "int64" | "uint64" | "string" | "bytes";
 
-export interface Field {
+export interface JsonField {
   readonly name: string;
   /** The protobuf tag: field number and wire type. */
   readonly tag: number;
@@ -19,9 +19,9 @@ export interface Field {
 }
 
 export interface MessageType {
-  readonly byTag: Map<number, Field>;
+  readonly byTag: Map<number, JsonField>;
   /** By proto name and by lowerCamelCase name. */
-  readonly byName: Map<string, Field>;
+  readonly byName: Map<string, JsonField>;
 }
 
 const linked = new Map<string, MessageType>();
@@ -41,11 +41,11 @@ function messageType(typeName: string): MessageType {
   return type;
 }
 
-function fieldOf([number, name, type, label]: FieldRow): Field {
+function fieldOf([number, name, type, label]: FieldRow): JsonField {
   const values = SCHEMA_TABLE.enums[type];
   const message = type in SCHEMA_TABLE.messages ? messageType(type) : undefined;
   const isDelimited = message !== undefined || type === "string" || type === "bytes";
-  let kind = type as Field["kind"];
+  let kind = type as JsonField["kind"];
   if (values !== undefined) kind = "enum";
   if (message !== undefined) kind = "message";
   return {

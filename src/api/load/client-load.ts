@@ -1,7 +1,7 @@
 /** One member's load by client and by prefix, and the reports of it. */
 import { bytesFromLatin1, type Key, LogBudget, quote } from "#base";
 import type { Clock, LogFields, Logger, Timer, Timers } from "#io";
-import { History, MINUTE_MS, SLOTS } from "./history.ts";
+import { LoadWindows, MINUTE_MS, SLOTS } from "./history.ts";
 import { type Counts, COUNTERS } from "./table.ts";
 
 export const HISTORY_SECONDS = (SLOTS * MINUTE_MS) / 1000;
@@ -28,8 +28,8 @@ export interface LoadReport {
 }
 
 export class ClientLoad {
-  readonly clients: History;
-  readonly prefixes: History;
+  readonly clients: LoadWindows;
+  readonly prefixes: LoadWindows;
   readonly clock: Clock;
   readonly slowMs: number;
   readonly #logger: Logger;
@@ -40,8 +40,8 @@ export class ClientLoad {
     this.clock = clock;
     this.slowMs = slowMs;
     this.#logger = logger;
-    this.clients = new History(clock.monotonicMs());
-    this.prefixes = new History(clock.monotonicMs());
+    this.clients = new LoadWindows(clock.monotonicMs());
+    this.prefixes = new LoadWindows(clock.monotonicMs());
     this.#timer = timers.every(1_000, () => {
       const nowMs = clock.monotonicMs();
       this.clients.tick(nowMs);

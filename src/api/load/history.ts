@@ -1,5 +1,5 @@
 /** The load of the last hour under one grouping: by the second for a minute, then by the minute. */
-import { type Row, Table } from "./table.ts";
+import { type LoadCounters, LoadTable } from "./table.ts";
 
 export const SLOTS = 60;
 export const MINUTE_MS = 60_000;
@@ -11,17 +11,17 @@ const WATCH_SHARE_MIN = 0.001;
 
 /** The counts between two monotonic times. */
 export interface Period {
-  readonly table: Table;
+  readonly table: LoadTable;
   readonly startMs: number;
   readonly endMs: number;
 }
 
-export class History {
-  #live = new Table();
+export class LoadWindows {
+  #live = new LoadTable();
   #liveStartMs: number;
   /** A cache in front of `#live`: slicing and hashing a name costs more than all other counting. */
-  readonly #recent = Array.from<Row | undefined>({ length: RECENT_ROWS });
-  #minute = new Table();
+  readonly #recent = Array.from<LoadCounters | undefined>({ length: RECENT_ROWS });
+  #minute = new LoadTable();
   #minuteStartMs: number;
   readonly #seconds: Period[] = [];
   readonly #minutes: Period[] = [];
@@ -35,7 +35,7 @@ export class History {
   }
 
   /** The current row for the first `length` characters of `text`. Mostly builds no string. */
-  rowOf(text: string, length = text.length): Row {
+  rowOf(text: string, length = text.length): LoadCounters {
     const tail = text.charCodeAt(length - 1) + 7 * text.charCodeAt(Math.max(0, length - 3));
     const slot = (tail + 31 * length) & (RECENT_ROWS - 1);
     const recent = this.#recent[slot];
@@ -60,11 +60,11 @@ export class History {
     table.close();
     this.#minute.add(table);
     keep(this.#seconds, { table, startMs: this.#liveStartMs, endMs: nowMs });
-    this.#live = new Table();
+    this.#live = new LoadTable();
     this.#liveStartMs = nowMs;
     if (nowMs - this.#minuteStartMs < MINUTE_MS) return;
     keep(this.#minutes, { table: this.#minute, startMs: this.#minuteStartMs, endMs: nowMs });
-    this.#minute = new Table();
+    this.#minute = new LoadTable();
     this.#minuteStartMs = nowMs;
   }
 
@@ -80,7 +80,7 @@ export class History {
     const periods = (
       lengthMs + agoMs <= MINUTE_MS ? this.#seconds : [...this.#minutes, minute]
     ).filter(({ startMs, endMs }) => endMs > fromMs + 500 && startMs <= toMs - 500);
-    const table = new Table();
+    const table = new LoadTable();
     for (const period of periods) table.add(period.table);
     for (const [name, count] of agoMs === 0 ? this.#watches : []) {
       const hasRow = count >= this.#watchCount * WATCH_SHARE_MIN || table.has(name);

@@ -7,7 +7,7 @@ import { Code } from "#errors";
 import type { CallMeter, PeerInfo } from "#io";
 import { type ClientLoad, escaped, keyText } from "./client-load.ts";
 import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
-import type { Row } from "./table.ts";
+import type { LoadCounters } from "./table.ts";
 
 /** The rows for requests that name no key, and for ranges over all keys. No prefix looks so. */
 const NO_KEY = "(no key)";
@@ -29,10 +29,10 @@ export class Meter implements CallMeter {
   readonly #call: MeteredCall;
   /** Undefined for a call that may rightly stay open for long. */
   #startMs: number | undefined;
-  #client: Row | undefined = undefined;
-  #prefix: Row | undefined = undefined;
+  #client: LoadCounters | undefined = undefined;
+  #prefix: LoadCounters | undefined = undefined;
   /** The prefix of each open watch. */
-  #watches: Map<number | bigint, Row> | undefined = undefined;
+  #watches: Map<number | bigint, LoadCounters> | undefined = undefined;
   /** The request is not yet charged, because its keys are not yet known. */
   #isPending = false;
   #isEnded = false;
@@ -157,13 +157,13 @@ export class Meter implements CallMeter {
     }));
   }
 
-  #rowOfKeys(key: Key, rangeEnd: Key): Row {
+  #rowOfKeys(key: Key, rangeEnd: Key): LoadCounters {
     const { prefixes } = this.#load;
     if (rangeEnd === "\0" && (key === "\0" || key === "")) return prefixes.rowOf(ALL_KEYS);
     return key === "" ? prefixes.rowOf(NO_KEY) : prefixes.rowOf(key, prefixLength(key));
   }
 
-  #clientRow(): Row {
+  #clientRow(): LoadCounters {
     const row = this.#client;
     if (row !== undefined && !row.isClosed) return row;
     const name = row?.name ?? this.#call.identity;
@@ -171,7 +171,7 @@ export class Meter implements CallMeter {
     return this.#client;
   }
 
-  #prefixRow(): Row {
+  #prefixRow(): LoadCounters {
     const row = this.#prefix;
     if (row !== undefined && !row.isClosed) return row;
     this.#prefix = this.#load.prefixes.rowOf(row?.name ?? NO_KEY);

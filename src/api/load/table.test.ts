@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { Table } from "./table.ts";
+import { LoadTable } from "./table.ts";
 
-test("Table: far more names than rows → bounded, exact in total, and the heavy names stay", () => {
-  const table = new Table();
+test("LoadTable: far more names than rows → bounded, exact in total, and the heavy names stay", () => {
+  const table = new LoadTable();
   const random = new Prng(7);
   let lateCount = 0;
   for (let count = 0; count < 30_000; count += 1) {

@@ -18,7 +18,7 @@ export const COUNTERS = [
 
 export type Counts = Record<(typeof COUNTERS)[number], number>;
 
-export class Row implements Counts {
+export class LoadCounters implements Counts {
   readonly name: string;
   /** Calls, and messages on a watch or keep-alive stream. */
   requests = 0;
@@ -56,11 +56,11 @@ export class Row implements Counts {
 const ROWS_MAX = 4_096;
 const ROWS_AFTER_FOLD = 512;
 
-export class Table {
-  readonly other = new Row("");
-  #rows = new Map<string, Row>();
+export class LoadTable {
+  readonly other = new LoadCounters("");
+  #rows = new Map<string, LoadCounters>();
 
-  get rows(): Iterable<Row> {
+  get rows(): Iterable<LoadCounters> {
     return this.#rows.values();
   }
 
@@ -69,24 +69,24 @@ export class Table {
   }
 
   /** Creates the row if needed, which may close others. */
-  rowOf(name: string): Row {
+  rowOf(name: string): LoadCounters {
     return this.#rows.get(name) ?? this.#insert(name);
   }
 
-  #insert(name: string): Row {
+  #insert(name: string): LoadCounters {
     if (this.#rows.size >= ROWS_MAX) this.fold(ROWS_AFTER_FOLD);
-    const row = new Row(detached(name));
+    const row = new LoadCounters(detached(name));
     this.#rows.set(row.name, row);
     return row;
   }
 
-  add(table: Table): void {
+  add(table: LoadTable): void {
     this.other.add(table.other);
     for (const row of table.rows) this.rowOf(row.name).add(row);
   }
 
-  total(): Row {
-    const total = new Row("");
+  total(): LoadCounters {
+    const total = new LoadCounters("");
     total.add(this.other);
     for (const row of this.rows) total.add(row);
     return total;

@@ -2,7 +2,7 @@
 import type { Member } from "#member";
 import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
-import { counter, gauge, type MetricSource, type Sample } from "#prometheus";
+import { counter, gauge, type MetricSource, type MetricSample } from "#prometheus";
 
 export interface MemberMetricsOptions {
   readonly member: Member;
@@ -15,7 +15,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
 }
 
 function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricSource[] {
-  const infoGauge = (name: string, help: string, labels: () => Sample["labels"]): MetricSource => ({
+  const infoGauge = (name: string, help: string, labels: () => MetricSample["labels"]): MetricSource => ({
     name,
     help,
     type: "gauge",

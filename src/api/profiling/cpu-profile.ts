@@ -1,7 +1,7 @@
 /** Samples the main thread's stack with V8's profiler. The inspector session opens no port. */
 import type { Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
-import type { Sample, SampledProfile, Stack } from "./pprof.ts";
+import type { ProfileSample, SampledProfile, Stack } from "./pprof.ts";
 
 /** 100 samples a second, as in Go. */
 const PERIOD_MICROSECONDS = 10_000;
@@ -51,6 +51,6 @@ export function* cpuSamplesOf({ nodes, samples = [], timeDeltas = [] }: Profiler
     for (const child of children) callers.set(child, stack);
     const total = totals.get(id);
     if (total === undefined || frame.functionName === "(idle)") continue;
-    yield { stack, values: [total.count, total.microseconds * 1_000] } satisfies Sample;
+    yield { stack, values: [total.count, total.microseconds * 1_000] } satisfies ProfileSample;
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { HeapProfiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
-import type { Sample, SampledProfile, Stack } from "./pprof.ts";
+import type { ProfileSample, SampledProfile, Stack } from "./pprof.ts";
 
 /** One allocation is sampled for this many bytes on average, as in Go. */
 const PERIOD_BYTES = 512 * 1024;
@@ -81,7 +81,7 @@ class HeapSampler {
 export const heapSampler = new HeapSampler();
 
 /** V8 has already scaled each node's size from the samples to an estimate of all objects. */
-function* heapSamplesOf({ head }: HeapProfiler.SamplingHeapProfile): Generator<Sample> {
+function* heapSamplesOf({ head }: HeapProfiler.SamplingHeapProfile): Generator<ProfileSample> {
   const open = head.children.map((node) => ({ node, caller: undefined as Stack | undefined }));
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     const { callFrame: frame, selfSize, children } = next.node;

@@ -15,7 +15,7 @@ export interface Stack {
   readonly caller: Stack | undefined;
 }
 
-export interface Sample {
+export interface ProfileSample {
   readonly stack: Stack;
   /** One number for each of the profile's `types`. They are rounded. */
   readonly values: readonly number[];
@@ -31,7 +31,7 @@ export interface SampledProfile {
   /** The wall time at which sampling began. */
   readonly startMs: number;
   readonly durationMs: number;
-  readonly samples: Iterable<Sample>;
+  readonly samples: Iterable<ProfileSample>;
 }
 
 /**
@@ -41,7 +41,7 @@ export interface SampledProfile {
 export async function encodePprof(profile: SampledProfile, timers: Timers): Promise<Buffer> {
   const encoder = new SliceEncoder();
   const slices = [encoder.header(profile)];
-  let samples: Sample[] = [];
+  let samples: ProfileSample[] = [];
   await yieldToLoop(timers);
   for (const sample of profile.samples) {
     if (samples.push(sample) < SLICE_SAMPLES) continue;
@@ -78,7 +78,7 @@ class SliceEncoder {
     });
   }
 
-  slice(samples: readonly Sample[]): Uint8Array {
+  slice(samples: readonly ProfileSample[]): Uint8Array {
     this.#added = [];
     const sample = samples.map(({ stack, values }) => {
       const locationId: number[] = [];

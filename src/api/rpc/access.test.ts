@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PeerInfo } from "#io";
 import type { MemberAuth } from "#member";
-import { Access } from "./access.ts";
+import { AccessControl } from "./access.ts";
 
 function identityOf(
   peer: Omit<PeerInfo, "isTls">,
@@ -11,7 +11,7 @@ function identityOf(
   identity = "",
 ): string {
   const userOf = (given: string) => (given === "valid" ? "alice" : undefined);
-  const access = new Access({ store: { isEnabled }, userOf } as MemberAuth, true);
+  const access = new AccessControl({ store: { isEnabled }, userOf } as MemberAuth, true);
   const metadata = (name: string) => (name === "token" ? token : undefined);
   return access.identityOf({ peer: { ...peer, isTls: false }, metadata, identity });
 }

@@ -16,7 +16,7 @@ type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
 const BEARER = "Bearer ";
 
-export class Access {
+export class AccessControl {
   readonly #auth: MemberAuth;
   readonly #trustsCertificates: boolean;
 

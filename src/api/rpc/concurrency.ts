@@ -33,7 +33,7 @@ import {
   createdAt,
   type Joined,
   leaseOrDefault,
-  type Place,
+  type QueuePosition,
   release,
   WaitQueue,
 } from "./wait-queue.ts";
@@ -241,7 +241,7 @@ async function observe(session: Session, bytes: Buffer): Promise<void> {
   }
 }
 
-function placeOf(leaderKey: { key: Buffer; rev: bigint }): Place {
+function placeOf(leaderKey: { key: Buffer; rev: bigint }): QueuePosition {
   return { key: leaderKey.key.toString("latin1"), createRevision: Number(leaderKey.rev) };
 }
 

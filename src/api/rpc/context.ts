@@ -9,7 +9,7 @@ import type { ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
 import type { ResponseHeader } from "#wire";
-import type { Access } from "./access.ts";
+import type { AccessControl } from "./access.ts";
 import type { Failover } from "./failover/failover.ts";
 import type { Gate } from "./gate.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
@@ -18,7 +18,7 @@ import { failCall, quarantineErrorOf, WITHDRAWN } from "./status.ts";
 
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
-  readonly access: Access;
+  readonly access: AccessControl;
   readonly failover: Failover;
   readonly gate: Gate;
   readonly rangeBuffers: RangeBuffers;

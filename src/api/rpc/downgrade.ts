@@ -1,5 +1,5 @@
 /** Maintenance.Downgrade (MA-09): validates, enables or cancels a minor version downgrade. */
-import { clip, type Fields } from "#audit/call-fields";
+import { clip, type AuditLineFields } from "#audit/call-fields";
 import { EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { checkDowngrade, parseDowngradeTarget } from "#member";
@@ -78,7 +78,7 @@ function respond(context: RpcContext, call: ServerStream): void {
   call.respond(encodeMessage(DowngradeResponseSchema, { header: coldHeader(context), version }));
 }
 
-export function downgradeFields(bytes: Buffer): Fields {
+export function downgradeFields(bytes: Buffer): AuditLineFields {
   const { action, version } = decodeMessage(DowngradeRequestSchema, bytes);
   return { action: ["validate", "enable", "cancel"][action], version: clip(version) };
 }

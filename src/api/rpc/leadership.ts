@@ -1,5 +1,5 @@
 /** holdfastpb.Leadership: leader priorities. */
-import { always, denials, type Fields, targetField } from "#audit/call-fields";
+import { always, denials, type AuditLineFields, targetField } from "#audit/call-fields";
 import type { Presence } from "#scheduler";
 import {
   decodeMessage,
@@ -41,7 +41,7 @@ async function set(context: RpcContext, request: Buffer, call: Presence): Promis
   return response(context);
 }
 
-function priorityFields(request: Buffer): Fields {
+function priorityFields(request: Buffer): AuditLineFields {
   const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, request);
   return { ...targetField(ID), ...(reset ? { reset } : { priority }) };
 }

@@ -7,7 +7,7 @@ import { assert, ByteWriter } from "#base";
 import type { Method, ServerStream } from "#grpc";
 import type { HttpRequest } from "#io";
 import { isReady, isStall } from "#member";
-import { Access, isSigned, tokenOf } from "./access.ts";
+import { AccessControl, isSigned, tokenOf } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Failover, type LocalMethod } from "./failover/failover.ts";
@@ -50,7 +50,7 @@ export interface Rpc {
 
 /** `more` are services from outside this module. They get the same guards. */
 export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc {
-  const access = new Access(options.member.auth, options.trustsCertificates);
+  const access = new AccessControl(options.member.auth, options.trustsCertificates);
   const { member } = options;
   const methods = new Map<string, ServedMethod>();
   const failover = new Failover(options);

@@ -17,9 +17,9 @@ import {
   type TxnRequest,
 } from "#wire";
 
-export type Refusal = EtcdError | undefined;
+export type ValidationResult = EtcdError | undefined;
 
-export function checkRange(request: RangeRequest): Refusal {
+export function checkRange(request: RangeRequest): ValidationResult {
   if (request.key.length === 0) return errors.EmptyKey;
   const { sortOrder, sortTarget } = request;
   if (sortOrder < 0 || sortOrder > SortOrder.DESCEND) return errors.InvalidSortOption;
@@ -27,18 +27,18 @@ export function checkRange(request: RangeRequest): Refusal {
   return undefined;
 }
 
-export function checkPut(request: PutRequest): Refusal {
+export function checkPut(request: PutRequest): ValidationResult {
   if (request.key.length === 0) return errors.EmptyKey;
   if (request.ignoreValue && request.value.length !== 0) return errors.ValueProvided;
   if (request.ignoreLease && request.lease !== 0n) return errors.LeaseProvided;
   return undefined;
 }
 
-export function checkDeleteRange(request: DeleteRangeRequest): Refusal {
+export function checkDeleteRange(request: DeleteRangeRequest): ValidationResult {
   return request.key.length === 0 ? errors.EmptyKey : undefined;
 }
 
-export function checkTxn(request: TxnRequest, operationsMax: number): Refusal {
+export function checkTxn(request: TxnRequest, operationsMax: number): ValidationResult {
   return (
     checkTxnShape(request, operationsMax) ??
     collectWrites(request.success, newWrites()) ??
@@ -46,7 +46,7 @@ export function checkTxn(request: TxnRequest, operationsMax: number): Refusal {
   );
 }
 
-export function checkAlarm(request: AlarmRequest): Refusal {
+export function checkAlarm(request: AlarmRequest): ValidationResult {
   const { action, alarm } = request;
   if (action < AlarmAction.GET || action > AlarmAction.DEACTIVATE) return errors.InvalidAlarm;
   // Only members raise TIME_TRAVEL (a rolled-back disk), but an operator may list or disarm it.
@@ -56,7 +56,7 @@ export function checkAlarm(request: AlarmRequest): Refusal {
 }
 
 /** Checks operation counts and fields. Nested transactions get the rest of the limit (TX-02). */
-function checkTxnShape(request: TxnRequest, budget: number): Refusal {
+function checkTxnShape(request: TxnRequest, budget: number): ValidationResult {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (widest > budget) return errors.TooManyOps;
   for (const compare of request.compare) {
@@ -71,7 +71,7 @@ function checkTxnShape(request: TxnRequest, budget: number): Refusal {
   return undefined;
 }
 
-function checkOp(op: RequestOp, budget: number): Refusal {
+function checkOp(op: RequestOp, budget: number): ValidationResult {
   switch (op.kind) {
     case "range":
       return checkRange(op.range);
@@ -110,7 +110,7 @@ function newWrites(): Writes {
  * Adds the writes of `ops` to `writes`, or refuses a key that is written twice (TX-04). The two
  * branches of a nested transaction may overlap, as only one of them runs.
  */
-function collectWrites(ops: readonly RequestOp[], writes: Writes): Refusal {
+function collectWrites(ops: readonly RequestOp[], writes: Writes): ValidationResult {
   const own: Interval[] = [];
   for (const op of ops) {
     if (op.kind !== "deleteRange") continue;
@@ -134,7 +134,7 @@ function collectWrites(ops: readonly RequestOp[], writes: Writes): Refusal {
   return undefined;
 }
 
-function collectNested(txn: TxnRequest, writes: Writes): Refusal {
+function collectNested(txn: TxnRequest, writes: Writes): ValidationResult {
   const success = newWrites();
   const failure = newWrites();
   const refusal =
@@ -151,7 +151,7 @@ function addPuts(
   writes: Writes,
   puts: ReadonlySet<Key>,
   sibling: ReadonlySet<Key> | undefined,
-): Refusal {
+): ValidationResult {
   for (const key of puts) {
     if (writes.puts.has(key) && sibling?.has(key) !== true) return errors.DuplicateKey;
     if (isDeleted(writes, key)) return errors.DuplicateKey;

@@ -35,12 +35,12 @@ import { type CallerClient, failedWith } from "./caller-client.ts";
 const DEFAULT_TTL_SECONDS = 60;
 
 /** A contender's key, and the revision that created it. */
-export interface Place {
+export interface QueuePosition {
   readonly key: Key;
   readonly createRevision: number;
 }
 
-export interface Joined extends Place {
+export interface Joined extends QueuePosition {
   /** The revision of this call's write to the key; above the create revision if the key existed. */
   readonly modRevision: number;
   readonly isFirst: boolean;
@@ -178,7 +178,7 @@ export async function release(
   }
 }
 
-export function createdAt({ key, createRevision }: Place): Compare {
+export function createdAt({ key, createRevision }: QueuePosition): Compare {
   const operand = { kind: "createRevision", value: createRevision } as const;
   return { result: CompareResult.EQUAL, target: CompareTarget.CREATE, key, rangeEnd: "", operand };
 }

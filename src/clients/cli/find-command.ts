@@ -1,14 +1,14 @@
 /** Selects the command that a command line names. */
-import type { Entry, Program } from "./program.ts";
+import type { CommandEntry, Program } from "./program.ts";
 
 export interface Found<Context> {
-  readonly entry: Entry<Context>;
+  readonly entry: CommandEntry<Context>;
   /** The command line without the command's name. */
   readonly rest: readonly string[];
 }
 
 interface Candidate<Context> {
-  readonly entry: Entry<Context>;
+  readonly entry: CommandEntry<Context>;
   readonly names: string[][];
 }
 
@@ -51,7 +51,7 @@ export function argumentsOf(program: Program<never>, words: readonly string[]): 
   return argumentPositions(program, words).map((at) => words[at] as string);
 }
 
-function namesOf(entry: Entry<never>): string[][] {
+function namesOf(entry: CommandEntry<never>): string[][] {
   return [entry.name, ...(entry.aliases ?? [])].map((name) => name.split(" "));
 }
 

@@ -1,7 +1,7 @@
 /** Help texts, generated from the declarations of a program and its commands. */
 import { variableOf } from "./environment.ts";
 import { type FlagKind, type FlagSpec, HELP_FLAG } from "./flag-spec.ts";
-import type { Command, Entry, Program } from "./program.ts";
+import type { Command, CommandEntry, Program } from "./program.ts";
 import { columns } from "./table.ts";
 
 export function programHelp(program: Program<never>): string {
@@ -33,7 +33,7 @@ export function groupHelp(program: Program<never>, group: string): string | unde
 
 export function commandHelp(
   program: Program<never>,
-  entry: Entry<never>,
+  entry: CommandEntry<never>,
   command: Command<never>,
 ): string {
   const examples = command.examples.map(({ line, says }) => `  # ${says}\n  ${line}\n`).join("\n");
@@ -47,13 +47,13 @@ export function commandHelp(
   );
 }
 
-export function fullName(program: Program<never>, entry: Entry<never>): string {
+export function fullName(program: Program<never>, entry: CommandEntry<never>): string {
   return `${program.name} ${entry.name}`.trimEnd();
 }
 
 export function usageLine(
   program: Program<never>,
-  entry: Entry<never>,
+  entry: CommandEntry<never>,
   command: Command<never>,
 ): string {
   return `Usage:\n  ${`${fullName(program, entry)} ${command.usage}`.trimEnd()}\n`;
@@ -91,11 +91,11 @@ const NOUNS: Readonly<Record<FlagKind, string>> = {
   repeated: "text",
 };
 
-export function listedCommands(program: Program<never>): Entry<never>[] {
+export function listedCommands(program: Program<never>): CommandEntry<never>[] {
   return program.commands.filter(({ name, isHidden }) => name !== "" && isHidden !== true);
 }
 
-function commandList(entries: readonly Entry<never>[]): string {
+function commandList(entries: readonly CommandEntry<never>[]): string {
   return columns(entries.map(({ name, summary }) => [`  ${name}`, summary]));
 }
 

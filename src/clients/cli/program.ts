@@ -34,7 +34,7 @@ export interface Command<Context = Invocation> {
 }
 
 /** A row of a program's command table: enough to list the command without loading it. */
-export interface Entry<Context = Invocation> {
+export interface CommandEntry<Context = Invocation> {
   /** The full name, such as `lease grant`; "" for a program's only command. */
   readonly name: string;
   readonly aliases?: readonly string[];
@@ -61,7 +61,7 @@ export interface ProgramOptions {
 }
 
 export interface Program<Context = Invocation> extends ProgramOptions {
-  readonly commands: readonly Entry<Context>[];
+  readonly commands: readonly CommandEntry<Context>[];
   /** Shown in the top-level help, below the list of commands. */
   readonly description?: string;
   /** The order of the headings in help. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CliIo } from "./io.ts";
-import { Progress } from "./progress.ts";
+import { ProgressReporter } from "./progress.ts";
 
 function screen(isTerminal: boolean): { io: CliIo; text: () => string } {
   let text = "";
@@ -15,10 +15,10 @@ function screen(isTerminal: boolean): { io: CliIo; text: () => string } {
 
 const options = { what: "fetching", total: 0, unit: "bytes" } as const;
 
-test("Progress: redraws one line at most ten times a second, then erases it", () => {
+test("ProgressReporter: redraws one line at most ten times a second, then erases it", () => {
   const { io, text } = screen(true);
   let nowMs = 0;
-  const progress = new Progress(io, { ...options, now: () => nowMs });
+  const progress = new ProgressReporter(io, { ...options, now: () => nowMs });
   progress.show(0, 4_000_000);
   nowMs = 50;
   progress.show(1_000_000, 4_000_000);
@@ -32,18 +32,18 @@ test("Progress: redraws one line at most ten times a second, then erases it", ()
   assert.ok(text().endsWith("M\x1b[K\r\x1b[K"));
 });
 
-test("Progress: shows the elapsed time if the total is unknown", () => {
+test("ProgressReporter: shows the elapsed time if the total is unknown", () => {
   const { io, text } = screen(true);
   let nowMs = 0;
-  const progress = new Progress(io, { ...options, now: () => nowMs });
+  const progress = new ProgressReporter(io, { ...options, now: () => nowMs });
   nowMs = 1_500;
   progress.show(7);
   assert.equal(text(), "\rfetching  1.5 s\x1b[K");
 });
 
-test("Progress: writes nothing without a terminal", () => {
+test("ProgressReporter: writes nothing without a terminal", () => {
   const { io, text } = screen(false);
-  const progress = new Progress(io, { ...options, now: () => 0 });
+  const progress = new ProgressReporter(io, { ...options, now: () => 0 });
   progress.show(1, 2);
   progress.end();
   assert.equal(text(), "");

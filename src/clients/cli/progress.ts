@@ -21,7 +21,7 @@ export interface ProgressOptions {
   readonly now: () => number;
 }
 
-export class Progress {
+export class ProgressReporter {
   readonly #io: ProgressIo;
   readonly #options: ProgressOptions;
   readonly #beganMs: number;

@@ -14,7 +14,7 @@ import { METHODS, STREAMS } from "./methods.ts";
 import type { PatternContext } from "./patterns/context.ts";
 import { putExpiring } from "./patterns/expiring-put.ts";
 import { Counters } from "./patterns/increment.ts";
-import { type Change, Updater } from "./patterns/update.ts";
+import { type UpdateFunction, Updater } from "./patterns/update.ts";
 import { TxnBuilder, type TxnParts, txnRequestOf } from "./txn.ts";
 import type {
   Bytes,
@@ -133,7 +133,7 @@ export class Kv {
     options: UpdateOptions = {},
   ): Promise<UpdateResponse<unknown>> {
     const isOne = !Array.isArray(keys);
-    const each: Change = async (values) =>
+    const each: UpdateFunction = async (values) =>
       isOne ? [await change(values[0] as never)] : await change(values as never);
     const { values, revision } = await this.#updater.update(
       isOne ? [keys as Bytes] : keys,

@@ -1,10 +1,10 @@
 /** Colours, where there is a terminal to show them. */
 import { styled, type TextStyle } from "#base";
 
-export type Role = "key" | "name" | "text" | "number" | "note";
-export type Paint = (role: Role, text: string) => string;
+export type TokenKind = "key" | "name" | "text" | "number" | "note";
+export type Paint = (role: TokenKind, text: string) => string;
 
-const STYLES: Readonly<Record<Role, TextStyle>> = {
+const STYLES: Readonly<Record<TokenKind, TextStyle>> = {
   key: "bold",
   name: "cyan",
   text: "green",

@@ -15,7 +15,7 @@ export type Value =
   | { readonly kind: "fixed"; readonly bytes: Buffer }
   | { readonly kind: "bytes"; readonly bytes: Buffer };
 
-export interface Field {
+export interface RawField {
   readonly number: number;
   readonly value: Value;
 }
@@ -50,9 +50,9 @@ function shown(value: Value, paint: Paint, depth: number): string {
 }
 
 /** Undefined unless all of `bytes` parses as fields. */
-export function readFields(bytes: Buffer): Field[] | undefined {
+export function readFields(bytes: Buffer): RawField[] | undefined {
   const reader = new ByteReader(bytes);
-  const fields: Field[] = [];
+  const fields: RawField[] = [];
   return unlessMalformed(() => {
     while (reader.pos < reader.end) {
       const tag = reader.uint();

@@ -3,10 +3,10 @@ import { blockSize, type Cidr, cidrOf, type Family, overlaps } from "./format/ad
 import { attempt, FormatError } from "./format/json-fields.ts";
 import { parseLeaseKey, type Subnets } from "./format/lease.ts";
 import { isInPool, type NetworkConfig, type Pool, poolSize } from "./format/network-config.ts";
-import type { Table } from "./table.ts";
+import type { SubnetTable } from "./table.ts";
 
 /** The subnets that lease keys occupy, including keys whose value is malformed. */
-export function occupied(table: Table): (Subnets & { readonly key: string })[] {
+export function occupied(table: SubnetTable): (Subnets & { readonly key: string })[] {
   const damaged = [...table.malformed.keys()].flatMap((key) => {
     const subnets = attempt(() => parseLeaseKey(key));
     return subnets instanceof FormatError ? [] : [{ ...subnets, key }];

@@ -3,8 +3,8 @@ import { errorText } from "#base";
 import { type Client, ClientError, compare, type KeyValue, type Op, op } from "#client";
 import { Code } from "#errors";
 import {
-  type Entry,
-  type Listing,
+  type SubnetEntry,
+  type SubnetListing,
   type Store,
   StoreError,
   type WatchHandler,
@@ -37,7 +37,7 @@ export class EtcdStore implements Store {
     this.#namespace = namespaceOf(prefix);
   }
 
-  list(key?: string): Promise<Listing> {
+  list(key?: string): Promise<SubnetListing> {
     return this.#call(async (client) => {
       const isAll = key === undefined;
       const options = { ...CALL, prefix: isAll, withIncarnation: isAll };
@@ -46,7 +46,7 @@ export class EtcdStore implements Store {
     });
   }
 
-  readAt(key: string, revision: number): Promise<Entry | undefined | "compacted"> {
+  readAt(key: string, revision: number): Promise<SubnetEntry | undefined | "compacted"> {
     return this.#call(async (client) => {
       try {
         const [kv] = (await client.kv.get(this.#key(key), { ...CALL, revision })).kvs;
@@ -102,7 +102,7 @@ export class EtcdStore implements Store {
     });
   }
 
-  watch(from: Listing, handler: WatchHandler): { cancel(): void } {
+  watch(from: SubnetListing, handler: WatchHandler): { cancel(): void } {
     if (this.#isClosed) throw new StoreError("the client is closed");
     this.#client ??= this.#open();
     const options = {
@@ -186,7 +186,7 @@ export class EtcdStore implements Store {
     return this.#namespace + key;
   }
 
-  #entry({ key, value, createRevision, modRevision, lease }: KeyValue): Entry {
+  #entry({ key, value, createRevision, modRevision, lease }: KeyValue): SubnetEntry {
     const relative = key.toString().slice(this.#namespace.length);
     return { key: relative, value: value.toString(), createRevision, modRevision, leaseId: lease };
   }

@@ -19,7 +19,7 @@ export {
   formatLease,
   formatRestored,
   isSameOwner,
-  type Lease,
+  type SubnetLease,
   LEASE_TTL_SECONDS,
   leaseKey,
   LEASES_PREFIX,
@@ -42,12 +42,12 @@ export { formatSubnetFile, parseSubnetFile } from "./format/subnet-file.ts";
 export { type LeaseReport, type NetworkReport, readNetwork, reportNetwork } from "./report.ts";
 export {
   type Condition,
-  type Entry,
-  type Listing,
+  type SubnetEntry,
+  type SubnetListing,
   type Store,
   StoreError,
   type StoreEvent,
   type WatchHandler,
   type Write,
 } from "./store.ts";
-export { CONFIG_KEY, type Epoch, EPOCH_KEY, GRACE_KEY, parseEpoch, Table } from "./table.ts";
+export { CONFIG_KEY, type Epoch, EPOCH_KEY, GRACE_KEY, parseEpoch, SubnetTable } from "./table.ts";

@@ -1,10 +1,10 @@
 /** A network as `holdfast subnet list` shows it. Plain data: it is also the JSON output. */
 import type { Client } from "#client";
 import { attempt, FormatError } from "./format/json-fields.ts";
-import { type Lease, subnetsOverlap } from "./format/lease.ts";
+import { type SubnetLease, subnetsOverlap } from "./format/lease.ts";
 import { parseNetworkConfig, poolSize } from "./format/network-config.ts";
 import { DEFAULT_PREFIX, EtcdStore } from "./etcd-store.ts";
-import { CONFIG_KEY, GRACE_KEY, Table } from "./table.ts";
+import { CONFIG_KEY, GRACE_KEY, SubnetTable } from "./table.ts";
 
 /** Requests for a lease's remaining time that are in flight at once. */
 const PARALLEL_MAX = 64;
@@ -56,7 +56,11 @@ function reportConfig(text: string | undefined): Pick<NetworkReport, "config" | 
   return { config, configError: null };
 }
 
-function reportLease(lease: Lease, all: readonly Lease[], ttlSeconds: number | null): LeaseReport {
+function reportLease(
+  lease: SubnetLease,
+  all: readonly SubnetLease[],
+  ttlSeconds: number | null,
+): LeaseReport {
   const rivals = all.filter((other) => other !== lease && subnetsOverlap(other, lease));
   return {
     subnet: lease.v4.text,
@@ -78,7 +82,7 @@ export function readNetwork(client: Client, prefix = DEFAULT_PREFIX): Promise<Ne
 }
 
 export async function reportNetwork(store: EtcdStore): Promise<NetworkReport> {
-  const table = new Table(await store.list());
+  const table = new SubnetTable(await store.list());
   const leases = [...table.leases.values()].sort((a, b) => Number(a.v4.first - b.v4.first));
   const grace = table.entries.get(GRACE_KEY);
   const ids = [...new Set([...leases, ...(grace ? [grace] : [])].map(({ leaseId }) => leaseId))];

@@ -1,13 +1,13 @@
 /** What the subnet logic needs from etcd. All keys are relative to the network's prefix. */
 import type { LeaseRecord } from "./format/lease.ts";
 
-export type Entry = LeaseRecord;
+export type SubnetEntry = LeaseRecord;
 
-export interface Listing {
+export interface SubnetListing {
   readonly revision: number;
   /** Changes when the store is wiped or restored. Undefined if the server does not report one. */
   readonly incarnation: string | undefined;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly SubnetEntry[];
 }
 
 /** A transaction compare on a key's value, or its mod revision (0: the key does not exist). */
@@ -18,7 +18,7 @@ export type Condition =
 /** Applied atomically if all its conditions hold. */
 export interface Write {
   readonly conditions: readonly Condition[];
-  readonly puts?: readonly Pick<Entry, "key" | "value" | "leaseId">[];
+  readonly puts?: readonly Pick<SubnetEntry, "key" | "value" | "leaseId">[];
   readonly deletes?: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export interface StoreEvent {
   readonly key: string;
   readonly revision: number;
   /** Undefined: the key was deleted. */
-  readonly entry: Entry | undefined;
+  readonly entry: SubnetEntry | undefined;
 }
 
 export interface WatchHandler {
@@ -42,9 +42,9 @@ export class StoreError extends Error {}
 /** Reads are linearizable. Calls reject with StoreError. */
 export interface Store {
   /** Reads all keys of the network, or only `key`. */
-  list(key?: string): Promise<Listing>;
+  list(key?: string): Promise<SubnetListing>;
   /** A key as it was at an earlier revision. */
-  readAt(key: string, revision: number): Promise<Entry | undefined | "compacted">;
+  readAt(key: string, revision: number): Promise<SubnetEntry | undefined | "compacted">;
   /** Whether there are exactly `count` keys and none was written after `revision`. */
   isUnchanged(revision: number, count: number): Promise<boolean>;
   /** Applies each write whose conditions hold. Resolves to the revision if any was applied. */
@@ -55,5 +55,5 @@ export interface Store {
   /** Drops the connection, which is dead if the host's address changed. Calls in progress fail. */
   reconnect(): void;
   /** Watches the network's keys for every change after the revision of `from`. */
-  watch(from: Listing, handler: WatchHandler): { cancel(): void };
+  watch(from: SubnetListing, handler: WatchHandler): { cancel(): void };
 }

@@ -1,7 +1,7 @@
 /** The keys of one network at one revision, parsed. */
 import { attempt, FormatError, JsonFields, required } from "./format/json-fields.ts";
-import { type Lease, LEASES_PREFIX, parseLease } from "./format/lease.ts";
-import type { Entry, Listing, StoreEvent } from "./store.ts";
+import { type SubnetLease, LEASES_PREFIX, parseLease } from "./format/lease.ts";
+import type { SubnetEntry, SubnetListing, StoreEvent } from "./store.ts";
 
 export const CONFIG_KEY = "config";
 export const EPOCH_KEY = "_meta/epoch";
@@ -25,14 +25,14 @@ export function parseEpoch(fields: JsonFields): Epoch {
   };
 }
 
-export class Table {
+export class SubnetTable {
   revision: number;
-  readonly entries = new Map<string, Entry>();
-  readonly leases = new Map<string, Lease>();
+  readonly entries = new Map<string, SubnetEntry>();
+  readonly leases = new Map<string, SubnetLease>();
   /** Keys under subnets/ that are not valid leases, each with the reason. */
   readonly malformed = new Map<string, string>();
 
-  constructor({ revision, entries }: Pick<Listing, "revision" | "entries">) {
+  constructor({ revision, entries }: Pick<SubnetListing, "revision" | "entries">) {
     this.revision = revision;
     for (const entry of entries) this.#set(entry.key, entry);
   }
@@ -58,7 +58,7 @@ export class Table {
     this.#set(key, entry);
   }
 
-  #set(key: string, entry: Entry | undefined): void {
+  #set(key: string, entry: SubnetEntry | undefined): void {
     this.leases.delete(key);
     this.malformed.delete(key);
     if (entry === undefined) {
@@ -76,7 +76,7 @@ export class Table {
    * Whether a host's cached lease, last changed at `sinceMs`, may replace `stored`. It may only if
    * `stored` is older, and its owner has not written it since the last data loss.
    */
-  isSuperseded(stored: Lease, sinceMs: number | undefined): boolean {
+  isSuperseded(stored: SubnetLease, sinceMs: number | undefined): boolean {
     const isCopy = stored.isRestored || stored.modRevision < this.revisionOf(EPOCH_KEY);
     return isCopy && stored.sinceMs !== undefined && stored.sinceMs < (sinceMs ?? 0);
   }

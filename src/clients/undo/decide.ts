@@ -1,7 +1,7 @@
 /** Decides what an undo does with one key. */
 import type { Key } from "#base";
 import { REGISTRY_PREFIX_DEFAULT, registryKeys } from "#client/guard";
-import type { Pair, Rules, SkipReason, Step } from "./types.ts";
+import type { Pair, Rules, SkipReason, UndoStep } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
 /** kube-apiserver's compactors agree through this key on what has been compacted. */
@@ -24,7 +24,11 @@ export interface KeyHistory {
 }
 
 /** Undefined if the key needs no change. `isLeaseGone` is about the earlier pair's lease. */
-export function decide(history: KeyHistory, rules: Rules, isLeaseGone: boolean): Step | undefined {
+export function decide(
+  history: KeyHistory,
+  rules: Rules,
+  isLeaseGone: boolean,
+): UndoStep | undefined {
   const { key, earlier, keptModRevision, now } = history;
   if (rules.isOnlyDeleted && now !== undefined && keptModRevision !== 0) return undefined;
   const lease = isLeaseGone && rules.leased === "all" ? 0n : (earlier?.lease ?? 0n);

@@ -9,8 +9,8 @@ import {
   type EarlierState,
   type Pair,
   type Rules,
-  type Span,
-  type Step,
+  type UndoRange,
+  type UndoStep,
   UndoRefused,
 } from "./types.ts";
 
@@ -19,7 +19,7 @@ const LEASES_MAX = 100_000;
 
 export interface PlanOptions extends Rules {
   readonly cluster: Cluster;
-  readonly span: Span;
+  readonly span: UndoRange;
   readonly earlier: EarlierState;
   /** `keepAfter` is compacted, so keys that were deleted after it will be restored too. */
   readonly onDeletesUnknown?: () => void;
@@ -29,7 +29,7 @@ export interface PlanOptions extends Rules {
  * Yields the steps in key order, holding one page of each state in memory. It writes nothing.
  * Throws UndoRefused if the cluster contradicts `earlier`, and ClientError if a read fails.
  */
-export async function* planUndo(options: PlanOptions): AsyncGenerator<Step, undefined> {
+export async function* planUndo(options: PlanOptions): AsyncGenerator<UndoStep, undefined> {
   const { cluster, span } = options;
   const keptModRevisionOf = modRevisionReader(options);
   const isGone = leaseChecker(cluster);

@@ -3,7 +3,7 @@ import { bytesFromLatin1 as bytesOf, type Key } from "#base";
 import { type CallOptions, type Client, ClientError, type GetOptions } from "#client";
 import { Code } from "#errors";
 import { endOf } from "#key-view";
-import { type EarlierState, type Pair, type Span, UndoRefused } from "./types.ts";
+import { type EarlierState, type Pair, type UndoRange, UndoRefused } from "./types.ts";
 
 /** The number of keys per page adapts to the size of the last page. */
 const PAGE = { keysFirst: 16, keysMax: 4_000, bytes: 4 * 1024 * 1024 };
@@ -22,21 +22,21 @@ export interface Position {
   readonly incarnation: string | undefined;
 }
 
-export function prefixSpan(prefix: Buffer): Span {
+export function prefixSpan(prefix: Buffer): UndoRange {
   // The server rejects an empty key, so start at the smallest one.
   return { from: prefix.toString("latin1") || "\0", to: endOf(prefix).toString("latin1") };
 }
 
-export function keySpan(key: Buffer): Span {
+export function keySpan(key: Buffer): UndoRange {
   return { from: key.toString("latin1"), to: `${key.toString("latin1")}\0` };
 }
 
-export function isInSpan({ from, to }: Span, key: Key): boolean {
+export function isInSpan({ from, to }: UndoRange, key: Key): boolean {
   return key >= from && (to === "" || key < to);
 }
 
 /** Reads only the span's first key, so it needs no permission beyond the span. */
-export async function positionOf({ client, options }: Cluster, span: Span): Promise<Position> {
+export async function positionOf({ client, options }: Cluster, span: UndoRange): Promise<Position> {
   const request = { ...options, countOnly: true, withIncarnation: true };
   const { header, incarnation } = await client.kv.get(bytesOf(span.from), request);
   const { revision, clusterId } = header;
@@ -54,14 +54,14 @@ export function checkSameTimeline(before: Position, now: Position): void {
 }
 
 /** Iterating its pairs rejects with the error Compacted once the revision is compacted. */
-export function stateInHistory(cluster: Cluster, span: Span, revision: number): EarlierState {
+export function stateInHistory(cluster: Cluster, span: UndoRange, revision: number): EarlierState {
   return { revision, isForeign: false, pairs: () => readPairs(cluster, span, { revision }) };
 }
 
 /** Yields the pairs in key order. Without a revision, each page is read at the latest one. */
 export async function* readPairs(
   { client, options }: Cluster,
-  span: Span,
+  span: UndoRange,
   request: Pick<GetOptions, "revision" | "keysOnly">,
 ): AsyncGenerator<Pair, undefined> {
   const end = span.to === "" ? { fromKey: true } : { rangeEnd: bytesOf(span.to) };

@@ -1,4 +1,4 @@
-import type { SkipReason, Step } from "./types.ts";
+import type { SkipReason, UndoStep } from "./types.ts";
 
 /** Counts steps by action, and skips by reason. */
 export class Tally {
@@ -12,7 +12,7 @@ export class Tally {
     return this.create + this.change + this.delete;
   }
 
-  add(step: Step): void {
+  add(step: UndoStep): void {
     this[step.action] += 1;
     if (step.action === "skip") this.skipped[step.reason] = (this.skipped[step.reason] ?? 0) + 1;
   }

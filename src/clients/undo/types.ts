@@ -1,7 +1,7 @@
 import type { Key } from "#base";
 
 /** The keys in [from, to). An empty `to` is the end of all keys. */
-export interface Span {
+export interface UndoRange {
   readonly from: Key;
   readonly to: Key;
 }
@@ -37,7 +37,7 @@ export interface Rules {
   readonly leased: LeasePolicy;
 }
 
-export interface Change {
+export interface UndoChange {
   readonly action: "create" | "change" | "delete";
   readonly key: Key;
   /** Empty for a delete. */
@@ -65,7 +65,7 @@ export interface Skip {
   readonly reason: SkipReason;
 }
 
-export type Step = Change | Skip;
+export type UndoStep = UndoChange | Skip;
 
 /** The undo cannot be done as asked, and nothing was changed. */
 export class UndoRefused extends Error {

@@ -6,7 +6,7 @@ import { assert, bytesFromLatin1 as bytesOf } from "#base";
 import { ClientError, compare, isRefusal, op, type TxnParts } from "#client";
 import { PREFIX_QUOTA_EXCEEDED } from "#errors";
 import { type Cluster, exceedsMessageLimit } from "./read.ts";
-import type { Change, SkipReason, Step } from "./types.ts";
+import type { UndoChange, SkipReason, UndoStep } from "./types.ts";
 
 /** Within etcd's default --max-txn-ops (128, one of them for nesting) and --max-request-bytes. */
 const CHANGES_MAX = 127;
@@ -18,12 +18,12 @@ export class UndoWriter {
   /** The revision of the last transaction that changed a key; undefined before the first. */
   lastRevision: number | undefined;
   readonly #cluster: Cluster;
-  readonly #report: (outcome: Step) => void;
+  readonly #report: (outcome: UndoStep) => void;
   #changesMax = CHANGES_MAX;
   #bytesMax = BYTES_MAX;
 
   /** `report` receives each change once it is made, or a skip in its place. */
-  constructor(cluster: Cluster, report: (outcome: Step) => void) {
+  constructor(cluster: Cluster, report: (outcome: UndoStep) => void) {
     this.#cluster = cluster;
     this.#report = report;
   }
@@ -32,8 +32,8 @@ export class UndoWriter {
    * Ignores the plan's skips. `stop` ends it between two transactions, by throwing its reason.
    * After a ClientError, the changes of one transaction may have been made and not reported.
    */
-  async write(plan: Iterable<Step>, stop?: AbortSignal): Promise<void> {
-    let batch: Change[] = [];
+  async write(plan: Iterable<UndoStep>, stop?: AbortSignal): Promise<void> {
+    let batch: UndoChange[] = [];
     let bytes = 0;
     for (const step of plan) {
       if (step.action === "skip") continue;
@@ -49,11 +49,11 @@ export class UndoWriter {
     if (batch.length > 0) await this.#commitOrSplit(batch, stop);
   }
 
-  async #commitOrSplit(batch: readonly Change[], stop: AbortSignal | undefined): Promise<void> {
+  async #commitOrSplit(batch: readonly UndoChange[], stop: AbortSignal | undefined): Promise<void> {
     stop?.throwIfAborted();
     const reason = await this.#commit(batch).then(() => undefined, refusalOrThrow);
     if (reason === undefined) return;
-    const [first] = batch as [Change];
+    const [first] = batch as [UndoChange];
     if (batch.length === 1) return this.#report({ action: "skip", key: first.key, reason });
     const half = Math.ceil(batch.length / 2);
     if (reason === "too-large") {
@@ -66,7 +66,7 @@ export class UndoWriter {
     await this.#commitOrSplit(batch.slice(half), stop);
   }
 
-  async #commit(batch: readonly Change[]): Promise<void> {
+  async #commit(batch: readonly UndoChange[]): Promise<void> {
     const { client, options } = this.#cluster;
     const guarded = batch.map(guardedTxnOf);
     const nested = { compare: [], success: guarded.map(op.txn), failure: [] };
@@ -91,7 +91,7 @@ export class UndoWriter {
   }
 
   /** A guard also fails when an earlier attempt of the same transaction has made the change. */
-  async #isInPlace({ action, key, value, lease }: Change): Promise<boolean> {
+  async #isInPlace({ action, key, value, lease }: UndoChange): Promise<boolean> {
     const { client, options } = this.#cluster;
     const [now] = (await client.kv.get(bytesOf(key), options)).kvs;
     if (now === undefined) return action === "delete";
@@ -99,13 +99,13 @@ export class UndoWriter {
   }
 }
 
-function guardedTxnOf({ action, key, value, lease, modRevision }: Change): TxnParts {
+function guardedTxnOf({ action, key, value, lease, modRevision }: UndoChange): TxnParts {
   const bytes = bytesOf(key);
   const write = action === "delete" ? op.delete(bytes) : op.put(bytes, value, { lease });
   return { compare: [compare.modRevision(bytes, "=", modRevision)], success: [write], failure: [] };
 }
 
-function sizeOf({ key, value }: Change): number {
+function sizeOf({ key, value }: UndoChange): number {
   return 2 * key.length + value.length + CHANGE_OVERHEAD_BYTES;
 }
 

@@ -9,7 +9,7 @@ export {
   type FoundBackups,
   type AgentSettings,
   type HostedMember,
-  type Listing,
+  type JoinTarget,
   type MemberHost,
   NothingToResume,
   RestoreWithdrawn,

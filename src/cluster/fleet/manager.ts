@@ -8,7 +8,7 @@ import { type FleetCommand, planCommand } from "./plan/commands.ts";
 import { assertSafe, assertSafeRestart } from "./plan/invariants.ts";
 import { plan } from "./plan/plan.ts";
 import { recordStandbys } from "./plan/standbys.ts";
-import type { Step } from "./plan/step.ts";
+import type { PlanStep } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
 import { amend } from "./record.ts";
 
@@ -108,7 +108,7 @@ export class Manager {
     }
   }
 
-  async #record({ text, changes = {}, isQuiet }: Step, { record }: FleetView): Promise<void> {
+  async #record({ text, changes = {}, isQuiet }: PlanStep, { record }: FleetView): Promise<void> {
     const { local, clock, logger } = this.#options;
     const event = isQuiet ? undefined : { at: new Date(clock.wallMs()).toISOString(), text };
     const amended = amend({ ...record, ...changes }, {}, event);

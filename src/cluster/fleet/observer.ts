@@ -7,7 +7,7 @@ import type { Clock } from "#io";
 import { quorumSize } from "#quorum";
 import { isSameCluster, leaderAmong, sharesUrl } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
-import { type FleetView, type Progress, viewOf, votersOf } from "./plan/view.ts";
+import { type FleetView, type ReplicationStatus, viewOf, votersOf } from "./plan/view.ts";
 import { isRunOn, readRecord } from "./record.ts";
 import type { HostReport, MemberReport } from "./report.ts";
 
@@ -144,7 +144,7 @@ export class Observer {
     agent: HostReport | undefined,
     source: MemberReport,
     local: Observed | undefined,
-  ): Progress {
+  ): ReplicationStatus {
     const { clock, electionTimeoutMs, askedMs } = this.#options;
     const nowMs = clock.monotonicMs();
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);

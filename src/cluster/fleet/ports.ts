@@ -118,7 +118,7 @@ export interface FleetTransport {
 }
 
 /** A URL or a name that --join lists, directly or through SRV records. */
-export interface Listing {
+export interface JoinTarget {
   readonly name: string;
   /** The peer URLs that this --join entry resolves to; empty until it has resolved. */
   readonly urls: readonly string[];
@@ -131,7 +131,7 @@ export interface AgentOptions {
   readonly host: MemberHost;
   readonly transport: FleetTransport;
   /** What --join resolves to at present. */
-  readonly listings: () => readonly Listing[];
+  readonly listings: () => readonly JoinTarget[];
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -5,8 +5,14 @@ import { type ClusterRef, isSameCluster, namesOf, sharesUrl } from "#recovery";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { cutOffFrom } from "./plan/links.ts";
 import { missingStandbys } from "./plan/standbys.ts";
-import { blocked, type Plan, type Rule } from "./plan/step.ts";
-import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
+import { blocked, type FleetPlan, type Rule } from "./plan/step.ts";
+import {
+  type FleetView,
+  hostsWithId,
+  isHealthy,
+  type FleetMemberView,
+  votersOf,
+} from "./plan/view.ts";
 import { type FleetEvent, isRunOn, type RecordedStandby, type Restart } from "./record.ts";
 import type { HostReport } from "./report.ts";
 
@@ -47,7 +53,11 @@ export interface FleetStatus {
   /** Empty unless all healthy voters have a zone. Missing without members, and before 0.3.0. */
   readonly zones?: readonly ZoneTolerance[];
   readonly hosts: readonly HostStatus[];
-  readonly plan: { readonly state: Plan["state"]; readonly rule?: Rule; readonly text: string };
+  readonly plan: {
+    readonly state: FleetPlan["state"];
+    readonly rule?: Rule;
+    readonly text: string;
+  };
   readonly restart?: Restart | undefined;
   readonly events: readonly FleetEvent[];
 }
@@ -60,7 +70,7 @@ export const NO_LEADER = blocked(
 /** `hosts` holds the reports of all responding hosts, including those of other clusters. */
 export function statusOf(
   view: FleetView,
-  plan: Plan,
+  plan: FleetPlan,
   hosts: readonly HostReport[],
   lagOf: (agent: HostReport) => number | undefined,
 ): FleetStatus {
@@ -125,8 +135,8 @@ function finish(rows: readonly HostStatus[]): HostStatus[] {
 }
 
 function memberStatus(
-  member: MemberView,
-  voters: readonly MemberView[],
+  member: FleetMemberView,
+  voters: readonly FleetMemberView[],
   lag: number | undefined,
 ): HostStatus {
   const { agent, isLeader, isLearner, isActive, hostId } = member;

@@ -16,7 +16,7 @@ import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
 import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
-import { areKnownToDiffer, type PeerAgreement, type Verdict, verdictOf } from "./verdict.ts";
+import { areKnownToDiffer, type PeerAgreement, type DigestVerdict, verdictOf } from "./verdict.ts";
 
 /** Append responses report digests only at multiples of this, so that members' indexes match. */
 export const REPORT_ENTRIES = 64;
@@ -308,13 +308,13 @@ export class Consistency {
     };
   }
 
-  #verdict(): Verdict {
+  #verdict(): DigestVerdict {
     if (!this.#comparison.hasMismatch) return { kind: "alike" };
     const { others, isVoter } = this.#agreements();
     return verdictOf(others, isVoter);
   }
 
-  #act(verdict: Verdict, nowMs: number): void {
+  #act(verdict: DigestVerdict, nowMs: number): void {
     if (verdict.kind !== "undecided") this.#undecidedSinceMs = undefined;
     if (verdict.kind === "others") {
       for (const id of verdict.wrong) this.#markDivergent(id);

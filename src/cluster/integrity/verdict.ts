@@ -18,7 +18,7 @@ export interface PeerAgreement {
   readonly reports: readonly StateDigest[];
 }
 
-export type Verdict =
+export type DigestVerdict =
   /** No member's digest is known to differ. */
   | { readonly kind: "alike" }
   /** Some digests differ, and more reports are needed to find the majority. */
@@ -31,7 +31,7 @@ export type Verdict =
   | { readonly kind: "split" };
 
 /** `isVoter` says whether the local member is a voter. */
-export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): Verdict {
+export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): DigestVerdict {
   const wrong = others.filter(({ agrees }) => agrees === false);
   if (wrong.length === 0) return { kind: "alike" };
   const voters = others.filter((other) => other.isVoter);

@@ -1,5 +1,5 @@
 export { checkDowngrade, parseDowngradeTarget } from "./core/cluster/cluster-version.ts";
-export { openMember, type Outcome, type Repeat, untilStarted } from "./startup/open-member.ts";
+export { openMember, type StartOutcome, type Repeat, untilStarted } from "./startup/open-member.ts";
 export type { OpenMemberOptions } from "./startup/options.ts";
 export type {
   AppliedEntry,

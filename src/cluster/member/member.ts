@@ -6,7 +6,7 @@ import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { RepairEventRow } from "#integrity";
 import type { MetricSource } from "#prometheus";
-import type { Role } from "#raft";
+import type { RaftRole } from "#raft";
 import type { Finding } from "#runbook";
 import type { Requester, Scheduler } from "#scheduler";
 import type { V2Reader } from "#v2store";
@@ -30,7 +30,7 @@ export interface MemberStatus {
   readonly raftTerm: number;
   /** The member that this one voted for in that term, or 0n. */
   readonly raftVote: bigint;
-  readonly raftRole: Role;
+  readonly raftRole: RaftRole;
   /** The commit index. */
   readonly raftIndex: number;
   readonly raftAppliedIndex: number;

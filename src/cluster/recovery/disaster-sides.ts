@@ -6,7 +6,7 @@ import {
   isMissingWrites,
   knowsPartOf,
   type Lineage,
-  type Progress,
+  type LineagePosition,
 } from "#lineage";
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
@@ -55,7 +55,7 @@ export function newerBackups<Side extends BackupSide>(
   });
 }
 
-export function logOf(host: HostFacts): Progress {
+export function logOf(host: HostFacts): LineagePosition {
   return { lineage: storedWritesIn(host).logged, revision: revisionOf(host) };
 }
 

@@ -3,7 +3,7 @@ import type { Hosts } from "./facts.ts";
 import { areInStep } from "./forks.ts";
 import { isAt } from "./hosts.ts";
 import type { Fenced } from "./split.ts";
-import type { Verdict } from "./verdict.ts";
+import type { DataVerdict } from "./verdict.ts";
 
 const HOLD_TIMEOUTS = 5;
 
@@ -16,7 +16,7 @@ export class Fence {
   }
 
   /** Why the member must refuse clients after this verdict; undefined if it may serve. */
-  update(verdict: Verdict, [self, ...others]: Hosts, nowMs: number): string | undefined {
+  update(verdict: DataVerdict, [self, ...others]: Hosts, nowMs: number): string | undefined {
     const decision = self.lineage?.spans.findLast(({ writes }) => writes === 0)?.name;
     if (verdict.kind === "fence") {
       this.#last = { ...verdict, atMs: nowMs, decision };

@@ -73,4 +73,4 @@ export {
   rowAt,
 } from "./start/reports.ts";
 export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
-export { successorOf, type Verdict, verdictOn } from "./verdict.ts";
+export { successorOf, type DataVerdict, verdictOn } from "./verdict.ts";

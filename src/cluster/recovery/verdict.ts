@@ -22,7 +22,7 @@ import { type Fenced, fenceOf } from "./split.ts";
 
 type LeaveReason = "copy" | "disaster" | "removed" | "wal";
 
-export type Verdict =
+export type DataVerdict =
   /** Nothing speaks against this host's data. */
   | { readonly kind: "run" }
   | Fenced
@@ -41,9 +41,9 @@ export type Verdict =
       readonly successor: HostFacts | undefined;
     };
 
-const RUN: Verdict = { kind: "run" };
+const RUN: DataVerdict = { kind: "run" };
 
-export function verdictOn(hosts: Hosts): Verdict {
+export function verdictOn(hosts: Hosts): DataVerdict {
   const [self, ...others] = withReplacedStopped(hosts);
   const verdict = succession(self, others) ?? byState(self, others);
   // Other hosts and `holdfast disaster` must see what a host holds while it waits.
@@ -52,7 +52,7 @@ export function verdictOn(hosts: Hosts): Verdict {
 }
 
 /** What follows from an operator's choice of another history, in whatever state the host is. */
-function succession(self: HostFacts, others: readonly HostFacts[]): Verdict | undefined {
+function succession(self: HostFacts, others: readonly HostFacts[]): DataVerdict | undefined {
   if (!self.hasData || others.some((other) => isJoining(self, other))) return undefined;
   const leadersOf = (cluster: ClusterRef | undefined): HostFacts[] =>
     others.filter((host) => isLeader(host) && isSameCluster(host.cluster, cluster));
@@ -80,7 +80,7 @@ function isJoining({ cluster, member }: HostFacts, other: HostFacts): boolean {
   );
 }
 
-function byState(self: HostFacts, others: readonly HostFacts[]): Verdict {
+function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
   const state = stateOf(self);
   const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
   const side = withoutForks(self, own);
@@ -139,7 +139,7 @@ function withWalOnly(
   self: HostFacts,
   directory: string,
   successor: HostFacts | undefined,
-): Verdict {
+): DataVerdict {
   if (successor === undefined) return RUN;
   const permit = permitToDiscard(self.lineage, successor.lineage, "refuse");
   if (permit !== undefined) return { kind: "leave", reason: "wal", permit, successor };
@@ -185,7 +185,11 @@ function removerOf(self: HostFacts, own: readonly HostFacts[]): HostFacts | unde
   return leaderAmong(removers) ?? removers.sort((a, b) => applied(b) - applied(a))[0];
 }
 
-function leaveFor(successor: HostFacts | undefined, self: HostFacts, reason: LeaveReason): Verdict {
+function leaveFor(
+  successor: HostFacts | undefined,
+  self: HostFacts,
+  reason: LeaveReason,
+): DataVerdict {
   const own = writesToPreserve(self);
   // Members without an agent send no report, and tell of a removal only if they have the writes.
   const isUnseen =
@@ -213,6 +217,6 @@ function replacedText({ id }: ClusterRef): string {
   );
 }
 
-function wait(reason: string): Verdict {
+function wait(reason: string): DataVerdict {
   return { kind: "wait", reason };
 }

@@ -3,7 +3,7 @@ import type { Histogram } from "#base";
 
 export type Labels = Readonly<Record<string, string>>;
 
-export interface Sample {
+export interface MetricSample {
   readonly labels?: Labels;
   readonly value: number;
 }
@@ -13,7 +13,7 @@ export interface Metric {
   readonly help: string;
   readonly type: "counter" | "gauge";
   /** Returns the metric's current values. Called at each scrape. */
-  readonly samples: () => readonly Sample[];
+  readonly samples: () => readonly MetricSample[];
 }
 
 export interface HistogramSample {

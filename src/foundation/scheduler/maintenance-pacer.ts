@@ -45,7 +45,7 @@ export interface PacerMetrics {
   readonly pausedMs: number;
 }
 
-export interface Step {
+export interface MaintenanceStep {
   /** The bytes processed, or an equivalent for other work. */
   readonly bytes: number;
   /** How long the step blocked the main thread. If there are clients, they get as long. */
@@ -56,8 +56,8 @@ export interface Step {
 /** One run of maintenance. After each step, call one of the two methods. */
 export interface PacedTask {
   /** Calls `next` when the next step is due, and never in this iteration of the event loop. */
-  after(step: Step, next: () => void): Timer;
-  rest(step: Step): Promise<void>;
+  after(step: MaintenanceStep, next: () => void): Timer;
+  rest(step: MaintenanceStep): Promise<void>;
 }
 
 const NO_ACTIVITY: ClientActivity = { recentSyncMs: undefined, syncs: 0, syncMs: 0, reads: 0 };
@@ -94,7 +94,10 @@ export class MaintenancePacer {
   /** The limit applies to each task by itself. One that is slower anyway never waits. */
   begin(): PacedTask {
     let dueMs = this.#clock.monotonicMs();
-    const after = ({ bytes, blockedMs = 0, pauseMsMin = 0 }: Step, next: () => void): Timer => {
+    const after = (
+      { bytes, blockedMs = 0, pauseMsMin = 0 }: MaintenanceStep,
+      next: () => void,
+    ): Timer => {
       const nowMs = this.#clock.monotonicMs();
       this.#count(bytes, nowMs);
       dueMs = Math.max(dueMs + (1_000 * bytes) / this.#rate, nowMs - LATE_MS_MAX);

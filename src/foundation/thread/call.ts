@@ -34,7 +34,7 @@ interface Port {
   postMessage(message: unknown, moved?: readonly Transferable[]): void;
 }
 
-export class Call {
+export class ThreadCall {
   readonly #port: Port;
   readonly #id: number;
   /** Its length is limited by the other end's flow control. */

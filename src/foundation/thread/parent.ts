@@ -1,12 +1,12 @@
 /** The side of a SupervisedThread that runs in the thread. */
 import { performance } from "node:perf_hooks";
 import { type MessagePort, parentPort, type Transferable } from "node:worker_threads";
-import { Call, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
+import { ThreadCall, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
 
 const PROGRESS_PERIOD_MS = 100;
 
 /** A method's view of its call: it may `receive` the input, and `send` items to the caller. */
-export type ServedCall = Pick<Call, "receive" | "send" | "sendChunks"> & {
+export type ServedCall = Pick<ThreadCall, "receive" | "send" | "sendChunks"> & {
   /** What the result moves to the caller, instead of copying it. */
   moved?: readonly Transferable[] | undefined;
 };
@@ -20,8 +20,12 @@ let nextProgressMs = 0;
 /** Runs any number of calls at once. For `cleanUp`, see `ThreadOptions.cleansUp`. */
 export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): void {
   const parent = (port = parentPort as MessagePort);
-  const running = new Map<number, { readonly call: Call; readonly done: Promise<void> }>();
-  const serve = async (call: Call & ServedCall, method: string, request: never): Promise<void> => {
+  const running = new Map<number, { readonly call: ThreadCall; readonly done: Promise<void> }>();
+  const serve = async (
+    call: ThreadCall & ServedCall,
+    method: string,
+    request: never,
+  ): Promise<void> => {
     try {
       call.end(await (methods[method] as ThreadMethods[string])(request, call), call.moved);
     } catch (error) {
@@ -42,7 +46,7 @@ export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): voi
       else parent.postMessage({ kind: "alive" } satisfies ThreadMessage);
     } else if (message.kind === "start") {
       const { id, method, request } = message;
-      const call = new Call(parent, id);
+      const call = new ThreadCall(parent, id);
       running.set(id, {
         call,
         done: serve(call, method, request).finally(() => running.delete(id)),

@@ -3,7 +3,7 @@ import { getAsset, isSea } from "node:sea";
 import { type Transferable, Worker } from "node:worker_threads";
 import { errorText, toError } from "#base";
 import { backoffMs } from "#io";
-import { Call, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
+import { ThreadCall, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
 import type { ThreadMonitor } from "./monitor.ts";
 import type { ThreadMethods } from "./parent.ts";
 
@@ -56,7 +56,7 @@ export interface ThreadOptions<Notice> {
   readonly onFailure?: () => void;
 }
 
-export interface CallOptions {
+export interface ThreadCallOptions {
   /** What the request moves to the thread, instead of copying it. */
   readonly moved?: readonly Transferable[] | undefined;
   /** Chunks for the method to `receive`. If they throw, the call rejects with that error. */
@@ -72,7 +72,7 @@ export class ThreadLost extends Error {}
 export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   readonly #options: ThreadOptions<Notice>;
   readonly #exits = new Set<Promise<void>>();
-  readonly #calls = new Map<number, Call>();
+  readonly #calls = new Map<number, ThreadCall>();
   #lastId = 0;
   #worker: Worker | undefined;
   /** Set from a failure until the restart. */
@@ -106,7 +106,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   async call<Name extends keyof Methods & string>(
     method: Name,
     request: Parameters<Methods[Name]>[0],
-    options: CallOptions & { readonly onItem?: ((item: never) => unknown) | undefined } = {},
+    options: ThreadCallOptions & { readonly onItem?: ((item: never) => unknown) | undefined } = {},
   ): Promise<Awaited<ReturnType<Methods[Name]>>> {
     const items = this.stream(method, request, options);
     try {
@@ -124,12 +124,12 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   async *stream<Name extends keyof Methods & string>(
     method: Name,
     request: Parameters<Methods[Name]>[0],
-    { moved, input, ownsInput = false }: CallOptions = {},
+    { moved, input, ownsInput = false }: ThreadCallOptions = {},
   ): AsyncGenerator<Uint8Array, unknown> {
     if (!this.start()) throw this.#failure ?? this.#stopped();
     const worker = this.#worker as Worker;
     const id = (this.#lastId += 1);
-    const call = new Call(worker, id);
+    const call = new ThreadCall(worker, id);
     worker.postMessage({ kind: "start", id, method, request }, moved);
     this.#calls.set(id, call);
     worker.ref();

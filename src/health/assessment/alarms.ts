@@ -1,11 +1,11 @@
 /** The alarms that no member explains in its own report. */
 import { NEARLY_USED_SHARE } from "#base";
-import { diagnose, type Finding, type History } from "#runbook";
+import { diagnose, type Finding, type CompactionFacts } from "#runbook";
 import { type MemberRow, placeOf } from "./member-row.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
 export function alarmFindings(clusterReport: ClusterReport, rows: readonly MemberRow[]): Finding[] {
-  const about = { place: placeOf(clusterReport), ...historyOf(clusterReport) };
+  const about = { place: placeOf(clusterReport), ...compactionFactsOf(clusterReport) };
   return clusterReport.alarms.flatMap(({ memberId: id, alarm }) => {
     const row = rows.find((one) => one.id === id);
     if (row === undefined) {
@@ -40,11 +40,16 @@ export function withLargerQuota(finding: Finding, clusterReport: ClusterReport):
   );
   const fits = (quota: number): boolean => inUseBytes < NEARLY_USED_SHARE * quota;
   if (quotaBytes === 0 || fits(quotaBytes) || !fits(largerQuota)) return finding;
-  return diagnose("quota-exceeded", { name, place, ...historyOf(clusterReport), largerQuota });
+  return diagnose("quota-exceeded", {
+    name,
+    place,
+    ...compactionFactsOf(clusterReport),
+    largerQuota,
+  });
 }
 
 /** That of the member with the highest revision. */
-function historyOf({ members }: ClusterReport): History {
+function compactionFactsOf({ members }: ClusterReport): CompactionFacts {
   const all = members.flatMap(({ report }) => report?.member?.status ?? []);
   const { revision = 0, isCompacted = false } =
     all.sort((a, b) => b.revision - a.revision)[0] ?? {};

@@ -25,7 +25,7 @@ export const STANDBY_REASON = "this host is a standby and has no member";
 export const FINDING = unknown.assert<Finding>((value) => parseFindings([value]).length === 1);
 
 /** What a member knows of its connection to another. */
-export type Link = Infer<typeof LINK>;
+export type LinkReport = Infer<typeof LINK>;
 const LINK = object({
   id: hexId,
   isConnected: boolean,

@@ -5,7 +5,7 @@ import {
   type Finding,
   type IncarnationSide,
   relationsOf,
-  type Situation,
+  type AbsentHostFacts,
 } from "#runbook";
 import type { Host } from "./hosts.ts";
 import { isSeenByMembers, type MemberRow, nameOf, placeOf } from "./member-row.ts";
@@ -99,10 +99,10 @@ export function hostFindings(
   clusterReport: ClusterReport,
   rows: readonly MemberRow[],
   hosts: readonly Host[],
-  situation: Situation,
+  situation: AbsentHostFacts,
 ): Finding[] {
   const isOwn = ({ member }: Finding): boolean => member !== undefined;
-  const situationOf = (at: number): Situation => ({
+  const situationOf = (at: number): AbsentHostFacts => ({
     ...situation,
     work: situation.isFrozen ? undefined : hosts[at]?.work,
   });
@@ -147,7 +147,7 @@ function presenceFindings(
   clusterReport: ClusterReport,
   member: ReportedMember,
   row: MemberRow,
-  situation: Situation,
+  situation: AbsentHostFacts,
 ): Finding[] {
   const { id, name, role } = row;
   const { report, absence, peerUrls, isLearner } = member;
@@ -262,7 +262,7 @@ function addressFindings(member: ReportedMember): Finding[] {
 function standbyFindings(
   clusterReport: ClusterReport,
   standby: ReportedStandby,
-  situation: Situation,
+  situation: AbsentHostFacts,
 ): Finding[] {
   const { name, report, absence, skew: { peer = "", seconds = 0 } = {} } = standby;
   if (report !== undefined) {

@@ -1,6 +1,6 @@
 /** Members and standbys alike, with what the fleet is doing about each. */
 import type { Work } from "#runbook";
-import type { MemberRow, Role } from "./member-row.ts";
+import type { MemberRow, HostRole } from "./member-row.ts";
 import type {
   AgentState,
   ClusterReport,
@@ -11,7 +11,7 @@ import type {
 export interface Host extends Pick<ReportedStandby, "name" | "zone" | "report" | "absence"> {
   /** Undefined for a standby. */
   readonly id?: string;
-  readonly role: Role | "standby";
+  readonly role: HostRole | "standby";
   readonly isVoter: boolean;
   readonly work: Work | undefined;
 }

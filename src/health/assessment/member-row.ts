@@ -1,8 +1,8 @@
 /** One member's line in the table that `holdfast health` prints. */
 import { type Place, relationsOf } from "#runbook";
-import type { Link, MemberState, ClusterReport, ReportedMember } from "./cluster-report.ts";
+import type { LinkReport, MemberState, ClusterReport, ReportedMember } from "./cluster-report.ts";
 
-export type Role =
+export type HostRole =
   | "leader"
   | "follower"
   | "learner"
@@ -19,7 +19,7 @@ export type Role =
 export interface MemberRow {
   readonly id: string;
   readonly name: string;
-  readonly role: Role;
+  readonly role: HostRole;
   /** Of a silent member whose agent responds: "empty", "starting" or "stopped". */
   readonly hostState?: string;
   /** It runs but stores nothing, so it does not count toward the failure tolerance. */
@@ -112,7 +112,7 @@ export function isStalled({ report }: Pick<ReportedMember, "report">): boolean {
   );
 }
 
-function roleOf(clusterReport: ClusterReport, member: ReportedMember): Role {
+function roleOf(clusterReport: ClusterReport, member: ReportedMember): HostRole {
   const { report, absence, clientUrls } = member;
   if (report === undefined) {
     if (clientUrls.length === 0) return "unstarted";
@@ -130,7 +130,7 @@ function roleOf(clusterReport: ClusterReport, member: ReportedMember): Role {
   return member.isLearner ? learner : "follower";
 }
 
-function linksTo({ members }: ClusterReport, { id }: ReportedMember): Link[] {
+function linksTo({ members }: ClusterReport, { id }: ReportedMember): LinkReport[] {
   return members.flatMap(({ report }) => report?.member?.links ?? []).filter((to) => to.id === id);
 }
 

@@ -14,7 +14,7 @@ import { type Clock, type Logger, type Timer, type Timers, waitAtMost } from "#i
 import { diagnose, type Finding } from "#runbook";
 import { agreementFindings } from "./agreement.ts";
 import { backupSharingFindings } from "./backup-sharing.ts";
-import type { Exchange, Outcome } from "./exchange.ts";
+import type { Exchange, ExchangeOutcome } from "./exchange.ts";
 import { handshakeFindings } from "./handshakes.ts";
 import type { HostHealth } from "./report-routes.ts";
 
@@ -117,7 +117,10 @@ export class Collector {
   #compose(own: HostHealth, sinceMs: number, isRoot: boolean): ClusterReport {
     const { id: self, exchange, alarms } = this.#options;
     const healths: HostHealth[] = [];
-    const shown = ({ health, absence }: Outcome): Pick<ReportedStandby, "absence" | "report"> => {
+    const shown = ({
+      health,
+      absence,
+    }: ExchangeOutcome): Pick<ReportedStandby, "absence" | "report"> => {
       if (health === undefined) return { absence };
       healths.push(health);
       return { report: reportFor(health, isRoot) };
@@ -166,14 +169,18 @@ export function isSameIncarnation(
   return a.incarnation === undefined || (b.incarnation ?? a.incarnation) === a.incarnation;
 }
 
-function ofMember(outcome: Outcome, id: string, release: string | undefined): Outcome {
+function ofMember(
+  outcome: ExchangeOutcome,
+  id: string,
+  release: string | undefined,
+): ExchangeOutcome {
   if (outcome.health === undefined) return { absence: named(outcome.absence, release) };
   if (outcome.health.member?.id === id) return outcome;
   const { idle } = outcome.health.agent ?? {};
   return { absence: { kind: "down", text: "the host at its peer URL does not run it", idle } };
 }
 
-function ofStandby(outcome: Outcome, release: string | undefined): Outcome {
+function ofStandby(outcome: ExchangeOutcome, release: string | undefined): ExchangeOutcome {
   // The agent of an earlier release answers all but its own paths as if its member were starting.
   const isOld = outcome.absence?.kind === "down" && /^Holdfast 0\.[1-4]\./.test(release ?? "");
   return isOld ? { absence: { kind: "old", text: release ?? "" } } : outcome;

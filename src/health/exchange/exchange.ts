@@ -25,7 +25,7 @@ interface Reported {
   readonly skewSeconds?: number;
 }
 
-export type Outcome =
+export type ExchangeOutcome =
   | (Reported & { readonly absence?: undefined })
   | {
       readonly health?: undefined;
@@ -61,7 +61,7 @@ class Unanswered extends Error {
 }
 
 interface Entry {
-  last?: { readonly outcome: Outcome; readonly atMs: number };
+  last?: { readonly outcome: ExchangeOutcome; readonly atMs: number };
   /** The last report, which outlasts later failures. */
   known?: HostHealth;
   asking?: Promise<void> | undefined;
@@ -86,7 +86,7 @@ export class Exchange {
   }
 
   /** The outcome of the last request, if it ended at `sinceMs` or later. */
-  outcomeOf(urls: PeerUrls, sinceMs: number): Outcome {
+  outcomeOf(urls: PeerUrls, sinceMs: number): ExchangeOutcome {
     const { last } = this.#entries.get(urls.join()) ?? {};
     if (last !== undefined && last.atMs >= sinceMs) return last.outcome;
     return { absence: { kind: "silent", text: `${urls.join()} did not respond in time` } };
@@ -113,7 +113,7 @@ export class Exchange {
   }
 
   /** The first URL that gives a report counts. Otherwise the failure that tells the most. */
-  async #outcomeAt(urls: PeerUrls): Promise<Outcome> {
+  async #outcomeAt(urls: PeerUrls): Promise<ExchangeOutcome> {
     try {
       return await Promise.any(urls.map((url) => this.#reportAt(url, urls)));
     } catch (thrown) {

@@ -1,11 +1,11 @@
 /** The findings about a host that runs, and whose certificate shows why it cannot be reached. */
 import { diagnose, type Finding } from "#runbook";
-import type { Outcome } from "./exchange.ts";
+import type { ExchangeOutcome } from "./exchange.ts";
 
 const DAY_SECONDS = 86_400;
 
 /** `peer` has asked the host `name` for its report. */
-export function handshakeFindings(name: string, peer: string, outcome: Outcome): Finding[] {
+export function handshakeFindings(name: string, peer: string, outcome: ExchangeOutcome): Finding[] {
   const mismatch = outcome.health === undefined ? outcome.mismatch : undefined;
   if (mismatch === undefined) return [];
   if (mismatch.kind === "clock") {

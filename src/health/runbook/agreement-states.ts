@@ -2,7 +2,7 @@
 import { plural, shellLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { REFUSAL_EFFECTS, related, type RelationsOf } from "./relations.ts";
-import { type Facts, list, type Row, warning } from "./row.ts";
+import { type Facts, list, type RunbookRow, warning } from "./row.ts";
 
 /** `groups` has the names of the hosts that agree with each other, one list for each value. */
 type Difference = Facts<{
@@ -24,7 +24,7 @@ const between = ({ groups }: Difference): string =>
   groups.map((names) => `(${list(names)})`).join(" and ");
 
 /** The row for a difference of which more is known than that it exists. */
-function explained(facts: Difference): Row | undefined {
+function explained(facts: Difference): RunbookRow | undefined {
   const { setting, secretIds, stored, groups, place } = facts;
   if (stored !== undefined) {
     const change =

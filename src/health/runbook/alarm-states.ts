@@ -7,7 +7,7 @@ import {
   withCommands,
   error,
   type Facts,
-  type History,
+  type CompactionFacts,
   RAISE_MEMORY,
   raiseQuota,
   warning,
@@ -51,7 +51,7 @@ export const ALARM_STATES = {
       explains: largerQuota === undefined ? ["quota-use"] : ["quota-setting", "quota-use"],
       isClusterWide: true,
     }),
-    (facts: Facts<History & { percent?: number; largerQuota?: number }>) => {
+    (facts: Facts<CompactionFacts & { percent?: number; largerQuota?: number }>) => {
       if (facts.largerQuota !== undefined) {
         return error(
           "alarm NOSPACE: the storage quota is used up, and is smaller than that of other voters",
@@ -75,7 +75,7 @@ export const ALARM_STATES = {
    */
   "key-index-full": related(
     { explains: ["index-use"], isClusterWide: true },
-    (facts: Facts<History>) => {
+    (facts: Facts<CompactionFacts>) => {
       const { action, commands } = freeSpace(facts, RAISE_MEMORY, DISARM_COMMAND);
       const problem =
         "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit";

@@ -8,7 +8,7 @@ import {
   type RelationsOf,
   VOTER_EFFECTS,
 } from "./relations.ts";
-import { error, type Facts, list, progress, REDUNDANCY, type Row, warning } from "./row.ts";
+import { error, type Facts, list, progress, REDUNDANCY, type RunbookRow, warning } from "./row.ts";
 
 const WORK = {
   restart: "the fleet is restarting it",
@@ -20,7 +20,7 @@ const WORK = {
 export type Work = keyof typeof WORK;
 
 /** What can be done about a host that takes no part. */
-export interface Situation {
+export interface AbsentHostFacts {
   /** What the fleet is doing with it. */
   readonly work?: Work | undefined;
   /** Members cannot be added or removed, for lack of a quorum or because of a fork. */
@@ -41,7 +41,7 @@ type Outage = Partial<Group> & {
   readonly replicas?: readonly string[];
 };
 
-export interface Absent extends Situation {
+export interface Absent extends AbsentHostFacts {
   readonly id: string;
   /** Its host responds, and has no data or keeps the member stopped. */
   readonly host?: "empty" | "stopped" | undefined;
@@ -52,14 +52,14 @@ function groupText({ hosts = [], zone }: Partial<Group>): string {
   return zone === undefined ? list(hosts) : `zone ${zone} (${list(hosts)})`;
 }
 
-function planned({ work }: Situation): Row | undefined {
+function planned({ work }: AbsentHostFacts): RunbookRow | undefined {
   const follow = "nothing; follow it with `holdfast ctl fleet plan`";
   return work && progress(WORK[work], "it serves no clients meanwhile", follow);
 }
 
 const FROZEN = "no member can be replaced or removed until the cluster is whole and has a quorum";
 
-function ifLost(facts: Facts<Situation>, remedy: string): string {
+function ifLost(facts: Facts<AbsentHostFacts>, remedy: string): string {
   return `${inspection(facts)}; ${facts.isFrozen === true ? FROZEN : remedy}`;
 }
 
@@ -73,7 +73,11 @@ function succession(facts: Facts<Absent>): string {
   return `if it is lost, ${replacement(facts)}${where}`;
 }
 
-function withoutMember({ host, note }: Absent, make: typeof error, risk: string): Row | undefined {
+function withoutMember(
+  { host, note }: Absent,
+  make: typeof error,
+  risk: string,
+): RunbookRow | undefined {
   if (host === "empty") {
     const next = "nothing on that host; it rejoins once the cluster is whole and has a quorum";
     return make("its host responds, but has lost its data", risk, next);
@@ -111,7 +115,7 @@ export interface Partition extends Group {
   readonly affectsVoters: boolean;
 }
 
-function partition(facts: Facts<Partition>): Row {
+function partition(facts: Facts<Partition>): RunbookRow {
   const { evidence, affectsVoters } = facts;
   const [these, those] = [groupText(facts), groupText(facts.from)];
   const make = affectsVoters ? error : warning;
@@ -292,7 +296,7 @@ export const REACH_STATES = {
    */
   "standby-missing": related(
     { kind: "absence", explains: ["shortage"] },
-    (facts: Facts<Situation & { cause: string; wasVoter?: boolean | undefined }>) =>
+    (facts: Facts<AbsentHostFacts & { cause: string; wasVoter?: boolean | undefined }>) =>
       planned(facts) ??
       warning(
         facts.wasVoter === true
@@ -311,7 +315,7 @@ export const REACH_STATES = {
   /** A member responds, but is not in contact with a leader. */
   isolated: related(
     { kind: "isolation", explains: ["lag", "forwarding", "redundancy", "shortage"] },
-    (facts: Facts<Pick<Situation, "work">>) =>
+    (facts: Facts<Pick<AbsentHostFacts, "work">>) =>
       planned(facts) ??
       error(
         "it has no leader",

@@ -1,5 +1,5 @@
 /** What a row of the runbook says about other findings: which it explains, and what follows. */
-import type { Row } from "./row.ts";
+import type { RunbookRow } from "./row.ts";
 
 /** Kinds of finding, from the deepest cause to the last effect. None explains an earlier one. */
 export const KINDS = [
@@ -87,8 +87,8 @@ export type RelationsOf = (parameters: Readonly<Record<string, unknown>>) => Rel
 /** A row with its relations. They are looked up by code, so they hold for older hosts too. */
 export function related<Facts>(
   relations: Relations | RelationsOf,
-  row: (facts: Facts) => Row,
-): ((facts: Facts) => Row) & { readonly relations: RelationsOf } {
+  row: (facts: Facts) => RunbookRow,
+): ((facts: Facts) => RunbookRow) & { readonly relations: RelationsOf } {
   return Object.assign(row, {
     relations: typeof relations === "function" ? relations : () => relations,
   });

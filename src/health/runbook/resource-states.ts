@@ -8,7 +8,7 @@ import {
   freeSpace,
   withCommands,
   type Facts,
-  type History,
+  type CompactionFacts,
   RAISE_MEMORY,
   warning,
 } from "./row.ts";
@@ -97,7 +97,7 @@ export const RESOURCE_STATES = {
    */
   "quota-nearly-used": related(
     { kind: "quota-use", explains: ["quota-use"], isClusterWide: true },
-    (facts: Facts<History & { percent: number }>) => {
+    (facts: Facts<CompactionFacts & { percent: number }>) => {
       const { action, commands } = freeSpace(facts, raiseQuota(facts));
       const problem = `${facts.percent} % of the storage quota is in use`;
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
@@ -131,7 +131,7 @@ export const RESOURCE_STATES = {
    */
   "key-index-nearly-full": related(
     { kind: "index-use" },
-    (facts: Facts<History & { percent: number }>) => {
+    (facts: Facts<CompactionFacts & { percent: number }>) => {
       const { action, commands } = freeSpace(facts, `${RAISE_MEMORY} (${SIZING_PAGE})`);
       const problem = `keys, revisions and leases use ${facts.percent} % of their share of its memory limit`;
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);

@@ -2,7 +2,7 @@
 import type { Finding } from "./finding.ts";
 import { flagsAt, type Place } from "./place.ts";
 
-export type Row = Omit<Finding, "state" | "member" | "parameters" | "causedBy">;
+export type RunbookRow = Omit<Finding, "state" | "member" | "parameters" | "causedBy">;
 /**
  * The inputs of a state's message templates: the member's name, where it runs if the remedy depends
  * on that, and the finding's parameters. Those are shown as JSON to whoever may read the finding.
@@ -12,35 +12,35 @@ export type Facts<More = unknown> = {
   readonly place?: Place | undefined;
 } & Readonly<More>;
 
-export function error(problem: string, risk: string, action: string): Row {
+export function error(problem: string, risk: string, action: string): RunbookRow {
   return { severity: "error", problem, risk, action };
 }
 
-export function warning(problem: string, risk: string, action: string): Row {
+export function warning(problem: string, risk: string, action: string): RunbookRow {
   return { severity: "warning", problem, risk, action };
 }
 
-export function progress(problem: string, risk: string, action: string): Row {
+export function progress(problem: string, risk: string, action: string): RunbookRow {
   return { ...warning(problem, risk, action), isProgress: true };
 }
 
 /** Adds the commands that carry out the row's action. */
-export function withCommands(row: Row, ...commands: string[]): Row {
+export function withCommands(row: RunbookRow, ...commands: string[]): RunbookRow {
   return commands.length === 0 ? row : { ...row, commands };
 }
 
 /** A member's current revision, and whether it has been compacted up to there. */
-export interface History {
+export interface CompactionFacts {
   readonly revision: number;
   readonly isCompacted?: boolean;
 }
 
 /** How to free space in the store: the action, and the commands for it. `otherwise` ends it. */
 export function freeSpace(
-  { revision, isCompacted }: History,
+  { revision, isCompacted }: CompactionFacts,
   otherwise: string,
   ...after: string[]
-): Required<Pick<Row, "action" | "commands">> {
+): Required<Pick<RunbookRow, "action" | "commands">> {
   const rest = `delete keys and check again, or ${otherwise}`;
   const then = after.map((command) => `, then \`${command}\``).join("");
   // A second compaction to the same revision fails.

@@ -17,7 +17,7 @@ import { RULE_STATES } from "./rule-states.ts";
 import { SETTING_STATES } from "./setting-states.ts";
 import type { Finding } from "./finding.ts";
 import type { Relations } from "./relations.ts";
-import type { Row } from "./row.ts";
+import type { RunbookRow } from "./row.ts";
 
 const TABLE = {
   ...MEMBER_STATES,
@@ -36,7 +36,7 @@ const TABLE = {
 
 export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
-const STATES: { [State in StateName]: (facts: FactsOf[State]) => Row } = TABLE;
+const STATES: { [State in StateName]: (facts: FactsOf[State]) => RunbookRow } = TABLE;
 
 /** Every code. */
 export const STATE_NAMES = Object.keys(TABLE) as StateName[];

@@ -1,5 +1,5 @@
 /** Stands in for the report of a member that makes none: etcd, or a Holdfast before 0.5. */
-import type { HealthReport, Link, MemberState } from "#assessment";
+import type { HealthReport, LinkReport, MemberState } from "#assessment";
 import type { MemberStatus } from "./answers.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import type { SelfReport } from "./self-report.ts";
@@ -54,7 +54,7 @@ function statusOf(status: MemberStatus, metrics: MetricsPage | undefined): Membe
   };
 }
 
-function linksOf(metrics: MetricsPage): Link[] {
+function linksOf(metrics: MetricsPage): LinkReport[] {
   return [1, 0].flatMap((value) =>
     metrics.labelsWhere(ACTIVE_PEERS, "Remote", value).map((id) => ({
       id,

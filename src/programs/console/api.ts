@@ -34,7 +34,7 @@ export interface MemberView {
   readonly certificateExpiresMs: number | undefined;
 }
 
-export interface Sample {
+export interface ChartSample {
   readonly atMs: number;
   readonly readsPerSecond: number | null;
   readonly writesPerSecond: number | null;
@@ -97,7 +97,7 @@ export interface ClusterView {
   readonly backupAtMs: number | undefined;
   /** What the backups can restore. Undefined unless a responding member uploads them. */
   readonly restorable: RestorableView | undefined;
-  readonly samples: readonly Sample[];
+  readonly samples: readonly ChartSample[];
 }
 
 export interface TimelineEvent {

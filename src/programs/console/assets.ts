@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { getAsset, isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
-import { Refusal } from "./request.ts";
+import { RequestRefused } from "./request.ts";
 
 const DIRECTORY = join(
   fileURLToPath(import.meta.resolve("holdfast/package.json")),
@@ -27,7 +27,7 @@ export async function assetAt(path: string): Promise<{ type: string; body: Buffe
     return { type: type ?? "text/html; charset=utf-8", body };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new Refusal(
+    throw new RequestRefused(
       "unavailable",
       `The console's files cannot be read (${code}). Run npm run build.`,
     );

@@ -3,14 +3,14 @@ import { withConnection } from "#cli";
 import type { CallName, ResponseOf } from "./api.ts";
 import { countKeys, listKeys, measureUsage, readKey, waitForChange } from "./keys.ts";
 import { readLoad } from "./load.ts";
-import { type Fields, Refusal } from "./request.ts";
+import { type RequestFields, RequestRefused } from "./request.ts";
 import type { Auth, Connection, Sessions } from "./sessions.ts";
 import { readGuards, readLeases, readSubnets } from "./tables.ts";
 import { makeUndo, previewUndo } from "./undo.ts";
 import { deleteKeys, moveLeader, putKey, revertKey } from "./writes.ts";
 
-export interface Call extends Connection {
-  readonly fields: Fields;
+export interface ConsoleCall extends Connection {
+  readonly fields: RequestFields;
   /** Aborted when the browser goes away. */
   readonly signal: AbortSignal;
   readonly sessions: Sessions;
@@ -20,13 +20,13 @@ export interface Call extends Connection {
 }
 
 type Handlers = {
-  readonly [Name in Exclude<CallName, "login">]: (call: Call) => Promise<ResponseOf<Name>>;
+  readonly [Name in Exclude<CallName, "login">]: (call: ConsoleCall) => Promise<ResponseOf<Name>>;
 };
 
-function ifWritable<T>(handle: (call: Call) => Promise<T>) {
-  return async (call: Call): Promise<T> => {
+function ifWritable<T>(handle: (call: ConsoleCall) => Promise<T>) {
+  return async (call: ConsoleCall): Promise<T> => {
     if (call.allowsWrites) return await handle(call);
-    throw new Refusal("denied", "The console is read-only. Start it with --allow-writes.");
+    throw new RequestRefused("denied", "The console is read-only. Start it with --allow-writes.");
   };
 }
 
@@ -35,8 +35,8 @@ function write(change: typeof putKey) {
 }
 
 /** A bare command would go to the cluster on its reader's host. */
-function advising<T>(handle: (call: Call) => Promise<T>) {
-  return async (call: Call): Promise<T> =>
+function advising<T>(handle: (call: ConsoleCall) => Promise<T>) {
+  return async (call: ConsoleCall): Promise<T> =>
     withConnection(await handle(call), call.client.endpoints);
 }
 
@@ -73,7 +73,8 @@ const HANDLERS: Handlers = {
   moveLeader: write(moveLeader),
 };
 
-export function dispatch(name: string, call: Call): Promise<object> {
-  if (!Object.hasOwn(HANDLERS, name)) throw new Refusal("invalid", "There is no such API call.");
+export function dispatch(name: string, call: ConsoleCall): Promise<object> {
+  if (!Object.hasOwn(HANDLERS, name))
+    throw new RequestRefused("invalid", "There is no such API call.");
   return HANDLERS[name as keyof Handlers](call);
 }

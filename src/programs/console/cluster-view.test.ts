@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assess, type MemberPoll, MetricsPage } from "#verdict";
-import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
+import { clusterStateOf, type ClusterObservation, sampleOf } from "./cluster-view.ts";
 
 /** A fake cluster observation with one member for each /metrics text in `pages`. */
-function observation(atMs: number, ...pages: string[]): Observation {
+function observation(atMs: number, ...pages: string[]): ClusterObservation {
   const members = pages.map((page, id): MemberPoll => {
     const member = {
       id: BigInt(id),

@@ -2,10 +2,10 @@
 import { incidentsOf } from "#assessment";
 import { formerMetricName, plural, secondsText } from "#base";
 import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#verdict";
-import type { ClusterView, FleetView, RestorableView, Sample } from "./api.ts";
+import type { ClusterView, FleetView, RestorableView, ChartSample } from "./api.ts";
 import { zonesOf } from "./zone-view.ts";
 
-export interface Observation {
+export interface ClusterObservation {
   readonly atMs: number;
   readonly poll: ClusterPoll;
   readonly assessment: Assessment;
@@ -14,7 +14,7 @@ export interface Observation {
 export type ClusterState = Omit<ClusterView, "samples">;
 
 export function clusterStateOf(
-  observation: Observation,
+  observation: ClusterObservation,
   fleet: FleetView | undefined,
 ): ClusterState {
   const { atMs, poll, assessment } = observation;
@@ -103,7 +103,7 @@ function summaryOf({
 }
 
 /** Rates and latencies between two observations, from the members that responded to both. */
-export function sampleOf(now: Observation, before: Observation): Sample {
+export function sampleOf(now: ClusterObservation, before: ClusterObservation): ChartSample {
   const pairs = now.poll.members.flatMap(({ member, metrics }) => {
     const earlier = before.poll.members.find((one) => one.member.id === member.id)?.metrics;
     return metrics === undefined || earlier === undefined ? [] : [{ metrics, earlier }];

@@ -2,7 +2,7 @@
 import { type Client, type GetOptions, isRefusal, type KeyValue } from "#client";
 import { endOf, type KeyReader, Level } from "#key-view";
 import type { KeyView, PrefixUsage, ResponseOf } from "./api.ts";
-import { type Fields, Refusal } from "./request.ts";
+import { type RequestFields, RequestRefused } from "./request.ts";
 import { editableText, formatsOf, isSecret, render } from "./values.ts";
 
 const SEPARATOR = Buffer.from("/");
@@ -19,13 +19,13 @@ function range(client: Client, from: Buffer, to: Buffer, options: GetOptions) {
   return client.kv.get(from.length === 0 ? ZERO : from, { ...span, ...options });
 }
 
-function startOf(fields: Fields, prefix: Buffer): Buffer {
+function startOf(fields: RequestFields, prefix: Buffer): Buffer {
   const from = fields.key("from");
   return Buffer.compare(from, prefix) > 0 ? from : prefix;
 }
 
 /** One page of the keys and directories that begin with a prefix. */
-export async function listKeys(client: Client, fields: Fields): Promise<ResponseOf<"list">> {
+export async function listKeys(client: Client, fields: RequestFields): Promise<ResponseOf<"list">> {
   const prefix = fields.key("prefix");
   const limit = Math.min(fields.count("limit"), ENTRIES_MAX);
   let revision = fields.count("revision");
@@ -47,7 +47,10 @@ export async function listKeys(client: Client, fields: Fields): Promise<Response
   return { entries: entries.slice(0, limit), next: entries[limit]?.path };
 }
 
-export async function countKeys(client: Client, fields: Fields): Promise<ResponseOf<"count">> {
+export async function countKeys(
+  client: Client,
+  fields: RequestFields,
+): Promise<ResponseOf<"count">> {
   let revision = fields.count("revision");
   const counts = [];
   // Count one prefix at a time: the server's work grows with the number of keys.
@@ -61,7 +64,7 @@ export async function countKeys(client: Client, fields: Fields): Promise<Respons
 
 export async function waitForChange(
   client: Client,
-  fields: Fields,
+  fields: RequestFields,
   signal: AbortSignal,
 ): Promise<ResponseOf<"changes">> {
   const prefix = fields.key("prefix");
@@ -88,9 +91,9 @@ export async function waitForChange(
   }
 }
 
-export async function readKey(client: Client, fields: Fields): Promise<KeyView> {
+export async function readKey(client: Client, fields: RequestFields): Promise<KeyView> {
   const key = fields.key("key");
-  if (key.length === 0) throw new Refusal("invalid", "The key must not be empty.");
+  if (key.length === 0) throw new RequestRefused("invalid", "The key must not be empty.");
   const revision = fields.count("revision");
   const [first] = (await client.kv.get(key, { revision })).kvs;
   const [latest] = revision === 0 ? [first] : (await client.kv.get(key, { keysOnly: true })).kvs;
@@ -138,7 +141,10 @@ async function historyOf(
 }
 
 /** One step of a scan that sums up each directory. The browser asks for the next step. */
-export async function measureUsage(client: Client, fields: Fields): Promise<ResponseOf<"usage">> {
+export async function measureUsage(
+  client: Client,
+  fields: RequestFields,
+): Promise<ResponseOf<"usage">> {
   const prefix = fields.key("prefix");
   let from = startOf(fields, prefix);
   let revision = fields.count("revision");

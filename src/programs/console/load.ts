@@ -10,24 +10,24 @@ import {
   loadCells,
 } from "#health-report";
 import type { LoadView } from "./api.ts";
-import { type Fields, Refusal } from "./request.ts";
+import { type RequestFields, RequestRefused } from "./request.ts";
 
 const ROWS_MAX = 50;
 
 export async function readLoad(
   poll: (query: LoadQuery) => Promise<ClusterLoad>,
-  fields: Fields,
+  fields: RequestFields,
 ): Promise<LoadView> {
   const by = fields.text("by");
   if (by !== "client" && by !== "prefix") {
-    throw new Refusal("invalid", '"by" must be client or prefix.');
+    throw new RequestRefused("invalid", '"by" must be client or prefix.');
   }
   const seconds = fields.count("seconds");
   if (seconds < 1 || seconds > LOAD_HISTORY_SECONDS) {
-    throw new Refusal("invalid", `"seconds" must be from 1 to ${LOAD_HISTORY_SECONDS}.`);
+    throw new RequestRefused("invalid", `"seconds" must be from 1 to ${LOAD_HISTORY_SECONDS}.`);
   }
   const sort = LOAD_COLUMNS.find(({ name }) => name === fields.text("sort"));
-  if (sort === undefined) throw new Refusal("invalid", '"sort" must name a column.');
+  if (sort === undefined) throw new RequestRefused("invalid", '"sort" must name a column.');
   const load = await poll({ by, seconds, agoSeconds: 0 });
   const { rows, other, total, members } = heaviest(load, sort.field, ROWS_MAX);
   const rowOf = (rates: LoadRates): LoadView["total"] => ({

@@ -12,9 +12,14 @@ import {
   RootNeeded,
 } from "#health-report";
 import { assess, tlsHintOf } from "#verdict";
-import type { ClusterView, FleetView, Sample } from "./api.ts";
-import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
-import { isDenied, Refusal, refusalOf } from "./request.ts";
+import type { ClusterView, FleetView, ChartSample } from "./api.ts";
+import {
+  type ClusterState,
+  clusterStateOf,
+  type ClusterObservation,
+  sampleOf,
+} from "./cluster-view.ts";
+import { isDenied, RequestRefused, refusalOf } from "./request.ts";
 import { Timeline } from "./timeline.ts";
 
 const PERIOD_MS = 2_000;
@@ -34,9 +39,12 @@ export class Monitor {
   readonly #tls: TlsOptions | undefined;
   readonly #closed = new AbortController();
   readonly #timer = setInterval(() => void this.refresh(IDLE_PERIOD_MS), IDLE_PERIOD_MS / 3);
-  #samples: Sample[] = [];
-  #last: Observation | undefined;
-  #state: ClusterState | Refusal = new Refusal("unavailable", "The console is starting.");
+  #samples: ChartSample[] = [];
+  #last: ClusterObservation | undefined;
+  #state: ClusterState | RequestRefused = new RequestRefused(
+    "unavailable",
+    "The console is starting.",
+  );
   #refreshing: Promise<void> | undefined;
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -53,7 +61,8 @@ export class Monitor {
         const { message } = error;
         const remedy = "Check that the members are running, and the console's --endpoints.";
         const text = `${message}${tlsHintOf(error)}. ${remedy}`;
-        this.#state = error instanceof Refusal ? error : new Refusal("unavailable", text);
+        this.#state =
+          error instanceof RequestRefused ? error : new RequestRefused("unavailable", text);
       })
       .finally(() => {
         this.#refreshing = undefined;
@@ -64,7 +73,7 @@ export class Monitor {
 
   async cluster(): Promise<ClusterView> {
     await this.refresh();
-    if (this.#state instanceof Refusal) throw this.#state;
+    if (this.#state instanceof RequestRefused) throw this.#state;
     return { ...this.#state, samples: this.#samples };
   }
 
@@ -75,7 +84,10 @@ export class Monitor {
       return await pollLoad(this.#reader(failures), this.#client.endpoints, query);
     } catch (error) {
       if (!(error instanceof RootNeeded)) throw failures.find(isAboutCredentials) ?? error;
-      throw new Refusal("denied", "This view names users and keys, so it needs the role root.");
+      throw new RequestRefused(
+        "denied",
+        "This view names users and keys, so it needs the role root.",
+      );
     }
   }
 
@@ -106,7 +118,7 @@ export class Monitor {
   }
 
   /** Fetches the leader's /fleet/status through any agent. Members without an agent lack it. */
-  async #readFleet({ poll }: Observation): Promise<void> {
+  async #readFleet({ poll }: ClusterObservation): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const urls = running.flatMap(({ member }) => member.clientUrls.slice(0, 1));
     const pages = (urls.length > 0 ? urls : this.#client.endpoints).map(async (url) => {

@@ -1,7 +1,7 @@
 /** Keeps other web sites from using the console through a visitor's browser. */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { Refusal } from "./request.ts";
+import { RequestRefused } from "./request.ts";
 
 export const SECURITY_HEADERS = {
   "content-security-policy":
@@ -27,11 +27,11 @@ export function checkHost({ host = "" }: IncomingHttpHeaders, names: readonly st
   const name = URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   if (name === "localhost" || isIP(name) !== 0 || names.includes(name)) return;
   const remedy = "Use its IP address, or add the name to --allowed-hosts.";
-  throw new Refusal("denied", `The console is not served under this host name. ${remedy}`);
+  throw new RequestRefused("denied", `The console is not served under this host name. ${remedy}`);
 }
 
 /** Browsers send Origin with every POST, and pages cannot forge it. */
 export function checkOrigin({ host, origin }: IncomingHttpHeaders): void {
   if (origin === `http://${host}` || origin === `https://${host}`) return;
-  throw new Refusal("denied", "The Origin header does not match the Host header.");
+  throw new RequestRefused("denied", "The Origin header does not match the Host header.");
 }

@@ -12,7 +12,7 @@ const STATUS_OF: Readonly<Record<Failure["kind"], number>> = {
   unavailable: 503,
 };
 
-export class Refusal extends Error {
+export class RequestRefused extends Error {
   readonly kind: Failure["kind"];
   readonly status: number;
 
@@ -23,28 +23,31 @@ export class Refusal extends Error {
   }
 }
 
-export function refusalOf(error: unknown): Refusal {
-  if (error instanceof Refusal) return error;
+export function refusalOf(error: unknown): RequestRefused {
+  if (error instanceof RequestRefused) return error;
   const { message } = error as Error;
   if (isRefusal(error, "Compacted")) {
-    return new Refusal("compacted", "This revision has been compacted. Choose a later one.");
+    return new RequestRefused("compacted", "This revision has been compacted. Choose a later one.");
   }
   if (isRefusal(error, "FutureRev")) {
-    return new Refusal("invalid", "This revision does not exist yet. Choose an earlier one.");
+    return new RequestRefused(
+      "invalid",
+      "This revision does not exist yet. Choose an earlier one.",
+    );
   }
   if (isRefusal(error, "UserEmpty")) {
     const remedy = "Start the console with --user or --auth cluster.";
-    return new Refusal("denied", `The cluster has authentication enabled. ${remedy}`);
+    return new RequestRefused("denied", `The cluster has authentication enabled. ${remedy}`);
   }
   if (isRefusal(error, "AuthFailed")) {
-    return new Refusal("denied", "The cluster does not accept the user name or password.");
+    return new RequestRefused("denied", "The cluster does not accept the user name or password.");
   }
   if (isDenied(error)) {
     const remedy = "Search for a prefix that your roles cover, or ask for a role that covers this.";
-    return new Refusal("denied", `Your user does not have this permission. ${remedy}`);
+    return new RequestRefused("denied", `Your user does not have this permission. ${remedy}`);
   }
   const detail = error instanceof ClientError && error.detail ? ` (${error.detail})` : "";
-  return new Refusal("unavailable", message + detail);
+  return new RequestRefused("unavailable", message + detail);
 }
 
 /** Matches a substring, because a denied watch has this text inside a longer message. */
@@ -54,14 +57,14 @@ export function isDenied(error: unknown): boolean {
 
 const KEY = string.assert((key) => !/[^\0-\xff]/.test(key));
 
-export class Fields {
+export class RequestFields {
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(json: string) {
     try {
       this.#fields = { ...JSON.parse(json) };
     } catch {
-      throw new Refusal("invalid", "The request is not JSON.");
+      throw new RequestRefused("invalid", "The request is not JSON.");
     }
   }
 
@@ -90,6 +93,6 @@ export class Fields {
   #read<T>(name: string, schema: Schema<T>, wanted: string): T {
     const value = this.#fields[name];
     if (matches(schema, value)) return value;
-    throw new Refusal("invalid", `"${name}" must be ${wanted}.`);
+    throw new RequestRefused("invalid", `"${name}" must be ${wanted}.`);
   }
 }

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { assetAt } from "./assets.ts";
 import { dispatch } from "./calls.ts";
 import { checkHost, checkOrigin, isLoopback, SECURITY_HEADERS } from "./origin.ts";
-import { Fields, Refusal, refusalOf } from "./request.ts";
+import { RequestFields, RequestRefused, refusalOf } from "./request.ts";
 import { type SessionOptions, Sessions } from "./sessions.ts";
 
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
@@ -77,7 +77,8 @@ async function respond(
   try {
     checkHost(request.headers, [options.host.toLowerCase(), ...(options.allowedHosts ?? [])]);
     const methods = isCall ? ["POST"] : ["GET", "HEAD"];
-    if (!methods.includes(request.method ?? "")) throw new Refusal("invalid", `Use ${methods[0]}.`);
+    if (!methods.includes(request.method ?? ""))
+      throw new RequestRefused("invalid", `Use ${methods[0]}.`);
     if (!isCall) {
       const { type, body } = await assetAt(path);
       return send(200, type, body);
@@ -112,9 +113,12 @@ async function call(
   return dispatch(name, { ...connection, fields, signal, sessions, session, auth, allowsWrites });
 }
 
-async function readFields(request: IncomingMessage, bytesMax: number): Promise<Fields> {
+async function readFields(request: IncomingMessage, bytesMax: number): Promise<RequestFields> {
   if (!(Number(request.headers["content-length"]) <= bytesMax)) {
-    throw new Refusal("invalid", `A request needs a Content-Length of at most ${bytesMax} bytes.`);
+    throw new RequestRefused(
+      "invalid",
+      `A request needs a Content-Length of at most ${bytesMax} bytes.`,
+    );
   }
-  return new Fields(Buffer.concat(await request.toArray()).toString());
+  return new RequestFields(Buffer.concat(await request.toArray()).toString());
 }

@@ -2,7 +2,7 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Client, isRefusal, METHODS, type TlsOptions } from "#client";
 import { Monitor } from "./monitor.ts";
-import { Refusal } from "./request.ts";
+import { RequestRefused } from "./request.ts";
 
 const SESSION_MS = 8 * 60 * 60_000;
 const SESSIONS_MAX = 64;
@@ -45,7 +45,7 @@ export class Sessions {
     const { mode } = this.#options.auth;
     const found = mode === "none" ? this.#shared : this.#sessions.get(session)?.connection;
     // The message tells the browser which form to show.
-    if (found === undefined) throw new Refusal("login", mode);
+    if (found === undefined) throw new RequestRefused("login", mode);
     return found;
   }
 
@@ -53,7 +53,7 @@ export class Sessions {
   async login(name: string, secret: string): Promise<string> {
     const { auth } = this.#options;
     if (auth.mode === "token" && !timingSafeEqual(sha256(secret), sha256(auth.token))) {
-      throw new Refusal("denied", "The access token is wrong.");
+      throw new RequestRefused("denied", "The access token is wrong.");
     }
     const connection = this.#shared ?? (await this.#connectAs(name, secret));
     const [oldest = ""] = this.#sessions.keys();
@@ -83,18 +83,18 @@ export class Sessions {
   /** Checks the password explicitly: connecting accepts any password while auth is disabled. */
   async #connectAs(name: string, password: string): Promise<Connection> {
     if (this.#pendingLogins >= PENDING_LOGINS_MAX) {
-      throw new Refusal("unavailable", "Too many logins are in progress. Try again.");
+      throw new RequestRefused("unavailable", "Too many logins are in progress. Try again.");
     }
     this.#pendingLogins += 1;
     try {
       await this.#client.unary(METHODS.authenticate, { name, password });
     } catch (error) {
       if (isRefusal(error, "AuthFailed")) {
-        throw new Refusal("denied", "The user name or password is wrong.");
+        throw new RequestRefused("denied", "The user name or password is wrong.");
       }
       if (!isRefusal(error, "AuthNotEnabled")) throw error;
       const remedy = "Enable it, or start the console with --auth token.";
-      throw new Refusal("denied", `The cluster has authentication disabled. ${remedy}`);
+      throw new RequestRefused("denied", `The cluster has authentication disabled. ${remedy}`);
     } finally {
       this.#pendingLogins -= 1;
     }

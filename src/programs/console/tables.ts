@@ -1,12 +1,12 @@
 /** Reads leases and locks, guards, and subnets. */
 import type { Client } from "#client";
 import type { GuardsView, LeasesView, SubnetsView } from "./api.ts";
-import { type Fields, isDenied } from "./request.ts";
+import { type RequestFields, isDenied } from "./request.ts";
 
 const PAGE_LEASES = 100;
 const KEYS_SHOWN = 3;
 
-export async function readLeases(client: Client, fields: Fields): Promise<LeasesView> {
+export async function readLeases(client: Client, fields: RequestFields): Promise<LeasesView> {
   const ids = (await client.lease.leases()).leases.toSorted((a, b) => (a < b ? -1 : 1));
   const start = fields.count("page") * PAGE_LEASES;
   const lockNames = new Set<string>();
@@ -52,7 +52,7 @@ async function readLock(client: Client, name: string): Promise<LeasesView["locks
   });
 }
 
-export async function readGuards(client: Client, fields: Fields): Promise<GuardsView> {
+export async function readGuards(client: Client, fields: RequestFields): Promise<GuardsView> {
   const { isBehind, readRegistry } = await import("#client/guard");
   const registryPrefix = fields.text("prefix") || undefined;
   const { guards, switchover } = await readRegistry(client, { registryPrefix });
@@ -76,7 +76,7 @@ export async function readGuards(client: Client, fields: Fields): Promise<Guards
   return { guards: rows, switchover: { revision: switchover.revision, confirmed, total } };
 }
 
-export async function readSubnets(client: Client, fields: Fields): Promise<SubnetsView> {
+export async function readSubnets(client: Client, fields: RequestFields): Promise<SubnetsView> {
   const { DEFAULT_PREFIX, readNetwork } = await import("#subnet-store");
   const prefix = fields.text("prefix") || DEFAULT_PREFIX;
   return { prefix, ...(await readNetwork(client, prefix)) };

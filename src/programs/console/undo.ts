@@ -7,12 +7,12 @@ import {
   prefixSpan,
   SKIP_REASONS,
   stateInHistory,
-  type Step,
+  type UndoStep,
   Tally,
   UndoWriter,
 } from "#undo";
 import type { UndoView } from "./api.ts";
-import { type Fields, Refusal } from "./request.ts";
+import { type RequestFields, RequestRefused } from "./request.ts";
 
 /** A plan is held in memory. If it is larger, the user is sent to `holdfast ctl undo`. */
 const PLAN_BYTES_MAX = 32 * 1024 * 1024;
@@ -21,7 +21,7 @@ const LISTED_KEYS = 50;
 
 export async function previewUndo(
   client: Client,
-  fields: Fields,
+  fields: RequestFields,
   signal: AbortSignal,
 ): Promise<UndoView> {
   const { steps, ...revisions } = await plan(client, fields, signal);
@@ -34,26 +34,26 @@ export async function previewUndo(
  */
 export async function makeUndo(
   client: Client,
-  fields: Fields,
+  fields: RequestFields,
   signal: AbortSignal,
 ): Promise<UndoView> {
   const previewed = { keepAfter: fields.count("keepAfter"), history: fields.text("history") };
   const { steps, ...revisions } = await plan(client, fields, signal, previewed);
-  const outcomes: Step[] = steps.filter(({ action }) => action === "skip");
+  const outcomes: UndoStep[] = steps.filter(({ action }) => action === "skip");
   await new UndoWriter({ client, options: {} }, (outcome) => outcomes.push(outcome)).write(steps);
   return { ...viewOf(outcomes), ...revisions };
 }
 
 async function plan(
   client: Client,
-  fields: Fields,
+  fields: RequestFields,
   signal: AbortSignal,
   previewed?: { readonly keepAfter: number; readonly history: string },
 ) {
   const prefix = fields.key("prefix");
-  if (prefix.length === 0) throw new Refusal("invalid", "The prefix must not be empty.");
+  if (prefix.length === 0) throw new RequestRefused("invalid", "The prefix must not be empty.");
   const toRevision = fields.count("toRevision");
-  if (toRevision === 0) throw new Refusal("invalid", "The revision must be 1 or higher.");
+  if (toRevision === 0) throw new RequestRefused("invalid", "The revision must be 1 or higher.");
   const rules = { isOnlyDeleted: fields.flag("isOnlyDeleted"), leased: "skip" } as const;
   const cluster = { client, options: { signal } };
   const span = prefixSpan(prefix);
@@ -61,29 +61,32 @@ async function plan(
   const history = `${clusterId.toString(16)} ${incarnation ?? ""}`;
   const { keepAfter, history: seen } = previewed ?? { keepAfter: revision, history };
   if (seen !== history || keepAfter > revision) {
-    throw new Refusal("conflict", "The cluster was wiped or restored since the preview.");
+    throw new RequestRefused("conflict", "The cluster was wiped or restored since the preview.");
   }
   if (keepAfter < toRevision) {
-    throw new Refusal("invalid", "This revision does not exist yet. Choose an earlier one.");
+    throw new RequestRefused("invalid", "This revision does not exist yet. Choose an earlier one.");
   }
   const earlier = stateInHistory(cluster, span, toRevision);
   const onDeletesUnknown = (): never => {
-    throw new Refusal("compacted", "This revision has been compacted. Choose a later one.");
+    throw new RequestRefused("compacted", "This revision has been compacted. Choose a later one.");
   };
-  const steps: Step[] = [];
+  const steps: UndoStep[] = [];
   let bytes = 0;
   const options = { ...rules, cluster, span, earlier, keepAfter, onDeletesUnknown };
   for await (const step of planUndo(options)) {
     steps.push(step);
     bytes += bytesOfItem(step);
     if (bytes > PLAN_BYTES_MAX) {
-      throw new Refusal("invalid", "This is too much for the console. Use `holdfast ctl undo`.");
+      throw new RequestRefused(
+        "invalid",
+        "This is too much for the console. Use `holdfast ctl undo`.",
+      );
     }
   }
   return { steps, revision, history };
 }
 
-function viewOf(steps: readonly Step[]): Pick<UndoView, "counts" | "steps"> {
+function viewOf(steps: readonly UndoStep[]): Pick<UndoView, "counts" | "steps"> {
   const tally = new Tally();
   const listed = steps.flatMap((step) => {
     tally.add(step);

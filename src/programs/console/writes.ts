@@ -1,39 +1,39 @@
 /** The changes that `--allow-writes` permits. Each fails if what the user saw has changed since. */
 import { type Client, compare, type Compare, op, type Op } from "#client";
-import { type Fields, Refusal } from "./request.ts";
+import { type RequestFields, RequestRefused } from "./request.ts";
 
-export async function putKey(client: Client, fields: Fields): Promise<void> {
+export async function putKey(client: Client, fields: RequestFields): Promise<void> {
   await swap(client, fields, Buffer.from(fields.text("value")));
 }
 
 /** Copies the bytes of an earlier version, so it works for binary values too. */
-export async function revertKey(client: Client, fields: Fields): Promise<void> {
+export async function revertKey(client: Client, fields: RequestFields): Promise<void> {
   const revision = fields.count("toRevision");
   const [earlier] = (await client.kv.get(keyOf(fields), { revision })).kvs;
   if (earlier === undefined) {
-    throw new Refusal("invalid", `The key did not exist at revision ${revision}.`);
+    throw new RequestRefused("invalid", `The key did not exist at revision ${revision}.`);
   }
   await swap(client, fields, earlier.value);
 }
 
-export async function deleteKeys(client: Client, fields: Fields): Promise<void> {
+export async function deleteKeys(client: Client, fields: RequestFields): Promise<void> {
   const key = keyOf(fields);
   const span = { prefix: fields.flag("isPrefix") };
   const isUnchanged = compare.modRevision(key, "<", fields.count("revision") + 1, span);
   await commit(client, isUnchanged, op.delete(key, span));
 }
 
-export async function moveLeader(client: Client, fields: Fields): Promise<void> {
+export async function moveLeader(client: Client, fields: RequestFields): Promise<void> {
   const { members } = await client.cluster.memberList();
   const target = members.find(({ id }) => id.toString(16) === fields.text("id"));
-  if (target === undefined) throw new Refusal("invalid", "The cluster has no such member.");
+  if (target === undefined) throw new RequestRefused("invalid", "The cluster has no such member.");
   const { leader } = await client.at(target.clientUrls[0] ?? "").status();
   const url = members.find(({ id }) => id === leader)?.clientUrls[0];
-  if (url === undefined) throw new Refusal("unavailable", `${target.name} has no leader.`);
+  if (url === undefined) throw new RequestRefused("unavailable", `${target.name} has no leader.`);
   await client.at(url).moveLeader(target.id);
 }
 
-function swap(client: Client, fields: Fields, value: Buffer): Promise<void> {
+function swap(client: Client, fields: RequestFields, value: Buffer): Promise<void> {
   const key = keyOf(fields);
   const seen = fields.count("modRevision");
   // An existing key keeps its lease.
@@ -45,11 +45,11 @@ async function commit(client: Client, condition: Compare, change: Op): Promise<v
   const response = await client.kv.commit({ compare: [condition], success: [change], failure: [] });
   if (response.succeeded) return;
   const text = "Another client wrote here in the meantime, so nothing was changed.";
-  throw new Refusal("conflict", `${text} Look at the current data and try again.`);
+  throw new RequestRefused("conflict", `${text} Look at the current data and try again.`);
 }
 
-function keyOf(fields: Fields): Buffer {
+function keyOf(fields: RequestFields): Buffer {
   const key = fields.key("key");
-  if (key.length === 0) throw new Refusal("invalid", "The key must not be empty.");
+  if (key.length === 0) throw new RequestRefused("invalid", "The key must not be empty.");
   return key;
 }

@@ -1,5 +1,5 @@
 /** The generic command types of cli/, specialized for ctl. */
-import type { Command as KitCommand, Entry as KitEntry } from "#cli";
+import type { Command as KitCommand, CommandEntry } from "#cli";
 import type { Context } from "./context.ts";
 
 export type Command = KitCommand<Context>;
@@ -8,6 +8,6 @@ export type Command = KitCommand<Context>;
 export const GROUPS = ["Key-value", "Cluster", "Concurrency", "Authentication", "Utility"] as const;
 export type Group = (typeof GROUPS)[number];
 
-export interface Entry extends KitEntry<Context> {
+export interface CtlCommandEntry extends CommandEntry<Context> {
   readonly group: Group;
 }

@@ -17,7 +17,7 @@ export interface Printable {
 }
 
 /** A command as it was called. */
-export interface Call {
+export interface CommandCall {
   readonly io: CliIo;
   readonly flags: Flags;
   readonly words: readonly string[];
@@ -40,7 +40,7 @@ export class Context {
   #client: Promise<Client> | undefined;
   #format: Format | undefined;
 
-  constructor(call: Call) {
+  constructor(call: CommandCall) {
     this.io = call.io;
     this.flags = call.flags;
     this.words = call.words;

@@ -1,5 +1,5 @@
 /** The cluster and member commands, for the v3 and v2 APIs. */
-import type { Entry } from "./command.ts";
+import type { CtlCommandEntry } from "./command.ts";
 
 const member = () => import("./commands/member.ts");
 const endpoint = () => import("./commands/endpoint.ts");
@@ -10,7 +10,7 @@ const quota = () => import("./quota/commands.ts");
 const memberV2 = () => import("./v2/member.ts");
 
 /** Also available as `holdfast health`. It is the same for both APIs. */
-const HEALTH: Entry = {
+const HEALTH: CtlCommandEntry = {
   group: "Cluster",
   name: "health",
   summary: "Shows all members at a glance, and what is wrong",
@@ -18,7 +18,7 @@ const HEALTH: Entry = {
 };
 
 /** Commands of the v3 API. */
-export const CLUSTER_COMMANDS: readonly Entry[] = [
+export const CLUSTER_COMMANDS: readonly CtlCommandEntry[] = [
   HEALTH,
   {
     group: "Cluster",
@@ -186,7 +186,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,
   },
   ...["snapshot restore", "snapshot status"].map(
-    (name): Entry => ({
+    (name): CtlCommandEntry => ({
       group: "Cluster",
       name,
       summary: `Same as etcdutl ${name}`,
@@ -238,7 +238,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
 ];
 
 /** Commands of the v2 API. */
-export const CLUSTER_COMMANDS_V2: readonly Entry[] = [
+export const CLUSTER_COMMANDS_V2: readonly CtlCommandEntry[] = [
   HEALTH,
   {
     group: "Cluster",

@@ -3,7 +3,7 @@
  * Command from a file in commands/ and add a row here.
  */
 import { completionCommands, type Program } from "#cli";
-import { type Command, type Entry, type Group, GROUPS } from "./command.ts";
+import { type Command, type CtlCommandEntry, type Group, GROUPS } from "./command.ts";
 import type { Context } from "./context.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { CLUSTER_COMMANDS, CLUSTER_COMMANDS_V2 } from "./registry-cluster.ts";
@@ -16,14 +16,14 @@ function row(
   summary: string,
   load: () => Promise<Command>,
   aliases?: readonly string[],
-): Entry {
+): CtlCommandEntry {
   return aliases === undefined
     ? { group, name, summary, load }
     : { group, name, summary, load, aliases };
 }
 
 /** Commands of the v3 API. */
-export const COMMANDS: readonly Entry[] = [
+export const COMMANDS: readonly CtlCommandEntry[] = [
   row(
     "Key-value",
     "get",
@@ -224,7 +224,9 @@ export const COMMANDS: readonly Entry[] = [
     "Prints the version of etcdctl",
     async () => (await import("./commands/version.ts")).version,
   ),
-  ...completionCommands("etcdctl").map((entry): Entry => ({ ...entry, group: "Utility" })),
+  ...completionCommands("etcdctl").map(
+    (entry): CtlCommandEntry => ({ ...entry, group: "Utility" }),
+  ),
   row(
     "Utility",
     "options",
@@ -237,7 +239,7 @@ export const COMMANDS: readonly Entry[] = [
  * Commands of the v2 API, selected by ETCDCTL_API=2 or --compat. They take the v3 global flags as
  * well as their own.
  */
-export const COMMANDS_V2: readonly Entry[] = [...KEY_ENTRIES_V2, ...CLUSTER_COMMANDS_V2];
+export const COMMANDS_V2: readonly CtlCommandEntry[] = [...KEY_ENTRIES_V2, ...CLUSTER_COMMANDS_V2];
 
 export const CTL: Program<Context> = {
   name: "etcdctl",

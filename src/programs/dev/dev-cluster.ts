@@ -5,11 +5,11 @@ import { processIo } from "#cli";
 import type { StatusResponse } from "#client";
 import { ChildMember } from "./child-member.ts";
 import { startDevConsole } from "./dev-console.ts";
-import { KEYS_HELP, KeyReader, type Command, SITE_KEYS_HELP } from "./keys.ts";
+import { KEYS_HELP, KeyReader, type KeyCommand, SITE_KEYS_HELP } from "./keys.ts";
 import { StatusClient } from "./member-status.ts";
 import { type DevOptions, readDevOptions } from "./options.ts";
-import { keepPlan, makePlan, type Plan, PlanError, siteName } from "./plan.ts";
-import { leaderOf, type Row, Screen } from "./screen.ts";
+import { keepPlan, makePlan, type DevPlan, PlanError, siteName } from "./plan.ts";
+import { leaderOf, type ScreenRow, Screen } from "./screen.ts";
 import { SiteNetwork } from "./site-network.ts";
 import type { FleetStatus } from "#fleet";
 import { holdingTimers } from "#host";
@@ -24,7 +24,7 @@ const READY_MS_MAX = 30_000;
 export async function runDev(parts: readonly string[]): Promise<number> {
   const options = await readDevOptions(parts, processIo());
   if (typeof options === "number") return options;
-  let plan: Plan;
+  let plan: DevPlan;
   try {
     plan = makePlan(options);
     const taken = await firstTakenPort(plan);
@@ -42,7 +42,7 @@ export async function runDev(parts: readonly string[]): Promise<number> {
 }
 
 class DevCluster {
-  readonly #plan: Plan;
+  readonly #plan: DevPlan;
   readonly #killLeaderEveryMs: number;
   readonly #sites: DevOptions["sites"];
   readonly #network: SiteNetwork;
@@ -59,7 +59,7 @@ class DevCluster {
   #isReady = false;
   #isStopping = false;
 
-  constructor(plan: Plan, { killLeaderEveryMs, sites }: DevOptions) {
+  constructor(plan: DevPlan, { killLeaderEveryMs, sites }: DevOptions) {
     this.#plan = plan;
     this.#sites = sites;
     this.#network = new SiteNetwork(sites?.latencyMs ?? 0);
@@ -150,7 +150,7 @@ class DevCluster {
     this.#fleet = fleet;
   }
 
-  #rows(): Row[] {
+  #rows(): ScreenRow[] {
     const hostOf = (name: string) => this.#fleet?.hosts.find((host) => host.name === name);
     return this.#members.map((member) => ({
       name: member.name,
@@ -230,7 +230,7 @@ class DevCluster {
     this.#screen.say(`${siteName(site)} is ${state}`);
   }
 
-  #execute(command: Command): void {
+  #execute(command: KeyCommand): void {
     if (command.kind === "stop") return this.#stop(0);
     if (command.kind === "killLeader") return this.#killLeader();
     if (command.kind === "cut") return this.#toggleSite(command.site);
@@ -262,11 +262,11 @@ class DevCluster {
   }
 }
 
-function remove({ isTemporary, directory }: Plan): void {
+function remove({ isTemporary, directory }: DevPlan): void {
   if (isTemporary) rmSync(directory, { recursive: true, force: true });
 }
 
-async function firstTakenPort(plan: Plan): Promise<number | undefined> {
+async function firstTakenPort(plan: DevPlan): Promise<number | undefined> {
   for (const { clientPort, peerPort, listenPeerPort } of plan.members) {
     for (const port of new Set([clientPort, peerPort, listenPeerPort])) {
       if (!(await isFree(port))) return port;

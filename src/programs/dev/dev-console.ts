@@ -1,7 +1,7 @@
 /** Starts the web console inside the `holdfast dev` process. */
 import { connect } from "#client";
 import { type RunningConsole, startConsole } from "#console";
-import type { Plan } from "./plan.ts";
+import type { DevPlan } from "./plan.ts";
 
 const DEFAULT_BASE_PORT = 2379;
 const CONSOLE_PORT = 2390;
@@ -11,7 +11,7 @@ export async function startDevConsole({
   basePort,
   members,
   endpoints,
-}: Plan): Promise<RunningConsole> {
+}: DevPlan): Promise<RunningConsole> {
   const startOn = (port: number) =>
     startConsole({
       host: "127.0.0.1",

@@ -1,6 +1,6 @@
 /** Keyboard commands of `holdfast dev`: one letter, then the number of a member or a site. */
 
-export type Command =
+export type KeyCommand =
   | { readonly kind: "member"; readonly verb: Verb; readonly member: number }
   | { readonly kind: "cut"; readonly site: number }
   | { readonly kind: "killLeader" }
@@ -33,7 +33,7 @@ export class KeyReader {
   }
 
   /** Handles a key press. Returns the command that it completes, if any. */
-  press(key: string): Command | undefined {
+  press(key: string): KeyCommand | undefined {
     if (key === CTRL_C || key === CTRL_D || key === "q") return { kind: "stop" };
     const verb = this.#verb;
     this.#verb = VERBS[key];

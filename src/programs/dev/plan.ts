@@ -31,7 +31,7 @@ export interface PlannedMember {
   readonly flags: readonly string[];
 }
 
-export interface Plan {
+export interface DevPlan {
   readonly directory: string;
   readonly isTemporary: boolean;
   /** Whether each process runs `holdfast agent` instead of a plain member. */
@@ -57,7 +57,7 @@ interface Shape {
 }
 
 /** Creates the directory. Call `keepPlan` before starting the members. Throws PlanError. */
-export function makePlan(options: DevOptions): Plan {
+export function makePlan(options: DevOptions): DevPlan {
   const isTemporary = options.dataDirectory === undefined;
   const given = options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory);
   const shape = shapeOf(options, given);
@@ -143,7 +143,7 @@ function placesOf({ members, basePort }: Shape, sites: number | undefined) {
 }
 
 /** Stores the member count and the ports in the directory for later runs. Throws PlanError. */
-export function keepPlan({ directory, members, basePort, isFleet }: Plan): void {
+export function keepPlan({ directory, members, basePort, isFleet }: DevPlan): void {
   const shape: Shape = { members: members.length, basePort, ...(isFleet && { isFleet }) };
   try {
     writeFileSync(join(directory, STATE_FILE), `${JSON.stringify(shape)}\n`);

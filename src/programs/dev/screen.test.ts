@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { leaderOf, roleOf, type Row, Screen } from "./screen.ts";
+import { leaderOf, roleOf, type ScreenRow, Screen } from "./screen.ts";
 
-function row(name: string, id: bigint, leader: bigint, more: Partial<Row> = {}): Row {
+function row(name: string, id: bigint, leader: bigint, more: Partial<ScreenRow> = {}): ScreenRow {
   const header = { memberId: id, revision: 10 };
   const status = { header, leader, raftTerm: 2, raftAppliedIndex: 20, isLearner: false };
   return { name, pid: 100, clientPort: 2379, state: "running", status, ...more };

@@ -4,7 +4,7 @@ import { columns } from "#cli";
 import type { StatusResponse } from "#client";
 import type { ChildState } from "./child-member.ts";
 
-export interface Row {
+export interface ScreenRow {
   readonly name: string;
   readonly pid: number | undefined;
   readonly clientPort: number;
@@ -18,7 +18,7 @@ export interface Row {
   readonly site?: string | undefined;
 }
 
-export interface Output {
+export interface ScreenOutput {
   readonly isTTY?: boolean;
   /** The terminal's width. */
   readonly columns?: number;
@@ -28,7 +28,7 @@ export interface Output {
 const HEAD = ["member", "clients", "pid", "state", "term", "revision", "applied"];
 
 /** The member's current role or state, such as "leader", "follower" or "down". */
-export function roleOf({ state, status, isStandby, lagSeconds }: Row): string {
+export function roleOf({ state, status, isStandby, lagSeconds }: ScreenRow): string {
   if (state !== "running") return state;
   if (status === undefined) return isStandby ? "standby" : "no response";
   if (status.isLearner && lagSeconds === undefined) return "learner";
@@ -38,8 +38,8 @@ export function roleOf({ state, status, isStandby, lagSeconds }: Row): string {
 }
 
 /** The member that claims leadership in the highest term. */
-export function leaderOf(rows: readonly Row[]): Row | undefined {
-  let leader: Row | undefined;
+export function leaderOf(rows: readonly ScreenRow[]): ScreenRow | undefined {
+  let leader: ScreenRow | undefined;
   for (const row of rows) {
     if (roleOf(row) !== "leader") continue;
     if ((row.status?.raftTerm ?? 0) >= (leader?.status?.raftTerm ?? 0)) leader = row;
@@ -48,14 +48,14 @@ export function leaderOf(rows: readonly Row[]): Row | undefined {
 }
 
 export class Screen {
-  readonly #output: Output;
+  readonly #output: ScreenOutput;
   readonly #isLive: boolean;
   readonly #hasColours: boolean;
   #drawnLines = 0;
   #lastRoles = new Map<string, string>();
   #lastLeader = "";
 
-  constructor(output: Output, environment: Readonly<Record<string, string | undefined>>) {
+  constructor(output: ScreenOutput, environment: Readonly<Record<string, string | undefined>>) {
     this.#output = output;
     this.#isLive = output.isTTY === true && environment["TERM"] !== "dumb";
     this.#hasColours = this.#isLive && allowsColors(environment);
@@ -68,12 +68,12 @@ export class Screen {
   }
 
   /** Redraws the table on a terminal. Otherwise prints what has changed. */
-  show(rows: readonly Row[], footer: string): void {
+  show(rows: readonly ScreenRow[], footer: string): void {
     if (this.#isLive) this.#draw(rows, footer);
     else this.#printChanges(rows);
   }
 
-  #draw(rows: readonly Row[], footer: string): void {
+  #draw(rows: readonly ScreenRow[], footer: string): void {
     const hasReplicas = rows.some(({ lagSeconds }) => lagSeconds !== undefined);
     const cells = rows.map((row) => {
       const { name, clientPort, pid, status, lagSeconds } = row;
@@ -112,7 +112,7 @@ export class Screen {
     this.#drawnLines = 0;
   }
 
-  #printChanges(rows: readonly Row[]): void {
+  #printChanges(rows: readonly ScreenRow[]): void {
     const leader = leaderOf(rows);
     const leading = leader === undefined ? "" : `${leader.name} ${leader.status?.raftTerm}`;
     if (leading !== this.#lastLeader && leader?.status !== undefined) {

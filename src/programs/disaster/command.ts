@@ -26,7 +26,13 @@ import { isRecovered, readRecovered, recoverByConsent } from "./recover.ts";
 import { rejoinText, restartAgentText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { withRequestedSocket } from "./socket-request.ts";
-import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
+import {
+  inspectSurvivor,
+  type SurvivorPaths,
+  readSurvivor,
+  type Survivor,
+  takeLock,
+} from "./survivor.ts";
 import {
   type IntactSurvivor,
   isIntact,
@@ -197,7 +203,7 @@ async function askYes(
   return String(value).trim() === "yes";
 }
 
-function readPlaces(directories: readonly string[], flags: Flags): Place[] {
+function readPlaces(directories: readonly string[], flags: Flags): SurvivorPaths[] {
   const walDir = flags.repeated("wal-dir");
   if (walDir.length > 0 && walDir.length !== directories.length) {
     throw new Error(
@@ -213,7 +219,7 @@ function readPlaces(directories: readonly string[], flags: Flags): Place[] {
   });
 }
 
-async function inspect(wanted: readonly Place[], io: DisasterIo): Promise<number> {
+async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   const survivors: Survivor[] = [];
   for (const place of wanted) survivors.push(await inspectSurvivor(place));
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
@@ -238,7 +244,7 @@ async function assess(survivors: readonly Survivor[], io: DisasterIo): Promise<R
 }
 
 /** It names the survivors whose writes are given up too, so that the recovery records that. */
-function commandFor(...places: Place[]): string {
+function commandFor(...places: SurvivorPaths[]): string {
   const wals = places.flatMap(({ walDirectory: wal }) =>
     wal === undefined ? [] : ["--wal-dir", wal],
   );
@@ -248,9 +254,9 @@ function commandFor(...places: Place[]): string {
 
 /** The locks of all directories are held while `work` runs. */
 async function withLocks(
-  wanted: readonly Place[],
+  wanted: readonly SurvivorPaths[],
   io: DisasterIo,
-  work: (wanted: readonly Place[], io: DisasterIo) => Promise<number>,
+  work: (wanted: readonly SurvivorPaths[], io: DisasterIo) => Promise<number>,
 ): Promise<number> {
   const locks: DirectoryLock[] = [];
   try {
@@ -261,7 +267,7 @@ async function withLocks(
   }
 }
 
-async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<number> {
+async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
     const paths = pathsOf(place.directory, place.walDirectory);
     if ((await finishInterrupted({ disk: hostDisk, paths })) !== "recovery") continue;

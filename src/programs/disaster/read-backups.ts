@@ -9,7 +9,7 @@ import {
 import { errorText } from "#base";
 import type { CliOutput } from "#cli";
 import { hostDisk, systemTimers } from "#host";
-import type { Place } from "./survivor.ts";
+import type { SurvivorPaths } from "./survivor.ts";
 
 const READ_MS_MAX = 30_000;
 
@@ -21,7 +21,7 @@ export interface SeenBackups {
 
 /** ETCD_BACKUP_LOCATION overrides what the members have noted, as for a copy on another host. */
 export async function readBackups(
-  places: readonly Place[],
+  places: readonly SurvivorPaths[],
   env: CliOutput["env"] = {},
 ): Promise<SeenBackups> {
   const timelines: SeenBackups["timelines"][number][] = [];

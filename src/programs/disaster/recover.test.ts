@@ -26,20 +26,20 @@ import { isRefusedByEtcd } from "../../../test/support/fixtures/datadir.ts";
 import { IS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { copyData } from "../../../test/support/harness/sparse-files.ts";
 import { recover, REVISION_BUMP } from "./recover.ts";
-import { type Place, readSurvivor } from "./survivor.ts";
+import { type SurvivorPaths, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";
 
 const PUTS = 20;
 /** A kill is tested at each of this many final disk operations; earlier ones are sampled. */
 const LAST_CHANGES = 18;
 
-async function intact(place: Place): Promise<IntactSurvivor> {
+async function intact(place: SurvivorPaths): Promise<IntactSurvivor> {
   const survivor = await readSurvivor(place);
   assert.ok(isIntact(survivor), survivor.faults.join());
   return survivor;
 }
 
-async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
+async function recoverAt(place: SurvivorPaths, disk: Disk = hostDisk): Promise<void> {
   const paths = pathsOf(place.directory, place.walDirectory);
   if ((await finishInterrupted({ disk, paths })) === "recovery") return;
   const found = await intact(place);
@@ -51,7 +51,7 @@ async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
 }
 
 /** Asserts that `place` has all that the fixture wrote, and is a single-member cluster. */
-async function checkRecovered(place: Place): Promise<IntactSurvivor> {
+async function checkRecovered(place: SurvivorPaths): Promise<IntactSurvivor> {
   const found = await intact(place);
   const records = [...(await recordsOf(place.directory)).values()];
   for (let at = 0; at < PUTS; at += 1) {

@@ -60,7 +60,7 @@ import { encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
 import { recoveredText } from "./report.ts";
-import { pause, type Place, readSurvivor, type Survivor } from "./survivor.ts";
+import { pause, type SurvivorPaths, readSurvivor, type Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact } from "./verdict.ts";
 
 /**
@@ -108,7 +108,7 @@ export function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
   return survivor.log.lastIndex === survivor.store.applied.index;
 }
 
-export async function readRecovered(place: Place): Promise<IntactSurvivor> {
+export async function readRecovered(place: SurvivorPaths): Promise<IntactSurvivor> {
   const survivor = await readSurvivor(place);
   if (isRecovered(survivor) && survivor.members.length > 0) return survivor;
   throw new Error(
@@ -140,7 +140,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
 }
 
 /** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
-function innerPath({ directory, walDirectory }: Place): string | undefined {
+function innerPath({ directory, walDirectory }: SurvivorPaths): string | undefined {
   const path =
     walDirectory === undefined ? ".." : relative(pathsOf(directory).member, walDirectory);
   return path.startsWith("..") ? undefined : path;
@@ -153,7 +153,7 @@ async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
 }
 
 /** No file can be renamed out of a mount point, or out of a link to another file system. */
-function planWal(place: Place): RecoveryMove["wal"] {
+function planWal(place: SurvivorPaths): RecoveryMove["wal"] {
   if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;
   const path = resolve(place.walDirectory);
   return isMountPoint(path) || lstatSync(path).isSymbolicLink() ? "inside" : "beside";

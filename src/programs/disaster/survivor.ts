@@ -40,7 +40,7 @@ import { AlarmAction, type AlarmRequest, AlarmType, type Entry, RECORDS } from "
 import { yieldToLoop } from "#io";
 import { readMark, type RecoveryMark } from "./mark.ts";
 
-export interface Place {
+export interface SurvivorPaths {
   readonly directory: string;
   /** Undefined if the WAL is inside the data directory. */
   readonly walDirectory: string | undefined;
@@ -87,7 +87,7 @@ export interface StoreFacts {
   readonly mark: RecoveryMark | undefined;
 }
 
-export interface Survivor extends Place {
+export interface Survivor extends SurvivorPaths {
   /** Why the directory is unusable, one sentence each; empty if it is intact. */
   readonly faults: readonly string[];
   /** Another process holds the directory lock, so nothing was read. */
@@ -125,7 +125,7 @@ const NOTHING_KNOWN: RepairFacts = {
 export const pause = (): Promise<void> => yieldToLoop(systemTimers);
 
 /** Like readSurvivor, but holds the directory lock while reading. */
-export async function inspectSurvivor(place: Place): Promise<Survivor> {
+export async function inspectSurvivor(place: SurvivorPaths): Promise<Survivor> {
   let lock: DirectoryLock;
   try {
     lock = await takeLock(place);
@@ -140,13 +140,13 @@ export async function inspectSurvivor(place: Place): Promise<Survivor> {
 }
 
 /** Locks the data and WAL directories. Rejects when the former is missing, or either is in use. */
-export async function takeLock({ directory, walDirectory }: Place): Promise<DirectoryLock> {
+export async function takeLock({ directory, walDirectory }: SurvivorPaths): Promise<DirectoryLock> {
   if (!(await hostDisk.exists(directory))) throw new Error(`directory ${directory} does not exist`);
   return await lockMemberDirectories({ dataDirectory: directory, walDirectory });
 }
 
 /** Never rejects: errors are returned as faults. No other process may use the directory. */
-export async function readSurvivor(place: Place): Promise<Survivor> {
+export async function readSurvivor(place: SurvivorPaths): Promise<Survivor> {
   const { directory, walDirectory } = place;
   try {
     if (await isRecoveryInterrupted({ disk: hostDisk, paths: pathsOf(directory) })) {
@@ -159,7 +159,7 @@ export async function readSurvivor(place: Place): Promise<Survivor> {
   }
 }
 
-function unread(place: Place, ...faults: string[]): Survivor {
+function unread(place: SurvivorPaths, ...faults: string[]): Survivor {
   return {
     ...place,
     faults,
@@ -179,7 +179,7 @@ function unread(place: Place, ...faults: string[]): Survivor {
 }
 
 class Inspection {
-  readonly #place: Place;
+  readonly #place: SurvivorPaths;
   readonly #paths: DataDirectory;
   readonly #faults: string[] = [];
   readonly #members = new Map<bigint, MemberRecord>();
@@ -196,7 +196,7 @@ class Inspection {
   #repair = NOTHING_KNOWN;
   #storeDirectory: string | undefined;
 
-  constructor(place: Place, paths: DataDirectory) {
+  constructor(place: SurvivorPaths, paths: DataDirectory) {
     this.#place = place;
     this.#paths = paths;
   }

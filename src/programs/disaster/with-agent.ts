@@ -2,7 +2,7 @@
 import type { DisasterPlan } from "#recovery";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
 import { recoverByConsent } from "./recover.ts";
-import { type Place, readSurvivor } from "./survivor.ts";
+import { type SurvivorPaths, readSurvivor } from "./survivor.ts";
 import { assessSurvivors } from "./verdict.ts";
 
 const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
@@ -65,7 +65,7 @@ async function confirm(
 
 /** Recovers the member, which its agent has stopped and locked. Returns the summary text. */
 export async function recoverStopped(
-  place: Place,
+  place: SurvivorPaths,
   plan: DisasterPlan,
   zones: readonly string[],
 ): Promise<string> {

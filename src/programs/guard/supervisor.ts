@@ -55,7 +55,7 @@ export interface SupervisorEvents {
   fresh(ageMs: number, status: string): void;
 }
 
-export interface Outcome {
+export interface GuardOutcome {
   /** Negative: the guard ends by the signal with that number, as its command did. */
   readonly exitCode: number;
   /** The reason for the exit, if the guard itself chose the exit code. */
@@ -87,12 +87,12 @@ export class Supervisor {
   readonly stops = new Map<StopReason, number>();
   starts = 0;
   /** Resolves when the command is gone for good and the registration is removed. */
-  readonly outcome: Promise<Outcome>;
+  readonly outcome: Promise<GuardOutcome>;
   readonly #runtime: GuardRuntime;
   readonly #options: SupervisorOptions;
   readonly #runner: Runner;
   readonly #events: SupervisorEvents;
-  readonly #resolve: (outcome: Outcome) => void;
+  readonly #resolve: (outcome: GuardOutcome) => void;
   readonly #createdAtMs: number;
   #run: Run | undefined = undefined;
   /** When the guard last had fresh configuration or a running command. */
@@ -104,7 +104,7 @@ export class Supervisor {
   #restarts = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #isLastRun = false;
-  #failure: Outcome | undefined = undefined;
+  #failure: GuardOutcome | undefined = undefined;
   #isDone = false;
 
   constructor(
@@ -113,7 +113,7 @@ export class Supervisor {
     runner: Runner,
     events: SupervisorEvents,
   ) {
-    const { promise, resolve } = Promise.withResolvers<Outcome>();
+    const { promise, resolve } = Promise.withResolvers<GuardOutcome>();
     this.outcome = promise;
     this.#resolve = resolve;
     this.#runtime = runtime;
@@ -143,7 +143,7 @@ export class Supervisor {
   }
 
   /** Stops the command and ends the guard with this outcome. */
-  fail(outcome: Outcome): void {
+  fail(outcome: GuardOutcome): void {
     this.#failure ??= outcome;
     if (this.#run === undefined) return this.#finish(this.#failure);
     this.monitor.report("stopping");
@@ -291,7 +291,7 @@ export class Supervisor {
     this.#events.log(`stopping the command (${stop.reason}): ${stop.detail}`);
   }
 
-  #finish(outcome: Outcome): void {
+  #finish(outcome: GuardOutcome): void {
     if (this.#isDone) return;
     this.#isDone = true;
     void this.monitor.close().then(() => this.#resolve(outcome));
@@ -302,7 +302,7 @@ function isKnown(denial: Denial): boolean {
   return isDefinite(denial) || denial.reason === "lock-held";
 }
 
-function outcomeOf(action: string, { reason, detail }: Stop): Outcome {
+function outcomeOf(action: string, { reason, detail }: Stop): GuardOutcome {
   const error = `${action} (${reason}): ${detail}`;
   if (reason === "changed") return { exitCode: GuardExit.CHANGED, error };
   const isCondition = reason === "condition-false" || reason === "key-missing";

@@ -9,7 +9,7 @@ import {
   rangesOf,
   readRegistry,
   type RegisteredGuard,
-  type Registry,
+  type GuardRegistry,
   registryKeys,
   SeenHistory,
   type Settled,
@@ -125,7 +125,7 @@ export class Switcher {
     }
   }
 
-  async #read(announce?: Switchover): Promise<Registry> {
+  async #read(announce?: Switchover): Promise<GuardRegistry> {
     const { registryPrefix } = this.#options;
     const registry = await this.#persist((call) => {
       return readRegistry(this.#runtime.client, { ...call, registryPrefix }, announce);
@@ -142,7 +142,10 @@ export class Switcher {
   }
 
   /** Records that the wait for guards erased by a restore is over, so later switchovers skip it. */
-  async #markSettled({ incarnation, settledMs, barrier }: Registry, ageMs: number): Promise<void> {
+  async #markSettled(
+    { incarnation, settledMs, barrier }: GuardRegistry,
+    ageMs: number,
+  ): Promise<void> {
     if (incarnation === undefined || settledMs >= ageMs) return;
     const keys = registryKeys(this.#options.registryPrefix);
     const parts = {
@@ -183,7 +186,7 @@ function resetError(cause: string): SwitchError {
 }
 
 /** The longest time any registered guard may run on stale values. Assumed for erased guards too. */
-function longestBoundMs({ guards }: Registry): number {
+function longestBoundMs({ guards }: GuardRegistry): number {
   return guards.reduce(
     (longest, { registration }) => Math.max(longest, registration ? boundMsOf(registration) : 0),
     FORGOTTEN_BOUND_MS_DEFAULT,
@@ -191,7 +194,7 @@ function longestBoundMs({ guards }: Registry): number {
 }
 
 function progressOf(
-  registry: Registry,
+  registry: GuardRegistry,
   switchover: Switchover,
   elapsedMs: number,
   forgottenMs: number,

@@ -10,7 +10,7 @@ import {
 import type { HostAddress, HostResponses } from "./query-hosts.ts";
 
 /** Hosts first accept the new secret, then use it, and at last refuse the old one. */
-export type Step = "add" | "switch" | "drop";
+export type RotationStep = "add" | "switch" | "drop";
 
 /** No host can see which CA a client trusts, so the operator has to be told. */
 export const RESTART_ADVICE =
@@ -18,12 +18,16 @@ export const RESTART_ADVICE =
   "when they start: until then they trust the old secret, and cannot connect to a 0.3.0 host after\n" +
   "step 3.";
 
-export function nextStep({ next, previous }: FileSummary): Step {
+export function nextStep({ next, previous }: FileSummary): RotationStep {
   if (previous !== undefined) return "drop";
   return next === undefined ? "add" : "switch";
 }
 
-export function afterStep(file: SecretFile, step: Step, newSecret: () => Secret): SecretFile {
+export function afterStep(
+  file: SecretFile,
+  step: RotationStep,
+  newSecret: () => Secret,
+): SecretFile {
   if (step === "add") return { ...file, next: newSecret() };
   if (step === "drop") return new Authority(file, "client").withoutPrevious();
   return { ...file, current: file.next as Secret, next: undefined, previous: file.current };

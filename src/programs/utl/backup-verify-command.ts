@@ -14,7 +14,7 @@ import {
 } from "#cli";
 import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
 import { checkBackupLocation, LOCATION_FLAG, readTarget, TARGET_FLAGS } from "./backup-target.ts";
-import { type Field, printerOf } from "./print.ts";
+import { type ResultField, printerOf } from "./print.ts";
 import { withScratch } from "./scratch.ts";
 import type { UtlCommand } from "./types.ts";
 
@@ -128,7 +128,7 @@ function sentenceOf({ revision, timeMs, keys, files, digestsCompared }: Verified
   );
 }
 
-function fieldsOf({ revision, timeMs, keys, files, digestsCompared }: Verified): Field[] {
+function fieldsOf({ revision, timeMs, keys, files, digestsCompared }: Verified): ResultField[] {
   return [
     { key: "revision", label: "Revision", column: "REVISION", value: revision },
     { key: "time", label: "Time", column: "TIME", value: new Date(timeMs).toISOString() },

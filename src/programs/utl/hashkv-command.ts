@@ -11,7 +11,7 @@ import { BboltFile, verifySnapshotFile } from "#snapshot";
 import { CliError, type CliOutput, Exit, type Flags } from "#cli";
 import { yieldToLoop } from "#io";
 import { withStore } from "./offline.ts";
-import { type Field, printerOf } from "./print.ts";
+import { type ResultField, printerOf } from "./print.ts";
 import { refusePipe } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
@@ -69,7 +69,7 @@ function ofDirectory(
   });
 }
 
-function fieldsOf({ hash, hashRevision, compactRevision }: HashOutcome): Field[] {
+function fieldsOf({ hash, hashRevision, compactRevision }: HashOutcome): ResultField[] {
   return [
     { key: "hash", label: "Hash", column: "HASH", value: hash },
     {

@@ -5,7 +5,7 @@ import { CliError, table } from "#cli";
 const BAD_FORMAT_EXIT = 3;
 
 /** A field of a result, with its name in each format. */
-export interface Field {
+export interface ResultField {
   /** The name in `json`. */
   readonly key: string;
   /** The name in `fields`. */
@@ -17,7 +17,7 @@ export interface Field {
   readonly shown?: string;
 }
 
-export type Printer = (fields: readonly Field[]) => string;
+export type Printer = (fields: readonly ResultField[]) => string;
 
 /** Throws CliError for an unknown format. */
 export function printerOf(format: string): Printer {
@@ -42,6 +42,6 @@ export function printerOf(format: string): Printer {
   }
 }
 
-function shownOf({ shown, value }: Field): string {
+function shownOf({ shown, value }: ResultField): string {
   return shown ?? String(value);
 }

@@ -4,7 +4,7 @@ import { hostDisk, systemDigests } from "#host";
 import { MINOR_VERSION_DEFAULT } from "#host/etcd-version";
 import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
 import { badArgs, CliError, type CliOutput } from "#cli";
-import { type Field, printerOf } from "./print.ts";
+import { type ResultField, printerOf } from "./print.ts";
 import { refuseNonFile } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
 
@@ -40,7 +40,7 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
   });
 }
 
-function fieldsOf({ hash, revision, totalKey, totalSize, version }: SnapshotStatus): Field[] {
+function fieldsOf({ hash, revision, totalKey, totalSize, version }: SnapshotStatus): ResultField[] {
   return [
     { key: "hash", label: "Hash", column: "HASH", value: hash, shown: hash.toString(16) },
     { key: "revision", label: "Revision", column: "REVISION", value: revision },

@@ -47,7 +47,7 @@ interface Archived {
   readonly timeMs: number;
 }
 
-export interface Access {
+export interface StateAccess {
   readonly flags: Flags;
   readonly io: CliIo;
 }
@@ -58,7 +58,7 @@ export function isFile(path: string): boolean {
 
 /** Without `revision`, the state is the snapshot's latest. */
 export function withSnapshotState<T>(
-  { flags }: Access,
+  { flags }: StateAccess,
   path: string,
   revision: number | undefined,
   use: UseState<T>,
@@ -83,7 +83,7 @@ export async function hasValidChecksum(path: string): Promise<boolean> {
 }
 
 export function withBackups<T>(
-  access: Access,
+  access: StateAccess,
   location: string,
   use: (backups: Backups) => Promise<T>,
 ): Promise<T> {
@@ -92,10 +92,10 @@ export function withBackups<T>(
 }
 
 export class Backups {
-  readonly #access: Access;
+  readonly #access: StateAccess;
   readonly #location: BackupLocation;
 
-  constructor(access: Access, location: BackupLocation) {
+  constructor(access: StateAccess, location: BackupLocation) {
     this.#access = access;
     this.#location = location;
   }

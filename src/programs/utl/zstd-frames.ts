@@ -10,13 +10,13 @@ const SKIPPABLE_MAGIC = 0x184d2a5;
 const RLE_BLOCK = 1;
 
 /** The byte range of a zstd frame. Both ends are inclusive, as in `createReadStream`. */
-export interface Span {
+export interface FrameRange {
   readonly start: number;
   readonly end: number;
 }
 
 /** Leaves out skippable frames. Damage is not detected here, but by decompressing the spans. */
-export async function* zstdFrames(file: OpenFile, size: number): AsyncGenerator<Span> {
+export async function* zstdFrames(file: OpenFile, size: number): AsyncGenerator<FrameRange> {
   for (let start = 0; start < size; ) {
     const head = await bytesAt(file, start, 8);
     const magic = head.readUInt32LE(0);

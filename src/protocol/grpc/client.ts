@@ -54,7 +54,7 @@ export interface ClientOptions {
   readonly onGoaway?: (code: number, debugText: string) => void;
 }
 
-export interface CallOptions {
+export interface GrpcCallOptions {
   readonly timeoutMs?: number;
   /** Metadata for this call only, as alternating names and values. */
   readonly metadata?: HeaderList;
@@ -62,7 +62,7 @@ export interface CallOptions {
   readonly isBulk?: boolean;
 }
 
-const NO_OPTIONS: CallOptions = {};
+const NO_OPTIONS: GrpcCallOptions = {};
 const CLIENT_LIMITS: GrpcLimits = {
   ...GRPC_LIMITS_DEFAULT,
   receiveMessageBytesMax: 0x7fff_ffff,
@@ -181,7 +181,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     path: string,
     message: Uint8Array,
     onDone: UnaryDone,
-    options: CallOptions = NO_OPTIONS,
+    options: GrpcCallOptions = NO_OPTIONS,
   ): ClientCall {
     const call = this.#call(path, options, onDone);
     if (this.http2.canOpenStream && this.#waiting.length === 0) call.startWith(message);
@@ -190,14 +190,14 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   }
 
   /** Starts a streaming call. Set the event handlers on the returned call. */
-  stream(path: string, options: CallOptions = NO_OPTIONS): ClientCall {
+  stream(path: string, options: GrpcCallOptions = NO_OPTIONS): ClientCall {
     const call = this.#call(path, options, undefined);
     if (this.http2.canOpenStream && this.#waiting.length === 0) call.start();
     else this.#wait(call, undefined);
     return call;
   }
 
-  #call(path: string, options: CallOptions, onDone: UnaryDone | undefined): ClientCall {
+  #call(path: string, options: GrpcCallOptions, onDone: UnaryDone | undefined): ClientCall {
     let prepared = this.#prepared.get(path);
     if (prepared === undefined) {
       prepared = this.#prepare(path);

@@ -15,7 +15,7 @@ export interface MethodEntry {
 }
 
 /** The methods of a server, with their counters. */
-export interface Registry {
+export interface MethodRegistry {
   readonly entries: ReadonlyMap<string, MethodEntry>;
   readonly services: ReadonlySet<string>;
   readonly acceptsGzip: boolean;
@@ -33,7 +33,7 @@ export class RequestHead {
   /** grpc-encoding, "" when absent. */
   readonly encoding: string;
 
-  constructor(block: HeaderBlock, registry: Registry) {
+  constructor(block: HeaderBlock, registry: MethodRegistry) {
     let contentType = "";
     let timeout: string | undefined;
     let encoding = "";
@@ -54,7 +54,7 @@ export class RequestHead {
 
   #refusal(
     entry: MethodEntry | undefined,
-    registry: Registry,
+    registry: MethodRegistry,
     timeout: string | undefined,
   ): MessageFault | undefined {
     if (Number.isNaN(this.timeoutMs)) {
@@ -76,7 +76,7 @@ function isGrpcType(contentType: string): boolean {
 }
 
 /** Uses grpc-go's error messages. */
-function unknownMethod(path: string, registry: Registry): MessageFault {
+function unknownMethod(path: string, registry: MethodRegistry): MessageFault {
   const slash = path.lastIndexOf("/");
   let message: string;
   if (slash <= 0) {

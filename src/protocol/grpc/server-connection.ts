@@ -15,7 +15,7 @@ import { HeldStreams } from "./held-streams.ts";
 import { Keepalive } from "./keepalive.ts";
 import { AWAITED_REQUEST_BYTES, type GrpcLimits, IDLE_TICK_MS, RECONNECT_MS } from "./limits.ts";
 import { BufferBudget, type Gunzip } from "./message-reader.ts";
-import { type Registry, RequestHead } from "./request-head.ts";
+import { type MethodRegistry, RequestHead } from "./request-head.ts";
 import { Call, type CallHost, newResponseHeaders } from "./server-call.ts";
 import type { CallEnded, GrpcServerOptions, ServerShared } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
@@ -33,7 +33,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly onCallEnded: CallEnded | undefined;
   readonly readyMs: number;
   readonly #handshakeDelay: ServerShared["handshakeDelay"];
-  readonly #registry: Registry;
+  readonly #registry: MethodRegistry;
   readonly #onHttpRequest: HttpHandler | undefined;
   readonly #logger: Logger;
   readonly #keepalive: Keepalive;

@@ -6,7 +6,7 @@ import type { KeepaliveOptions } from "./keepalive.ts";
 import type { GrpcLimits } from "./limits.ts";
 import type { Gunzip } from "./message-reader.ts";
 import type { MethodStats, ServerStats } from "./method-stats.ts";
-import type { Registry } from "./request-head.ts";
+import type { MethodRegistry } from "./request-head.ts";
 import type { MethodTable, ServerCall } from "./types.ts";
 
 /** `tookMs` is the time since the call's headers arrived. */
@@ -30,7 +30,7 @@ export interface GrpcServerOptions {
 }
 
 export interface ServerShared {
-  readonly registry: Registry;
+  readonly registry: MethodRegistry;
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveOptions;
   readonly flushQueue: FlushQueue;

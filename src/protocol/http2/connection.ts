@@ -42,7 +42,7 @@ import {
   STREAM_QUEUE_HIGH_BYTES,
   WINDOW_BYTES_MAX,
 } from "./limits.ts";
-import { Output } from "./output.ts";
+import { OutputBuffer } from "./output.ts";
 import { SendQueue } from "./send-queue.ts";
 import { Stream } from "./stream.ts";
 
@@ -86,7 +86,7 @@ const DRAIN_PING_MS = 1_000;
 
 export class Http2Connection<C> {
   /** Read `output.buffer` only right after `reserveData`. */
-  readonly output: Output;
+  readonly output: OutputBuffer;
   /** The driver's clock, monotonic; moved by `receive` and `tick`. */
   nowMs = 0;
   /** Streams that the peer lets us open at once. */
@@ -132,7 +132,7 @@ export class Http2Connection<C> {
     this.#decoder = new HpackDecoder(options.limits.headerListBytesMax);
     this.#guard = new FloodGuard(options.limits);
     this.#nextStreamId = this.#isServer ? 2 : 1;
-    this.output = new Output(() => options.events.onOutput());
+    this.output = new OutputBuffer(() => options.events.onOutput());
     this.#reader = new FrameReader(this.#isServer, options.limits, {
       onDataBegin: (id, length) => this.#acceptData(id, length),
       onData: (stream, chunk, lo, hi, end) => this.#deliverData(stream, chunk, lo, hi, end),

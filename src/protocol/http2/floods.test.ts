@@ -8,7 +8,7 @@ import { FloodGuard } from "./flood-guard.ts";
 import { Flag, FrameType, PREFACE, Setting } from "./frame.ts";
 import { PreparedHeaders } from "./hpack-encoder.ts";
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "./limits.ts";
-import { Output } from "./output.ts";
+import { OutputBuffer } from "./output.ts";
 import type { Stream } from "./stream.ts";
 
 const { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE, CONTINUATION } =
@@ -339,9 +339,9 @@ test("FloodGuard: useful frames offset overhead, and both counters decay over ti
   guard.rapidReset();
 });
 
-test("Output: taken bytes are not overwritten, and onOutput fires once per batch", () => {
+test("OutputBuffer: taken bytes are not overwritten, and onOutput fires once per batch", () => {
   let signals = 0;
-  const output = new Output(() => (signals += 1));
+  const output = new OutputBuffer(() => (signals += 1));
   const first = output.reserve(4);
   output.buffer.fill("a", first, first + 4);
   const [taken] = output.take();

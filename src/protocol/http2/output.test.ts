@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { OUTPUT_CHUNK_BYTES_MAX } from "./limits.ts";
-import { Output, queueCopy, releaseQueued } from "./output.ts";
+import { OutputBuffer, queueCopy, releaseQueued } from "./output.ts";
 
-function append(output: Output, count: number, byte: number): void {
+function append(output: OutputBuffer, count: number, byte: number): void {
   const at = output.reserve(count);
   output.buffer.fill(byte, at, at + count);
 }
 
-test("Output: a recycled chunk is reused by another connection", () => {
-  const [first, second] = [new Output(() => undefined), new Output(() => undefined)];
+test("OutputBuffer: a recycled chunk is reused by another connection", () => {
+  const [first, second] = [new OutputBuffer(() => undefined), new OutputBuffer(() => undefined)];
   append(first, OUTPUT_CHUNK_BYTES_MAX, 1);
   const [chunk] = first.take();
   first.recycle();
@@ -29,10 +29,10 @@ test("queueCopy: a released copy is reused, and a buffer that it did not make ne
   assert.ok(bytes.every((byte) => byte === 1));
 });
 
-test("Output: no order of append, take and recycle overwrites bytes that are still in use", () => {
+test("OutputBuffer: no order of append, take and recycle overwrites bytes that are still in use", () => {
   const prng = new Prng(Number(process.env["SEED"] ?? "1"));
   const sides = [0, 1, 2].map(() => ({
-    output: new Output(() => undefined),
+    output: new OutputBuffer(() => undefined),
     pending: [],
     unwritten: [],
   }));

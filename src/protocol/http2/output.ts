@@ -45,7 +45,7 @@ export function releaseQueued(item: Buffer): void {
   if (chunk !== undefined && queuedChunks.delete(item)) freeChunk(chunk);
 }
 
-export class Output {
+export class OutputBuffer {
   /** The chunk being filled; valid until the next `reserve`. */
   buffer: Buffer = EMPTY;
   #at = 0;

@@ -13,7 +13,7 @@ import {
   STREAM_QUEUE_LOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./limits.ts";
-import { type Output, queueCopy, releaseQueued } from "./output.ts";
+import { type OutputBuffer, queueCopy, releaseQueued } from "./output.ts";
 import type { Stream } from "./stream.ts";
 
 export interface SendHandler<C> {
@@ -37,7 +37,7 @@ export class SendQueue<C> {
   /** The socket takes no more, so data waits in the streams' queues instead of in the output. */
   isBlocked = false;
 
-  readonly #output: Output;
+  readonly #output: OutputBuffer;
   readonly #queuedBytesMax: number;
   readonly #handler: SendHandler<C>;
   #connectionWindow = INITIAL_WINDOW_BYTES;
@@ -49,7 +49,7 @@ export class SendQueue<C> {
   #isPumping = false;
   #isClosed = false;
 
-  constructor(output: Output, queuedBytesMax: number, handler: SendHandler<C>) {
+  constructor(output: OutputBuffer, queuedBytesMax: number, handler: SendHandler<C>) {
     this.#output = output;
     this.#queuedBytesMax = queuedBytesMax;
     this.#handler = handler;

@@ -21,7 +21,7 @@ export {
   isStorageMessage,
   NONE,
   type ReadState,
-  type Role,
+  type RaftRole,
   type StepResult,
   type StorageMessage,
 } from "./types.ts";

@@ -44,7 +44,7 @@ import {
   PENDING_READS_MAX,
   type RaftOptions,
   type ReadState,
-  type Role,
+  type RaftRole,
   type StepResult,
 } from "./types.ts";
 
@@ -66,7 +66,7 @@ export class Raft {
   term = 0;
   /** Whom this member voted for in `term`. Durable like the term. */
   vote: bigint = NONE;
-  role: Role = "follower";
+  role: RaftRole = "follower";
   lead: bigint = NONE;
   /** Target of a leadership transfer. While it is set, proposals are dropped (thesis 3.10). */
   leadTransferee: bigint = NONE;

@@ -1,10 +1,10 @@
 /** Ready: the entries to write, messages to send, entries to apply and reads to answer. */
 import { type Entry, type HardState, type Message, MessageType, type Snapshot } from "#wire";
-import type { Evidence, ReadState, Role } from "./types.ts";
+import type { Evidence, ReadState, RaftRole } from "./types.ts";
 
 export interface SoftState {
   readonly lead: bigint;
-  readonly role: Role;
+  readonly role: RaftRole;
 }
 
 /**

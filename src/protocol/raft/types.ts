@@ -20,7 +20,7 @@ export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
  * A pre-candidate checks that it could win before it disrupts the cluster with a new term (thesis
  * 9.6).
  */
-export type Role = "follower" | "preCandidate" | "candidate" | "leader";
+export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";
 
 /**
  * How a leader proves that it still leads before it answers a read (thesis 6.4).

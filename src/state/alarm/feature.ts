@@ -1,6 +1,6 @@
 /** Alarms as a stored feature. A restored cluster raises an alarm again if its cause remains. */
 import { EtcdError } from "#errors";
-import { type Fields, idText, type StoredFeature } from "#feature";
+import { type AuditLineFields, idText, type StoredFeature } from "#feature";
 import {
   AlarmAction,
   type AlarmMember,
@@ -38,7 +38,7 @@ export const ALARM_FEATURE: StoredFeature<AlarmSet, OperationOf<"alarm">, AlarmR
   downgrade: "compatible",
 };
 
-export function alarmFields({ action, alarm, memberId }: AlarmRequest): Fields {
+export function alarmFields({ action, alarm, memberId }: AlarmRequest): AuditLineFields {
   const actions = { [AlarmAction.ACTIVATE]: "activate", [AlarmAction.DEACTIVATE]: "deactivate" };
   return {
     action: actions[action as keyof typeof actions] ?? "list",

@@ -1,6 +1,6 @@
 /** Users, roles and the authentication switch as a stored feature. */
 import { latin1FromBytes } from "#base";
-import { clip, type Fields, rangeFields, type StoredFeature } from "#feature";
+import { clip, type AuditLineFields, rangeFields, type StoredFeature } from "#feature";
 import type { AuthRequest, OperationOf } from "#wire";
 import { applyAuthRequest, needsRoot } from "./changes.ts";
 import { readAuthMode, writeAuthMode } from "./enforcement.ts";
@@ -47,8 +47,11 @@ export const AUTH_FEATURE: StoredFeature<AuthStore, OperationOf<"auth">, AuthRes
 const PERMISSIONS = Object.keys(PermissionType);
 
 /** Undefined for a request that changes no user, role or setting. */
-export function authFields(request: AuthRequest, keyBytesMax?: number): Fields | undefined {
-  const range = (it: { key: Uint8Array; rangeEnd: Uint8Array }): Fields =>
+export function authFields(
+  request: AuthRequest,
+  keyBytesMax?: number,
+): AuditLineFields | undefined {
+  const range = (it: { key: Uint8Array; rangeEnd: Uint8Array }): AuditLineFields =>
     rangeFields(latin1FromBytes(it.key), latin1FromBytes(it.rangeEnd), keyBytesMax);
   switch (request.type) {
     case "enable":

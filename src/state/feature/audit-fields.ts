@@ -2,7 +2,7 @@
 import { bytesFromLatin1, type Key } from "#base";
 
 /** Part of a line. Undefined fields are left out. */
-export type Fields = Readonly<Record<string, unknown>>;
+export type AuditLineFields = Readonly<Record<string, unknown>>;
 
 /** The longest name, address or error in a line, in characters. */
 const TEXT_MAX = 256;
@@ -10,7 +10,7 @@ const PRINTABLE_ASCII = /^[ -~]*$/;
 const UNPRINTABLE = /[\p{Cc}\u2028\u2029]/u;
 
 /** `{key}` for printable UTF-8, and otherwise `{keyBase64}`. Either gives the exact bytes back. */
-export function keyField(name: string, key: Key): Fields {
+export function keyField(name: string, key: Key): AuditLineFields {
   // A range that ends at "\0" is open-ended, which is common enough to be kept readable.
   if (PRINTABLE_ASCII.test(key) || key === "\0") return { [name]: key };
   const bytes = bytesFromLatin1(key);
@@ -20,7 +20,11 @@ export function keyField(name: string, key: Key): Fields {
 }
 
 /** One key or range. Longer keys than `bytesMax` are cut, and marked as `truncated`. */
-export function rangeFields(key: Key, rangeEnd: Key, bytesMax = Number.POSITIVE_INFINITY): Fields {
+export function rangeFields(
+  key: Key,
+  rangeEnd: Key,
+  bytesMax = Number.POSITIVE_INFINITY,
+): AuditLineFields {
   return {
     ...keyField("key", key.slice(0, bytesMax)),
     ...(rangeEnd === "" ? undefined : keyField("rangeEnd", rangeEnd.slice(0, bytesMax))),

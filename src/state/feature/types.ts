@@ -7,7 +7,7 @@ import type { Key, Sliced, WorkBudget } from "#base";
 import type { EtcdError } from "#errors";
 import type { Store, WriteTransaction } from "#mvcc";
 import type { RaftOperation, RaftRequestHeader as Caller } from "#wire";
-import type { Fields } from "./audit-fields.ts";
+import type { AuditLineFields } from "./audit-fields.ts";
 
 export interface StoredFeature<
   State = unknown,
@@ -35,13 +35,17 @@ export interface Entries<State, Operation extends RaftOperation, Result> {
   /** The bytes that the entry may add to the store. A full store refuses to propose it. */
   cost(operation: Operation): number;
   /** The entry's line in the audit log, or undefined for none. `result` is missing if refused. */
-  audit(operation: Operation, result: Result | undefined, deletedKeys: Fields): Line | undefined;
+  audit(
+    operation: Operation,
+    result: Result | undefined,
+    deletedKeys: AuditLineFields,
+  ): Line | undefined;
   /** If not, a log that holds such an entry is not exported. */
   isKnownTo(etcd: EtcdFacts): boolean;
 }
 
 export type Applied<Result> = Result | EtcdError | Sliced<Result | EtcdError>;
-export type Line = Fields & { operation: string };
+export type Line = AuditLineFields & { operation: string };
 type Denial = EtcdError | undefined;
 
 /** What the state machine gives a feature to apply one entry. */

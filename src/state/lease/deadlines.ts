@@ -7,7 +7,7 @@
  */
 import { Heap } from "#base";
 import type { LeaseCheckpoint } from "#wire";
-import type { Lease } from "./lease.ts";
+import type { GrantedLease } from "./lease.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** An expired lease that has not been revoked after this long is reported again (LE-08). */
@@ -25,14 +25,14 @@ export function checkpointIntervalMs(ttlSeconds: number): number {
 }
 
 export class LeaseDeadlines {
-  readonly #expiries = new Heap<Lease>({
+  readonly #expiries = new Heap<GrantedLease>({
     before: (a, b) => a.expiryWakeMs < b.expiryWakeMs,
     positionOf: (lease) => lease.expiryPosition,
     place: (lease, position) => {
       lease.expiryPosition = position;
     },
   });
-  readonly #checkpoints = new Heap<Lease>({
+  readonly #checkpoints = new Heap<GrantedLease>({
     before: (a, b) => a.checkpointWakeMs < b.checkpointWakeMs,
     positionOf: (lease) => lease.checkpointPosition,
     place: (lease, position) => {
@@ -40,7 +40,7 @@ export class LeaseDeadlines {
     },
   });
   /** Newly granted leases, whose deadlines the next `startFresh` starts. */
-  #fresh: Lease[] = [];
+  #fresh: GrantedLease[] = [];
 
   /** The number of leases whose deadline has started. */
   get size(): number {
@@ -48,7 +48,7 @@ export class LeaseDeadlines {
   }
 
   /** Adds a newly granted lease. Its deadline starts at the next `startFresh`. */
-  admit(lease: Lease): void {
+  admit(lease: GrantedLease): void {
     this.#fresh.push(lease);
   }
 
@@ -63,7 +63,7 @@ export class LeaseDeadlines {
   }
 
   /** Replaces the lease's deadline, and schedules its first checkpoint relative to `nowMs`. */
-  start(lease: Lease, nowMs: number, expiryMs: number): void {
+  start(lease: GrantedLease, nowMs: number, expiryMs: number): void {
     lease.expiryMs = expiryMs;
     if (lease.expiryPosition < 0) {
       lease.expiryWakeMs = expiryMs;
@@ -82,7 +82,7 @@ export class LeaseDeadlines {
     }
   }
 
-  drop(lease: Lease): void {
+  drop(lease: GrantedLease): void {
     this.#expiries.remove(lease);
     this.#checkpoints.remove(lease);
     // Keeps `startFresh` from starting a lease that was revoked right after its grant.
@@ -90,9 +90,9 @@ export class LeaseDeadlines {
   }
 
   /** See `LeaseClock.promote`. No lease may have a deadline yet. */
-  startAll(leases: Iterable<Lease>, nowMs: number, extendMs: number, isFull: boolean): void {
+  startAll(leases: Iterable<GrantedLease>, nowMs: number, extendMs: number, isFull: boolean): void {
     this.#fresh = [];
-    const byRemaining = new Map<number, Lease[]>();
+    const byRemaining = new Map<number, GrantedLease[]>();
     let count = 0;
     for (const lease of leases) {
       const seconds = (isFull ? 0 : lease.remainingTtlSeconds) || lease.ttlSeconds;
@@ -105,7 +105,7 @@ export class LeaseDeadlines {
     const recent = new Float64Array(SPREAD_PER_SECOND_MAX).fill(Number.NEGATIVE_INFINITY);
     let given = 0;
     for (const seconds of [...byRemaining.keys()].sort((a, b) => a - b)) {
-      for (const lease of byRemaining.get(seconds) as Lease[]) {
+      for (const lease of byRemaining.get(seconds) as GrantedLease[]) {
         const slot = given % SPREAD_PER_SECOND_MAX;
         let expiryMs = nowMs + extendMs + seconds * 1_000;
         if (count >= SPREAD_LEASES_MIN) {
@@ -119,7 +119,7 @@ export class LeaseDeadlines {
   }
 
   /** Clears both heaps and every lease's deadlines. */
-  stopAll(leases: Iterable<Lease>): void {
+  stopAll(leases: Iterable<GrantedLease>): void {
     this.#fresh = [];
     this.#expiries.clear();
     this.#checkpoints.clear();
@@ -163,7 +163,7 @@ export class LeaseDeadlines {
     return due;
   }
 
-  #collect(lease: Lease, nowMs: number, due: LeaseCheckpoint[]): void {
+  #collect(lease: GrantedLease, nowMs: number, due: LeaseCheckpoint[]): void {
     // Only one checkpoint is in flight at a time; see `Lessor.needsCheckpointClear`.
     if (lease.isCheckpointInFlight || lease.expiryMs <= nowMs) return;
     // Round up, since a lease must not expire earlier than its client was told.
@@ -180,7 +180,7 @@ export class LeaseDeadlines {
  * renewal is overdue, so timely keep-alives cost no log entries. Any other lease is checkpointed
  * after a tenth of its TTL.
  */
-function firstCheckpointMs(lease: Lease): number {
+function firstCheckpointMs(lease: GrantedLease): number {
   const overdueMs = Math.min(lease.renewIntervalMs * 1.25, lease.ttlSeconds * 500);
   return Math.max(checkpointIntervalMs(lease.ttlSeconds), overdueMs);
 }

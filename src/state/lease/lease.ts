@@ -1,6 +1,6 @@
 /** A lease's replicated state and its local deadlines. Private to this module. */
 
-export interface Lease {
+export interface GrantedLease {
   readonly id: bigint;
   readonly ttlSeconds: number;
   /** As stored by the last checkpoint; 0 means none, so the full TTL applies. */
@@ -24,7 +24,11 @@ export interface Lease {
   renewIntervalMs: number;
 }
 
-export function newLease(id: bigint, ttlSeconds: number, remainingTtlSeconds: number): Lease {
+export function newLease(
+  id: bigint,
+  ttlSeconds: number,
+  remainingTtlSeconds: number,
+): GrantedLease {
   return {
     id,
     ttlSeconds,
@@ -41,7 +45,7 @@ export function newLease(id: bigint, ttlSeconds: number, remainingTtlSeconds: nu
   };
 }
 
-export function idOrder(a: Lease, b: Lease): number {
+export function idOrder(a: GrantedLease, b: GrantedLease): number {
   if (a.id === b.id) return 0;
   return a.id < b.id ? -1 : 1;
 }

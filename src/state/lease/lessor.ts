@@ -9,7 +9,7 @@ import { assert, LEASE_TTL_SECONDS_MAX, unlessMalformed } from "#base";
 import { type EtcdError, errors } from "#errors";
 import { decodeLeaseRecord, encodeLeaseRecord, type LeaseCheckpoint, marshal } from "#wire";
 import { LeaseDeadlines } from "./deadlines.ts";
-import { idOrder, type Lease, newLease } from "./lease.ts";
+import { idOrder, type GrantedLease, newLease } from "./lease.ts";
 import type { Lessor, LeaseTimeToLive } from "./types.ts";
 
 /** Reads the table of leases. */
@@ -21,7 +21,7 @@ export function openLessor(backend: Backend): Lessor {
 
 class StoredLessor implements Lessor {
   readonly #backend: Backend;
-  readonly #leases = new Map<bigint, Lease>();
+  readonly #leases = new Map<bigint, GrantedLease>();
   readonly #deadlines = new LeaseDeadlines();
   /** How many leases have a checkpoint. */
   #checkpointed = 0;

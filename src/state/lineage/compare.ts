@@ -1,5 +1,5 @@
 /** Says whether a store, a host or a backup has another's writes. Pure. */
-import { type Lineage, type Span, SPANS_MAX } from "./lineage.ts";
+import { type Lineage, type LineageSpan, SPANS_MAX } from "./lineage.ts";
 
 /**
  * "discarded": an operator was shown the missing writes, and gave them up. "unknown": etcd or a
@@ -8,15 +8,15 @@ import { type Lineage, type Span, SPANS_MAX } from "./lineage.ts";
 export type Coverage = "holds" | "discarded" | "lacks" | "unknown";
 
 /** The furthest span of each name. */
-function byName(spans: readonly Span[]): Map<string, Span> {
-  const found = new Map<string, Span>();
+function byName(spans: readonly LineageSpan[]): Map<string, LineageSpan> {
+  const found = new Map<string, LineageSpan>();
   for (const span of spans) {
     if (span.index > (found.get(span.name)?.index ?? 0)) found.set(span.name, span);
   }
   return found;
 }
 
-function reaches(spans: readonly Span[], { name, index }: Span): boolean {
+function reaches(spans: readonly LineageSpan[], { name, index }: LineageSpan): boolean {
   return spans.some((span) => span.name === name && span.index >= index);
 }
 
@@ -74,7 +74,7 @@ export function overrules(winner: Lineage | undefined, loser: Lineage | undefine
 }
 
 /** The spans of `other` from the last one on that `holder` knows, unless it knows all of that. */
-function spansBeyond(holder: Lineage, other: Lineage): Span[] {
+function spansBeyond(holder: Lineage, other: Lineage): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);
   const shared = other.spans.findLastIndex(({ name }) => known.has(name));
   return other.spans
@@ -83,7 +83,7 @@ function spansBeyond(holder: Lineage, other: Lineage): Span[] {
 }
 
 /** What `holder` must waive to cover `others`, and with them every host that lags behind those. */
-export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): Span[] {
+export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);
   const all = [
     ...others.flatMap(({ waived }) => waived),

@@ -10,19 +10,19 @@
  */
 import { assert } from "#base";
 import { coverage, spansToDiscard } from "./compare.ts";
-import { EMPTY_LINEAGE, type Lineage, type Span } from "./lineage.ts";
+import { EMPTY_LINEAGE, type Lineage, type LineageSpan } from "./lineage.ts";
 
 class Permit {
   readonly #covered: readonly (Lineage | undefined)[];
   /** What a new history must record with `withDecision`. */
-  readonly waived: readonly Span[];
+  readonly waived: readonly LineageSpan[];
   /** Whether acknowledged writes are given up. Such data is never deleted by automation. */
   readonly losesWrites: boolean;
 
   constructor(
     covered: readonly (Lineage | undefined)[],
     losesWrites: boolean,
-    waived: readonly Span[] = [],
+    waived: readonly LineageSpan[] = [],
   ) {
     this.#covered = covered;
     this.losesWrites = losesWrites;

@@ -29,5 +29,5 @@ export {
   SPANS,
   withDecision,
 } from "./lineage.ts";
-export { isMissingWrites, mayHaveWrittenAlone, type Progress } from "./old-peers.ts";
+export { isMissingWrites, mayHaveWrittenAlone, type LineagePosition } from "./old-peers.ts";
 export { LineageRecorder, writeLineage } from "./recorder.ts";

@@ -22,7 +22,7 @@ const SPAN_FIELDS = {
   writes: count,
 };
 
-export type Span = Infer<typeof SPAN>;
+export type LineageSpan = Infer<typeof SPAN>;
 export const SPAN = object(SPAN_FIELDS);
 export const SPANS = array(SPAN);
 
@@ -70,7 +70,7 @@ export interface Decision {
   readonly seed: string;
   /** Its place in the log. */
   readonly index: number;
-  readonly waived: readonly Span[];
+  readonly waived: readonly LineageSpan[];
 }
 
 /**

@@ -5,13 +5,13 @@
 import { coverage } from "./compare.ts";
 import type { Lineage } from "./lineage.ts";
 
-export interface Progress {
+export interface LineagePosition {
   readonly lineage: Lineage | undefined;
   readonly revision: number;
 }
 
 /** Whether `other` has a write that `holder` lacks. Both are members of one incarnation. */
-export function isMissingWrites(holder: Progress, other: Progress): boolean {
+export function isMissingWrites(holder: LineagePosition, other: LineagePosition): boolean {
   const found = coverage(holder.lineage, other.lineage);
   return found === "unknown" ? other.revision > holder.revision : found === "lacks";
 }

@@ -2,19 +2,19 @@ import type { Key } from "#base";
 import type { RangeQuery } from "./types.ts";
 
 /** [lo, hi), hi undefined = no end; `isPoint` = only `lo`. */
-export interface Span {
+export interface KeyInterval {
   readonly lo: Key;
   readonly hi: Key | undefined;
   readonly isPoint: boolean;
 }
 
 /** etcd's three kinds of range (KV-01). */
-export function spanOf(key: Key, rangeEnd: Key): Span {
+export function spanOf(key: Key, rangeEnd: Key): KeyInterval {
   if (rangeEnd === "") return { lo: key, hi: undefined, isPoint: true };
   return { lo: key, hi: rangeEnd === "\0" ? undefined : rangeEnd, isPoint: false };
 }
 
-export function isEmptySpan(span: Span): boolean {
+export function isEmptySpan(span: KeyInterval): boolean {
   return span.hi !== undefined && span.hi <= span.lo;
 }
 

@@ -6,7 +6,7 @@ import {
   disjointWithin,
   keysIn,
   prefetchKeys,
-  type Span,
+  type QuotaSpan,
   spanOfPrefix,
   spanOfRange,
 } from "./spans.ts";
@@ -18,7 +18,7 @@ const COMPARE_UNITS = 1 / 64;
 export interface NetWrites {
   /** The final value length of each key that is put and not deleted afterwards. */
   readonly puts: ReadonlyMap<Key, number>;
-  readonly deletes: readonly Span[];
+  readonly deletes: readonly QuotaSpan[];
 }
 
 /**
@@ -31,7 +31,7 @@ export function* netWritesOf(
   budget: WorkBudget,
 ): Sliced<NetWrites> {
   const puts = new Map<Key, number>();
-  const deletes: Span[] = [];
+  const deletes: QuotaSpan[] = [];
   for (const operation of operations) {
     let compared = 0;
     if (operation.kind === "put") {
@@ -51,7 +51,7 @@ export function* netWritesOf(
   return { puts, deletes };
 }
 
-function contains({ lo, hi }: Span, key: Key): boolean {
+function contains({ lo, hi }: QuotaSpan, key: Key): boolean {
   return lo <= key && key < hi;
 }
 

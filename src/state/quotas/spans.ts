@@ -4,7 +4,7 @@ import type { Store } from "#mvcc";
 import { firstKeyOf } from "./rows.ts";
 
 /** The keys from `lo` up to, but not including, `hi`. */
-export interface Span {
+export interface QuotaSpan {
   readonly lo: Key;
   readonly hi: Key;
 }
@@ -12,12 +12,12 @@ export interface Span {
 /** Sorts after every key, since keys are one-byte strings. */
 const NO_END = "\u0100";
 
-export function spanOfRange(key: Key, rangeEnd: Key): Span {
+export function spanOfRange(key: Key, rangeEnd: Key): QuotaSpan {
   if (rangeEnd === "") return { lo: key, hi: `${key}\0` };
   return { lo: key, hi: rangeEnd === "\0" ? NO_END : rangeEnd };
 }
 
-export function spanOfPrefix(prefix: Key): Span {
+export function spanOfPrefix(prefix: Key): QuotaSpan {
   let last = prefix.length - 1;
   while (prefix[last] === "\xff") last -= 1;
   const lo = firstKeyOf(prefix);
@@ -26,8 +26,8 @@ export function spanOfPrefix(prefix: Key): Span {
 }
 
 /** The parts of `spans` that lie in `bounds`, in order and without overlaps. */
-export function disjointWithin(spans: readonly Span[], bounds: Span): Span[] {
-  const parts: Span[] = [];
+export function disjointWithin(spans: readonly QuotaSpan[], bounds: QuotaSpan): QuotaSpan[] {
+  const parts: QuotaSpan[] = [];
   let from = bounds.lo;
   for (const span of spans.toSorted((a, b) => Number(a.lo > b.lo) - Number(a.lo < b.lo))) {
     const lo = span.lo > from ? span.lo : from;
@@ -40,12 +40,12 @@ export function disjointWithin(spans: readonly Span[], bounds: Span): Span[] {
 }
 
 /** The end of a span as a request gives it. */
-export function rangeEndOf({ hi }: Span): Key {
+export function rangeEndOf({ hi }: QuotaSpan): Key {
   return hi === NO_END ? "\0" : hi;
 }
 
 /** The first `limit` live keys of a span. Reads the key index only. */
-export function keysIn(store: Store, span: Span, limit: number): Key[] {
+export function keysIn(store: Store, span: QuotaSpan, limit: number): Key[] {
   const rangeEnd = rangeEndOf(span);
   const query = { key: span.lo, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
   return store.locate(query).map(({ key }) => key);

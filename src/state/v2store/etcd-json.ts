@@ -1,7 +1,7 @@
 /** The v2 store as the JSON that etcd up to 3.6 keeps in the data of a Raft snapshot. */
 import { type Key, SlicedTask, WorkBudget } from "#base";
 import { type RowSource, readIndex } from "./rows.ts";
-import { type Entry, Tree } from "./tree.ts";
+import { type V2Entry, V2Tree } from "./tree.ts";
 import { EVERYTHING, walk } from "./walk.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
@@ -28,14 +28,14 @@ export function v2StoreAsEtcdJson(
   const root = plainNode("/", undefined);
   const children = root.Children as Record<string, JsonNode>;
   children["0"] = plainNode("/0", undefined);
-  if (rows !== undefined) children["1"] = keysOf(Tree.load(rows));
+  if (rows !== undefined) children["1"] = keysOf(V2Tree.load(rows));
   for (const [path, value] of clusterFiles) addFile(root, path, value);
   const index = rows && (readIndex(rows) ?? 0);
   return JSON.stringify({ Root: root, CurrentIndex: index, CurrentVersion: 2 });
 }
 
-function keysOf(tree: Tree): JsonNode {
-  const converted = new Map<Entry | undefined, JsonNode>();
+function keysOf(tree: V2Tree): JsonNode {
+  const converted = new Map<V2Entry | undefined, JsonNode>();
   const walking = walk(tree.root, EVERYTHING, new WorkBudget(Number.POSITIVE_INFINITY));
   for (const entry of SlicedTask.finish(SlicedTask.start(walking))) {
     const { key, value, createdIndex, modifiedIndex, expiresAtMs, depth } = entry.node;

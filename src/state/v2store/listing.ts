@@ -3,17 +3,17 @@
  * store tells each open listing what it replaces or removes.
  */
 import type { Sliced, WorkBudget } from "#base";
-import type { Entry } from "./tree.ts";
+import type { V2Entry } from "./tree.ts";
 import type { V2Node } from "./types.ts";
 import { currentChildren, walk } from "./walk.ts";
 
 const NODE_UNITS = 1 / 16;
 
-export class Listing {
+export class V2Listing {
   readonly #index: number;
-  readonly #replaced = new Map<Entry, V2Node>();
+  readonly #replaced = new Map<V2Entry, V2Node>();
   /** Removed entries, by their former parent. A removed entry keeps its own children. */
-  readonly #removed = new Map<Entry | undefined, Entry[]>();
+  readonly #removed = new Map<V2Entry | undefined, V2Entry[]>();
 
   /** `index` is the store's current index. */
   constructor(index: number) {
@@ -21,18 +21,18 @@ export class Listing {
   }
 
   /** Call before an entry is updated, so that the listing keeps its old contents. */
-  updating(entry: Entry): void {
+  updating(entry: V2Entry): void {
     if (!this.#replaced.has(entry)) this.#replaced.set(entry, entry.node);
   }
 
-  removing(entry: Entry): void {
+  removing(entry: V2Entry): void {
     const siblings = this.#removed.get(entry.parent) ?? [];
     siblings.push(entry);
     this.#removed.set(entry.parent, siblings);
   }
 
   *nodes(
-    top: Entry,
+    top: V2Entry,
     { recursive, sorted }: { recursive: boolean; sorted: boolean },
     budget: WorkBudget,
   ): Sliced<V2Node[]> {
@@ -40,11 +40,11 @@ export class Listing {
       depth: recursive ? Number.POSITIVE_INFINITY : 1,
       sorted,
       hidden: false,
-      childrenOf: (directory: Entry) => {
+      childrenOf: (directory: V2Entry) => {
         const removed = this.#removed.get(directory);
         return removed ? currentChildren(directory).concat(removed) : currentChildren(directory);
       },
-      includes: ({ node }: Entry) => node.createdIndex <= this.#index,
+      includes: ({ node }: V2Entry) => node.createdIndex <= this.#index,
     };
     const nodes: V2Node[] = [];
     for (const entry of yield* walk(top, options, budget)) {

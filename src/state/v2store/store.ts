@@ -5,9 +5,9 @@
 import type { Backend } from "#backend";
 import { assert, type Key, type Sliced, SlicedTask, WorkBudget } from "#base";
 import type { V2Request } from "#wire";
-import { Listing } from "./listing.ts";
+import { V2Listing } from "./listing.ts";
 import { deleteNode, readIndex, writeIndex, writeNode } from "./rows.ts";
-import { childKey, type Entry, Tree } from "./tree.ts";
+import { childKey, type V2Entry, V2Tree } from "./tree.ts";
 import {
   type V2Action,
   V2Code,
@@ -44,14 +44,14 @@ export class V2Store implements V2Reader {
   index: number;
   isActive: boolean;
   readonly #backend: Backend;
-  readonly #tree: Tree;
-  readonly #listings = new Set<Listing>();
+  readonly #tree: V2Tree;
+  readonly #listings = new Set<V2Listing>();
 
   /** Reads the whole tree. Throws what the backend throws for a corrupt row. */
   constructor(backend: Backend) {
     const index = readIndex(backend);
     this.#backend = backend;
-    this.#tree = Tree.load(backend);
+    this.#tree = V2Tree.load(backend);
     this.index = index ?? 0;
     this.isActive = index !== undefined;
   }
@@ -72,8 +72,8 @@ export class V2Store implements V2Reader {
       : SlicedTask.start(this.#list(entry, options));
   }
 
-  *#list(directory: Entry, options: ListOptions): Sliced<V2Node[]> {
-    const listing = new Listing(this.index);
+  *#list(directory: V2Entry, options: ListOptions): Sliced<V2Node[]> {
+    const listing = new V2Listing(this.index);
     this.#listings.add(listing);
     try {
       return yield* listing.nodes(directory, options, new WorkBudget(LISTING_SLICE_UNITS));
@@ -138,7 +138,7 @@ export class V2Store implements V2Reader {
   }
 
   /** Why `action` cannot be done to an existing node. */
-  #check(action: V2Action, { node, children }: Entry, request: V2Request): V2Failure | undefined {
+  #check(action: V2Action, { node, children }: V2Entry, request: V2Request): V2Failure | undefined {
     if (action === "create") return this.#fail(V2Code.KEY_EXISTS, node.key);
     if (children !== undefined) {
       const { dir, recursive, value } = request;
@@ -188,7 +188,7 @@ export class V2Store implements V2Reader {
     return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);
   }
 
-  #update(action: V2Action, entry: Entry, request: V2Request): V2Event {
+  #update(action: V2Action, entry: V2Entry, request: V2Request): V2Event {
     const index = this.index + 1;
     const prevNode = entry.node;
     const { refresh: isRefresh, expiresAtMs } = request;
@@ -202,7 +202,7 @@ export class V2Store implements V2Reader {
     return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);
   }
 
-  *#remove(action: V2Action, entry: Entry, budget: WorkBudget): Sliced<V2Event> {
+  *#remove(action: V2Action, entry: V2Entry, budget: WorkBudget): Sliced<V2Event> {
     const descendants = new Set<Key>();
     // All members must delete in the same order, because the state digest depends on it.
     for (const one of yield* walk(entry, EVERYTHING, budget)) {
@@ -219,19 +219,19 @@ export class V2Store implements V2Reader {
     return this.#emit(event, descendants);
   }
 
-  #detach(entry: Entry): void {
+  #detach(entry: V2Entry): void {
     for (const listing of this.#listings) listing.removing(entry);
     this.#tree.detach(entry);
   }
 
   *#expire({ timeMs }: V2Request, budget: WorkBudget): Sliced<void> {
     for (let count = 0; count < EXPIRIES_PER_SYNC && this.nextExpiryMs <= timeMs; count += 1) {
-      yield* this.#remove("expire", this.#tree.nextToExpire as Entry, budget);
+      yield* this.#remove("expire", this.#tree.nextToExpire as V2Entry, budget);
     }
   }
 
-  #save(entry: Entry): Entry {
-    writeNode(this.#backend, entry.node, entry.name, (entry.parent as Entry).node);
+  #save(entry: V2Entry): V2Entry {
+    writeNode(this.#backend, entry.node, entry.name, (entry.parent as V2Entry).node);
     return entry;
   }
 
@@ -241,11 +241,11 @@ export class V2Store implements V2Reader {
     return event;
   }
 
-  #find(key: Key): Entry | V2Failure {
+  #find(key: Key): V2Entry | V2Failure {
     return this.#findNames(key.split("/").filter((name) => name !== ""));
   }
 
-  #findNames(names: readonly Key[]): Entry | V2Failure {
+  #findNames(names: readonly Key[]): V2Entry | V2Failure {
     let entry = this.#tree.root;
     for (const name of names) {
       if (entry.children === undefined) return this.#fail(V2Code.NOT_A_DIRECTORY, entry.node.key);

@@ -6,17 +6,17 @@ import type { V2Node } from "./types.ts";
 /** What a node costs in memory beside its key and value. */
 const NODE_OVERHEAD_BYTES = 256;
 
-export interface Entry {
+export interface V2Entry {
   node: V2Node;
   readonly name: Key;
-  readonly parent: Entry | undefined;
+  readonly parent: V2Entry | undefined;
   /** Undefined for a file. */
-  readonly children: Map<Key, Entry> | undefined;
+  readonly children: Map<Key, V2Entry> | undefined;
   heapPosition: number;
 }
 
-export class Tree {
-  readonly root: Entry = {
+export class V2Tree {
+  readonly root: V2Entry = {
     node: {
       key: "/",
       value: undefined,
@@ -32,7 +32,7 @@ export class Tree {
   };
   sizeBytes = 0;
   /** A total order, so that nodes expire in the same order whether the tree was loaded or built. */
-  readonly #expiry = new Heap<Entry>({
+  readonly #expiry = new Heap<V2Entry>({
     before: ({ node: a }, { node: b }) =>
       (a.expiresAtMs - b.expiresAtMs || a.createdIndex - b.createdIndex || a.depth - b.depth) < 0,
     positionOf: (entry) => entry.heapPosition,
@@ -42,8 +42,8 @@ export class Tree {
   });
 
   /** Throws MalformedError if the rows do not form a tree. */
-  static load(rows: RowSource): Tree {
-    const tree = new Tree();
+  static load(rows: RowSource): V2Tree {
+    const tree = new V2Tree();
     const directories = new Map([["0 0", tree.root]]);
     for (const { name, parentCreatedIndex, ...fields } of readNodes(rows)) {
       const parent = directories.get(`${parentCreatedIndex} ${fields.depth - 1}`);
@@ -57,31 +57,31 @@ export class Tree {
     return tree;
   }
 
-  get nextToExpire(): Entry | undefined {
+  get nextToExpire(): V2Entry | undefined {
     return this.#expiry.peek();
   }
 
-  add(parent: Entry, name: Key, fields: Omit<V2Node, "key" | "depth">): Entry {
+  add(parent: V2Entry, name: Key, fields: Omit<V2Node, "key" | "depth">): V2Entry {
     assert(parent.children?.has(name) === false, "v2: a new node needs a free name in a directory");
     const { value, createdIndex, modifiedIndex, expiresAtMs } = fields;
     const key = childKey(parent, name);
     const depth = parent.node.depth + 1;
     const node = { key, value, createdIndex, modifiedIndex, expiresAtMs, depth };
-    const children = value === undefined ? new Map<Key, Entry>() : undefined;
+    const children = value === undefined ? new Map<Key, V2Entry>() : undefined;
     const entry = { node, name, parent, children, heapPosition: -1 };
     parent.children.set(name, entry);
     this.#track(entry);
     return entry;
   }
 
-  update(entry: Entry, node: V2Node): void {
+  update(entry: V2Entry, node: V2Node): void {
     this.release(entry);
     entry.node = node;
     this.#track(entry);
   }
 
   /** Removes the entry from its directory. Call `release` on its descendants first. */
-  detach(entry: Entry): void {
+  detach(entry: V2Entry): void {
     const siblings = entry.parent?.children;
     assert(siblings?.get(entry.name) === entry, "v2: a node to remove must be in its directory");
     this.release(entry);
@@ -92,12 +92,12 @@ export class Tree {
   }
 
   /** Drops an entry from the size total and expiry heap before removal. Readers still find it. */
-  release(entry: Entry): void {
+  release(entry: V2Entry): void {
     this.sizeBytes -= sizeOf(entry.node);
     if (entry.heapPosition >= 0) this.#expiry.remove(entry);
   }
 
-  #track(entry: Entry): void {
+  #track(entry: V2Entry): void {
     this.sizeBytes += sizeOf(entry.node);
     if (entry.node.expiresAtMs !== 0) this.#expiry.push(entry);
   }
@@ -107,6 +107,6 @@ function sizeOf({ key, value }: V2Node): number {
   return NODE_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 }
 
-export function childKey({ node }: Entry, name: Key): Key {
+export function childKey({ node }: V2Entry, name: Key): Key {
   return node.depth === 0 ? `/${name}` : `${node.key}/${name}`;
 }

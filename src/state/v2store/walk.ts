@@ -1,6 +1,6 @@
 /** Visits a subtree of any size in slices. Nothing here recurses. */
 import type { Sliced, WorkBudget } from "#base";
-import type { Entry } from "./tree.ts";
+import type { V2Entry } from "./tree.ts";
 
 /** Work units for looking at one node; one unit is the cost of deleting one. */
 const VISIT_UNITS = 1 / 8;
@@ -14,9 +14,9 @@ export interface WalkOptions {
   /** Whether names that start with "_" are included. */
   readonly hidden: boolean;
   /** A directory's children, in a new array. By default its current ones. */
-  readonly childrenOf?: (directory: Entry) => Entry[];
+  readonly childrenOf?: (directory: V2Entry) => V2Entry[];
   /** Children for which this is false are left out, with their descendants. */
-  readonly includes?: (entry: Entry) => boolean;
+  readonly includes?: (entry: V2Entry) => boolean;
 }
 
 /** The whole subtree, in an order that is the same on every member. */
@@ -27,9 +27,9 @@ export const EVERYTHING: WalkOptions = {
 };
 
 /** `top` and the entries below it, depth first. */
-export function* walk(top: Entry, options: WalkOptions, budget: WorkBudget): Sliced<Entry[]> {
+export function* walk(top: V2Entry, options: WalkOptions, budget: WorkBudget): Sliced<V2Entry[]> {
   const { depth, sorted, hidden, childrenOf = currentChildren, includes } = options;
-  const found: Entry[] = [];
+  const found: V2Entry[] = [];
   const levels = [[top].values()];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     const entry = level.next().value;
@@ -49,34 +49,34 @@ export function* walk(top: Entry, options: WalkOptions, budget: WorkBudget): Sli
 }
 
 /** Copies a directory's child list without yielding, which is cheap: it copies only pointers. */
-export function currentChildren({ children }: Entry): Entry[] {
+export function currentChildren({ children }: V2Entry): V2Entry[] {
   return children === undefined ? [] : Array.from(children.values());
 }
 
 /** A merge sort, so that it can yield between steps. */
-function* sortByName(entries: readonly Entry[], budget: WorkBudget): Sliced<Entry[]> {
-  let runs: Entry[][] = [];
+function* sortByName(entries: readonly V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
+  let runs: V2Entry[][] = [];
   for (let at = 0; at < entries.length; at += RUN_LENGTH) {
     const run = entries.slice(at, at + RUN_LENGTH).sort((a, b) => (a.name < b.name ? -1 : 1));
     runs.push(run);
     if (budget.spend(run.length / 2)) yield;
   }
   while (runs.length > 1) {
-    const merged: Entry[][] = [];
+    const merged: V2Entry[][] = [];
     for (let at = 0; at < runs.length; at += 2) {
-      merged.push(yield* merge(runs[at] as Entry[], runs[at + 1] ?? [], budget));
+      merged.push(yield* merge(runs[at] as V2Entry[], runs[at + 1] ?? [], budget));
     }
     runs = merged;
   }
   return runs[0] ?? [];
 }
 
-function* merge(left: Entry[], right: Entry[], budget: WorkBudget): Sliced<Entry[]> {
-  const merged: Entry[] = [];
+function* merge(left: V2Entry[], right: V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
+  const merged: V2Entry[] = [];
   for (let l = 0, r = 0; l < left.length || r < right.length; ) {
     const [a, b] = [left[l], right[r]];
     const isLeft = b === undefined || (a !== undefined && a.name < b.name);
-    merged.push((isLeft ? left[l++] : right[r++]) as Entry);
+    merged.push((isLeft ? left[l++] : right[r++]) as V2Entry);
     if (budget.spend(VISIT_UNITS)) yield;
   }
   return merged;

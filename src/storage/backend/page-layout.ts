@@ -51,7 +51,7 @@ export interface Run {
 }
 
 /** The key at [keyAt, keyEnd) in `memory`. */
-export interface Key {
+export interface PageKey {
   readonly memory: Buffer;
   readonly keyAt: number;
   readonly keyEnd: number;
@@ -61,7 +61,7 @@ export interface Key {
  * A branch page's child or a leaf's row. As a run, it is the child or the value's overflow pages.
  * The run is empty if the value follows the key.
  */
-export interface PageNode extends Key, Run {
+export interface PageNode extends PageKey, Run {
   readonly flags: number;
   /** The size of a row's value. */
   readonly size: number;
@@ -237,7 +237,7 @@ export function checkOverflow(run: Buffer, row: PageNode, newest: number): void 
   }
 }
 
-export function keyOf({ memory, keyAt, keyEnd }: Key): Buffer {
+export function keyOf({ memory, keyAt, keyEnd }: PageKey): Buffer {
   return memory.subarray(keyAt, keyEnd);
 }
 

@@ -7,7 +7,14 @@
 import { compareShort } from "#base";
 import type { PageFile } from "./page-file.ts";
 import * as layout from "./page-layout.ts";
-import { fail, type Key, type Meta, type PageNode, type Run, type Tree } from "./page-layout.ts";
+import {
+  fail,
+  type PageKey,
+  type Meta,
+  type PageNode,
+  type Run,
+  type Tree,
+} from "./page-layout.ts";
 import type { Table } from "./types.ts";
 
 /** Leaves that a walk requests at once, doubling from the first group on. */
@@ -27,8 +34,8 @@ export interface WalkOptions {
 
 /** A page, and the range [lo, hi) in which its keys must lie. */
 interface Place extends Run {
-  readonly lo?: Key | undefined;
-  readonly hi?: Key | undefined;
+  readonly lo?: PageKey | undefined;
+  readonly hi?: PageKey | undefined;
 }
 
 /** Reads runs in parallel. Leaves out those that it cannot read, or that `use` finds damaged. */
@@ -196,7 +203,7 @@ export class TreeWalk {
   }
 
   /** Undefined is below every key as `a`, and above every key as `b`. */
-  #isBelow(a: Key | undefined, b: Key | undefined): boolean {
+  #isBelow(a: PageKey | undefined, b: PageKey | undefined): boolean {
     if (a === undefined || b === undefined) return true;
     if ((this.#root.tree.flags & layout.INTEGER_KEYS) === 0) {
       return compareShort(a.memory, a.keyAt, a.keyEnd, b.memory, b.keyAt, b.keyEnd) < 0;
@@ -206,7 +213,7 @@ export class TreeWalk {
   }
 }
 
-function hasKey({ memory, keyAt, keyEnd }: Key, key: Buffer): boolean {
+function hasKey({ memory, keyAt, keyEnd }: PageKey, key: Buffer): boolean {
   return compareShort(memory, keyAt, keyEnd, key, 0, key.length) === 0;
 }
 

@@ -3,7 +3,7 @@ import type { Permit } from "#client/guard";
 import { writeHeartbeats } from "../../../src/programs/guard/heartbeat-writer.ts";
 import { type SignalEscalation, StopTimer } from "../../../src/programs/guard/signal-escalation.ts";
 import {
-  type Outcome,
+  type GuardOutcome,
   type Runner,
   Supervisor,
   type SupervisorOptions,
@@ -22,7 +22,7 @@ export class SimulatedGuard implements Runner {
   value: string | undefined = undefined;
   token: number | undefined = undefined;
   isPolite = false;
-  outcome: Outcome | undefined = undefined;
+  outcome: GuardOutcome | undefined = undefined;
   readonly #time: SimulatedTime;
   readonly #escalation: SignalEscalation;
   #stopTimer: StopTimer | undefined = undefined;

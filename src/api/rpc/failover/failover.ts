@@ -16,7 +16,7 @@ import { PeerSearch } from "./peer-search.ts";
 import { originOf } from "./protocol.ts";
 import { Redirects, SETTLE_MS } from "./redirects.ts";
 import { retriesNoConnection } from "./retries.ts";
-import { type Reach, type Route, routeOf, wantsPeer } from "./route.ts";
+import { type Reach, type CallRoute, routeOf, wantsPeer } from "./route.ts";
 
 /** Memory of the calls that wait or are forwarded. If exceeded: calls are served as on etcd. */
 export const TAKEN_BYTES_MAX = 32 * 1024 * 1024;
@@ -265,7 +265,7 @@ export class Failover {
     return { method, request, sinceMs, scope: scopeOf(method.policy, request) };
   }
 
-  #routeOfAdmitted(call: ServerCall): Route {
+  #routeOfAdmitted(call: ServerCall): CallRoute {
     const method = this.methods.get(call.path);
     if (method === undefined || call.keptRequest === undefined) return "serve";
     if (call.isOver || call.hasResponded) return "serve";
@@ -274,7 +274,7 @@ export class Failover {
     return this.#routeOf(call, taken);
   }
 
-  #routeOf(call: ServerCall, { method: { policy }, scope }: Taken): Route {
+  #routeOf(call: ServerCall, { method: { policy }, scope }: Taken): CallRoute {
     const { member } = this.#options;
     if (isClusterCorrupt(member)) return "serve";
     const hasSpace = this.#hasSpaceFor(call);

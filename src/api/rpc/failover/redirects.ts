@@ -13,7 +13,7 @@ import type { Clock } from "#io";
 import { isReady, isStall, type MemberServing } from "#member";
 import { failCall } from "../status.ts";
 import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
-import { type Refusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
+import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
 
 /** Longer than the skew, so that a new call on the next connection does not look like a retry. */
 const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
@@ -149,7 +149,7 @@ export class Redirects {
     request: Buffer,
     isWrite: boolean,
     client: Client,
-  ): Refusal | "status" | "none" {
+  ): StreamRefusal | "status" | "none" {
     if (this.#refusals.isFull) return "none";
     const takesStatus = retriesNoConnection(call);
     const refusal = retriedRefusalOf(call, request);
@@ -161,7 +161,12 @@ export class Redirects {
    * A short stall is sat out. Resets come first, since they cost a client none of its own attempts,
    * and show whether it has another member.
    */
-  #isDue(call: ServerCall, client: Client, means: Refusal | "status", nowMs: number): boolean {
+  #isDue(
+    call: ServerCall,
+    client: Client,
+    means: StreamRefusal | "status",
+    nowMs: number,
+  ): boolean {
     if (nowMs - client.firstCallMs < SETTLE_MS) return false;
     const { state, age } = this.#serving;
     const isHalfOver = call.deadlineMs - nowMs <= nowMs - (call.startMs ?? nowMs);

@@ -7,10 +7,10 @@ import { originOf } from "./protocol.ts";
 const RETRIED_BYTES_MAX = 250 * 1024;
 
 /** A reset with REFUSED_STREAM, or a GOAWAY whose last stream ID is below the call's. */
-export type Refusal = "reset" | "goaway";
+export type StreamRefusal = "reset" | "goaway";
 
 /** Versions, as major and minor, from which on transparent retries are on by default. */
-const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, Refusal])[] = [
+const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, StreamRefusal])[] = [
   [/\bgrpc-go\/(\d+)\.(\d+)/, 1, 26, "reset"],
   [/\bgrpc-java-\w+\/(\d+)\.(\d+)/, 1, 40, "reset"],
   [/\bgrpc-node-js\/(\d+)\.(\d+)/, 1, 8, "reset"],
@@ -19,7 +19,7 @@ const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, Refusal])
 ];
 
 /** The refusal after which gRPC itself repeats the call, though only once. */
-export function retriedRefusalOf(call: ServerCall, request: Buffer): Refusal | undefined {
+export function retriedRefusalOf(call: ServerCall, request: Buffer): StreamRefusal | undefined {
   if (call.refuse === undefined || request.length > RETRIED_BYTES_MAX) return undefined;
   const agent = call.metadata("user-agent") ?? "";
   return TRANSPARENT_RETRIES.find(([pattern, majorMin, minorMin]) => {

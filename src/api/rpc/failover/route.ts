@@ -12,7 +12,7 @@ export type Reach =
   | "nobody";
 
 /** "serve" is what etcd does: a stalled member queues the call, a quarantined one refuses it. */
-export type Route = "serve" | "forward" | "redirect" | "wait";
+export type CallRoute = "serve" | "forward" | "redirect" | "wait";
 
 export interface RouteFacts {
   readonly state: ServingState;
@@ -24,7 +24,7 @@ export interface RouteFacts {
   readonly mayMove: boolean;
 }
 
-export function routeOf({ state, reach, scope, isBehind, mayMove }: RouteFacts): Route {
+export function routeOf({ state, reach, scope, isBehind, mayMove }: RouteFacts): CallRoute {
   if (scope === "member") return "serve";
   if (wantsPeer(state) && reach === "peer") return "forward";
   const isWorking = state === "serving" || state === "slow";

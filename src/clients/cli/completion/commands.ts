@@ -1,6 +1,6 @@
 /** The commands `completion bash|zsh|fish|powershell`, for any program's command table. */
 import type { CliOutput } from "../io.ts";
-import type { Entry, Invocation } from "../program.ts";
+import type { CommandEntry, Invocation } from "../program.ts";
 import type { CompletionTable } from "./table.ts";
 
 interface Shell {
@@ -29,7 +29,7 @@ const SHELLS: Readonly<Record<string, Shell>> = {
 };
 
 /** `name` is the program's name, a single word. */
-export function completionCommands(name: string): Entry<Invocation<CliOutput>>[] {
+export function completionCommands(name: string): CommandEntry<Invocation<CliOutput>>[] {
   return Object.entries(SHELLS).map(([shellName, shell]) => ({
     name: `completion ${shellName}`,
     summary: `Prints the completion script for ${shellName}`,

@@ -1,9 +1,9 @@
 /** A program's commands and flags, in the form that the completion script generators use. */
 import { type FlagSpec, HELP_FLAG } from "../flag-spec.ts";
-import type { Entry, Program } from "../program.ts";
+import type { CommandEntry, Program } from "../program.ts";
 
 interface Completed {
-  readonly entry: Entry<never>;
+  readonly entry: CommandEntry<never>;
   readonly flags: readonly FlagSpec[];
 }
 

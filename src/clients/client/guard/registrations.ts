@@ -28,7 +28,7 @@ export interface Switchover {
   readonly key?: string | undefined;
 }
 
-export interface Registry {
+export interface GuardRegistry {
   readonly header: ResponseHeader;
   readonly incarnation: string | undefined;
   readonly guards: readonly RegisteredGuard[];
@@ -49,7 +49,7 @@ export async function readRegistry(
   client: Pick<GuardClient, "kv">,
   options: RegistryOptions = {},
   announce?: Switchover,
-): Promise<Registry> {
+): Promise<GuardRegistry> {
   const keys = registryKeys(options.registryPrefix ?? REGISTRY_PREFIX_DEFAULT);
   const writes: Op[] = announce ? [op.put(keys.barrier, JSON.stringify(announce))] : [];
   const reads = [op.get(keys.guards, { prefix: true }), op.get(keys.barrier), op.get(keys.settled)];

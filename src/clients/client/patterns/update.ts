@@ -32,7 +32,7 @@ interface Committer {
 }
 
 type Values = (Buffer | undefined)[];
-export type Change = (values: Values) => unknown;
+export type UpdateFunction = (values: Values) => unknown;
 
 /** A key as it was read, and what is to become of it: null deletes it, undefined leaves it. */
 interface Step {
@@ -59,7 +59,7 @@ export class Updater {
     this.turns = new Turns(context.core.timers);
   }
 
-  async update(given: readonly Bytes[], change: Change, options: UpdateOptions) {
+  async update(given: readonly Bytes[], change: UpdateFunction, options: UpdateOptions) {
     const names = given.map(keyOf);
     if (names.length === 0 || new Set(names).size < names.length) {
       throw new TypeError("update needs at least one key, and each key only once");
@@ -96,7 +96,7 @@ export class Updater {
   }
 
   /** Reads, calls `change` and writes, once. Resolves to undefined after a conflict. */
-  async attempt(keys: Buffer[], change: Change, run: Run) {
+  async attempt(keys: Buffer[], change: UpdateFunction, run: Run) {
     const reads = { compare: [], success: keys.map((key) => op.get(key)), failure: [] };
     const read = await this.#kv.commit(reads, {
       ...run,

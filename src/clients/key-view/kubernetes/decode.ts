@@ -4,12 +4,12 @@
  */
 import { parseJson } from "#base";
 import { readableText } from "../bytes.ts";
-import { DEPTH_MAX, type Field, readFields, type Value } from "../protobuf.ts";
+import { DEPTH_MAX, type RawField, readFields, type Value } from "../protobuf.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "./schema.ts";
 
 /** Keys that are numbers are those of fields without a name. */
-export type TreeMap = Map<string | number, Tree>;
-export type Tree = null | boolean | number | bigint | string | Tree[] | TreeMap;
+export type TreeMap = Map<string | number, DecodedValue>;
+export type DecodedValue = null | boolean | number | bigint | string | DecodedValue[] | TreeMap;
 
 /** The largest year that RFC 3339 can express is 9999. */
 const SECONDS_MAX = 253_402_300_799n;
@@ -26,7 +26,7 @@ export function decodeMessage(
   const fields = depth < DEPTH_MAX ? readFields(bytes) : undefined;
   if (fields === undefined) return undefined;
   const tree: TreeMap = new Map();
-  const unnamed = new Map<number, Tree[]>();
+  const unnamed = new Map<number, DecodedValue[]>();
   for (const { number, value } of fields) {
     const field = schema.get(number);
     if (field !== undefined && addField(tree, field, value, depth + 1)) continue;
@@ -35,7 +35,7 @@ export function decodeMessage(
     unnamed.set(number, values);
   }
   for (const [number, values] of unnamed) {
-    tree.set(number, values.length === 1 ? (values[0] as Tree) : values);
+    tree.set(number, values.length === 1 ? (values[0] as DecodedValue) : values);
   }
   return tree;
 }
@@ -72,7 +72,7 @@ function addEntry(tree: TreeMap, field: FieldSchema, value: Value, depth: number
 }
 
 /** Undefined if `value` is not of that type. */
-function decodeValue(type: string, value: Value, depth: number): Tree | undefined {
+function decodeValue(type: string, value: Value, depth: number): DecodedValue | undefined {
   if (value.kind === "fixed") return undefined;
   if (value.kind === "number") {
     if (type === "bool") return value.value !== 0n;
@@ -92,7 +92,7 @@ function decodeValue(type: string, value: Value, depth: number): Tree | undefine
 }
 
 /** The messages that JSON shows as one value. */
-function decodeSpecial(type: string, fields: readonly Field[]): Tree | undefined {
+function decodeSpecial(type: string, fields: readonly RawField[]): DecodedValue | undefined {
   switch (type) {
     case "time":
     case "microtime":
@@ -108,7 +108,7 @@ function decodeSpecial(type: string, fields: readonly Field[]): Tree | undefined
   }
 }
 
-function timeOf(fields: readonly Field[], hasMicros: boolean): string | undefined {
+function timeOf(fields: readonly RawField[], hasMicros: boolean): string | undefined {
   const seconds = integerOf(fields, 1);
   if (seconds > SECONDS_MAX || seconds < -SECONDS_MAX) return undefined;
   const whole = new Date(Number(seconds) * 1000).toISOString().slice(0, -".000Z".length);
@@ -117,13 +117,13 @@ function timeOf(fields: readonly Field[], hasMicros: boolean): string | undefine
 }
 
 /** JSON with an integer that a double would round stays text. */
-function decodeJson(bytes: Buffer): Tree | undefined {
+function decodeJson(bytes: Buffer): DecodedValue | undefined {
   let isExact = true;
-  const convert = (json: unknown, depth: number): Tree => {
+  const convert = (json: unknown, depth: number): DecodedValue => {
     if (depth > JSON_DEPTH_MAX) isExact = false;
     if (typeof json === "number" && Math.abs(json) > Number.MAX_SAFE_INTEGER) isExact = false;
     if (!isExact) return null;
-    if (typeof json !== "object" || json === null) return json as Tree;
+    if (typeof json !== "object" || json === null) return json as DecodedValue;
     if (Array.isArray(json)) return json.map((item) => convert(item, depth + 1));
     return new Map(Object.entries(json).map(([key, item]) => [key, convert(item, depth + 1)]));
   };
@@ -134,7 +134,7 @@ function decodeJson(bytes: Buffer): Tree | undefined {
 }
 
 /** A value without a schema: text if it is printable, else a message if it parses, else hex. */
-function guess(value: Value, depth: number): Tree {
+function guess(value: Value, depth: number): DecodedValue {
   if (value.kind === "number") return value.value;
   const { bytes } = value;
   if (value.kind === "fixed") return `0x${Buffer.from(bytes).reverse().toString("hex")}`;
@@ -144,17 +144,17 @@ function guess(value: Value, depth: number): Tree {
   return decodeMessage(bytes, NO_FIELDS, depth) ?? text ?? `0x${bytes.toString("hex")}`;
 }
 
-function valueOf(fields: readonly Field[], number: number): Value | undefined {
+function valueOf(fields: readonly RawField[], number: number): Value | undefined {
   return fields.findLast((field) => field.number === number)?.value;
 }
 
 /** Empty if the field is missing or has another wire type. */
-export function bytesOf(fields: readonly Field[], number: number): Buffer {
+export function bytesOf(fields: readonly RawField[], number: number): Buffer {
   const value = valueOf(fields, number);
   return value?.kind === "bytes" ? value.bytes : Buffer.alloc(0);
 }
 
-function integerOf(fields: readonly Field[], number: number): bigint {
+function integerOf(fields: readonly RawField[], number: number): bigint {
   const value = valueOf(fields, number);
   return value?.kind === "number" ? BigInt.asIntN(64, value.value) : 0n;
 }

@@ -1,7 +1,7 @@
 /** Prints a decoded object in the layout of `kubectl get -o yaml`, with colours. */
 import { quote } from "#base";
 import type { Paint } from "../paint.ts";
-import type { Tree } from "./decode.ts";
+import type { DecodedValue } from "./decode.ts";
 
 /** ASCII text without YAML's indicators at its start, or those of a key or comment inside. */
 const PLAIN = /^(?!.*(?::$|: | #| $))(?:[\w/$(.]|--?[\w-])[ -~]*$/;
@@ -15,7 +15,7 @@ const NOT_TEXT = [
 const BLOCK = /^(?![ \n])(?![^]*\n *\n$)(?![^]*\n +$)[ \n\p{L}\p{M}\p{N}\p{P}\p{S}]*$/u;
 
 /** The lines have no line feeds. */
-export function yamlLines(tree: Tree, paint: Paint): string[] {
+export function yamlLines(tree: DecodedValue, paint: Paint): string[] {
   if (Array.isArray(tree)) {
     if (tree.length === 0) return ["[]"];
     return tree.flatMap((item) => {
@@ -35,7 +35,7 @@ export function yamlLines(tree: Tree, paint: Paint): string[] {
   return [tree.endsWith("\n") ? "|" : "|-", ...lines.map((line) => line && paint("text", line))];
 }
 
-function entryLines(key: string | number, value: Tree, paint: Paint): string[] {
+function entryLines(key: string | number, value: DecodedValue, paint: Paint): string[] {
   const name = `${paint("name", typeof key === "number" ? String(key) : scalar(key))}:`;
   const lines = yamlLines(value, paint);
   if (Array.isArray(value) && value.length > 0) return [name, ...lines];

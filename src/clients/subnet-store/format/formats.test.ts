@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatAddress, parseAddress, parseCidr } from "./address.ts";
-import { formatLease, formatRestored, type Lease, parseLease } from "./lease.ts";
+import { formatLease, formatRestored, type SubnetLease, parseLease } from "./lease.ts";
 import { parseNetworkConfig, type Pool } from "./network-config.ts";
 import { formatSubnetFile, parseSubnetFile } from "./subnet-file.ts";
 
@@ -10,7 +10,7 @@ const DUAL = { Network: "10.1.0.0/16", EnableIPv6: true, IPv6Network: "fc00::/48
 
 const config = (fields: object) => parseNetworkConfig(JSON.stringify(fields));
 
-function lease(key: string, value: string): Lease {
+function lease(key: string, value: string): SubnetLease {
   return parseLease({
     key: `subnets/${key}`,
     value,

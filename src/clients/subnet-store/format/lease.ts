@@ -47,7 +47,7 @@ export interface LeaseRecord {
   readonly leaseId: bigint;
 }
 
-export interface Lease extends LeaseRecord, Subnets, Owner {
+export interface SubnetLease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
   /** Written by a host other than the owner: after a data loss, or to see if the owner is alive. */
@@ -82,7 +82,7 @@ export function subnetsOverlap(a: Subnets, b: Subnets): boolean {
 }
 
 /** Throws FormatError. Every address in the result is validated and in canonical form. */
-export function parseLease(record: LeaseRecord): Lease {
+export function parseLease(record: LeaseRecord): SubnetLease {
   const subnets = parseLeaseKey(record.key);
   const fields = JsonFields.parse(record.value, "the value");
   const address = (name: string, family: Family): string | undefined =>
@@ -133,7 +133,7 @@ export function formatLease(owner: Owner, sinceMs?: number): string {
 }
 
 /** The lease's value, marked as a copy that its owner has not confirmed. */
-export function formatRestored(lease: Lease): string {
+export function formatRestored(lease: SubnetLease): string {
   const fields = JSON.parse(lease.value) as object;
   return JSON.stringify({
     ...fields,

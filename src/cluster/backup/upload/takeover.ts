@@ -31,7 +31,7 @@ export interface LocationView {
   readonly snapshot: { readonly name: string; readonly ageMs: number } | undefined;
 }
 
-export interface Situation {
+export interface TakeoverFacts {
   /** Monotonic. */
   readonly nowMs: number;
   readonly appliedIndex: number;
@@ -65,7 +65,7 @@ export class Takeover {
   }
 
   /** Call it about once a second. Returns whether to list the location and call `decide`. */
-  tick(situation: Situation): boolean {
+  tick(situation: TakeoverFacts): boolean {
     const { nowMs, appliedIndex, members } = situation;
     const applied = this.#applied;
     if (appliedIndex !== applied.at(-1)?.index) applied.push({ index: appliedIndex, atMs: nowMs });
@@ -79,12 +79,12 @@ export class Takeover {
   }
 
   /** Whether `decide` would start to upload, so that the caller can check with a full listing. */
-  wouldTakeOver(view: LocationView, situation: Situation): boolean {
+  wouldTakeOver(view: LocationView, situation: TakeoverFacts): boolean {
     return !this.#isUploading && this.#isOverdue(view, situation);
   }
 
   /** Updates `isUploading` from a new listing. */
-  decide(view: LocationView, situation: Situation): void {
+  decide(view: LocationView, situation: TakeoverFacts): void {
     const before = this.#view;
     if (before === undefined) this.#isUploading = this.#wasLastUploader(view, situation);
     else if (this.#isUploading) this.#isUploading = !this.#isRelieved(before, view, situation);
@@ -100,20 +100,23 @@ export class Takeover {
   }
 
   /** Whether no other current member's backups reach further than this one's. */
-  #wasLastUploader(view: LocationView, situation: Situation): boolean {
+  #wasLastUploader(view: LocationView, situation: TakeoverFacts): boolean {
     const own = view.ends.get(this.#id)?.index ?? 0;
     const isLast = situation.members.every((id) => (view.ends.get(id)?.index ?? 0) <= own);
     return isLast && !this.#wouldLeaveGap(view, situation);
   }
 
   /** Whether its log begins after another member's backups end, as when it has just joined. */
-  #wouldLeaveGap({ ends }: LocationView, { appliedIndex, members, hasEntry }: Situation): boolean {
+  #wouldLeaveGap(
+    { ends }: LocationView,
+    { appliedIndex, members, hasEntry }: TakeoverFacts,
+  ): boolean {
     const end = Math.max(0, ...[...ends.values()].map(({ index }) => index));
     const isOthers = end > (ends.get(this.#id)?.index ?? 0) && members.length > 1;
     return isOthers && end < appliedIndex && !hasEntry(end);
   }
 
-  #isOverdue(view: LocationView, situation: Situation): boolean {
+  #isOverdue(view: LocationView, situation: TakeoverFacts): boolean {
     const { nowMs, members } = situation;
     const [uploader, end] = [...view.ends].sort(([, a], [, b]) => b.index - a.index)[0] ?? [];
     // Members take over in the order of their IDs, so that usually only one does.
@@ -127,7 +130,7 @@ export class Takeover {
   }
 
   /** Whether another member uploads too, keeps up, and is the one to continue. */
-  #isRelieved(before: LocationView, { ends }: LocationView, situation: Situation): boolean {
+  #isRelieved(before: LocationView, { ends }: LocationView, situation: TakeoverFacts): boolean {
     const { nowMs, appliedIndex, isSnapshotting } = situation;
     // The other member may be unable to take snapshots.
     if (isSnapshotting) return false;

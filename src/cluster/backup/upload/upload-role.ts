@@ -10,7 +10,7 @@ import {
 import { joinChains, type MemberChain, readTimeline } from "../timelines/timeline.ts";
 import { listedAfter } from "../limits.ts";
 import type { OwnDirectory } from "../timelines/own-directory.ts";
-import { type DirectoryEnd, type LocationView, type Situation, Takeover } from "./takeover.ts";
+import { type DirectoryEnd, type LocationView, type TakeoverFacts, Takeover } from "./takeover.ts";
 import type { BackupMetrics, BackupParts } from "../types.ts";
 
 export class UploadRole {
@@ -126,7 +126,7 @@ export class UploadRole {
     metrics.archivedTimeMs = file.timeMs;
   }
 
-  #situation(): Situation {
+  #situation(): TakeoverFacts {
     const { source, clock } = this.#parts;
     return {
       nowMs: clock.monotonicMs(),

@@ -11,7 +11,7 @@ import {
   sharesUrl,
   succeeds,
   successorOf,
-  type Verdict,
+  type DataVerdict,
   verdictOn,
   withoutForks,
 } from "#recovery";
@@ -34,7 +34,7 @@ export type HostDecision =
       readonly keptMinorVersion?: number;
     };
 
-export type HostStep = HostDecision | Exclude<Verdict, { kind: "run" }>;
+export type HostStep = HostDecision | Exclude<DataVerdict, { kind: "run" }>;
 
 /** `propose` calls `decideHost` with the hosts whose reports count. */
 export function nextStep(

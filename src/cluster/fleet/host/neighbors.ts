@@ -5,7 +5,7 @@
  */
 import { compareKeys, isTlsUrl, toError } from "#base";
 import type { Clock, Logger } from "#io";
-import { type Listing, NotAnAgent } from "../ports.ts";
+import { type JoinTarget, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
 /**
@@ -112,7 +112,7 @@ export class Neighbors {
   }
 
   /** The --join hosts that do not respond, each under the name by which it is listed. */
-  silent(listings: readonly Listing[]): string[] {
+  silent(listings: readonly JoinTarget[]): string[] {
     const { clock, validMs, peerUrls, boot } = this.#options;
     const responderAt = (url: string): string[] => {
       if (peerUrls.includes(url)) return [boot];

@@ -1,7 +1,7 @@
 /** Replaces a voter that still works, but whose disk is unwritable or stays slow. */
 import { mayVoteIn } from "../record.ts";
-import { type Plan, seconds, step } from "./step.ts";
-import { type FleetView, isHealthy, type MemberView, votersOf } from "./view.ts";
+import { type FleetPlan, seconds, step } from "./step.ts";
+import { type FleetView, isHealthy, type FleetMemberView, votersOf } from "./view.ts";
 
 /** A disk may be slow for some minutes because of a backup, or of another tenant. */
 const SLOW_MS_MIN = 600_000;
@@ -10,7 +10,7 @@ const SLOW_MS_MIN = 600_000;
  * Drains the host as an operator would, so that it is not chosen again. If several disks are bad,
  * or a host is drained already, the cause may be shared, and an operator decides.
  */
-export function drainBadDisk(view: FleetView): Plan | undefined {
+export function drainBadDisk(view: FleetView): FleetPlan | undefined {
   const { record, standbys, hosts, deadAfterMs } = view;
   const voters = votersOf(view);
   const [voter, ...more] = voters.filter((one) => faultOf(one) !== undefined);
@@ -26,6 +26,6 @@ export function drainBadDisk(view: FleetView): Plan | undefined {
   return step(text, undefined, { drained: [...record.drained, voter.hostId] });
 }
 
-function faultOf({ agent }: MemberView): { kind: string; forMs: number } | undefined {
+function faultOf({ agent }: FleetMemberView): { kind: string; forMs: number } | undefined {
   return agent?.member?.diskFault;
 }

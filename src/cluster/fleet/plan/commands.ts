@@ -7,7 +7,7 @@ import { mayVoteIn } from "../record.ts";
 import { missingLinks } from "./links.ts";
 import { outdatedReleaseRefusal, zonesText } from "./replicas.ts";
 import { missingStandbys } from "./standbys.ts";
-import { type Step, step } from "./step.ts";
+import { type PlanStep, step } from "./step.ts";
 import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
 
 /** Every write waits for a majority, so more voters only slow the cluster down. */
@@ -32,7 +32,7 @@ export class FleetRefusal extends Error {
 }
 
 /** The plan step for an operator's command. Throws FleetRefusal if the command is not allowed. */
-export function planCommand(command: FleetCommand, view: FleetView): Step {
+export function planCommand(command: FleetCommand, view: FleetView): PlanStep {
   switch (command.kind) {
     case "resize":
       return resize(command.size);
@@ -47,12 +47,12 @@ export function planCommand(command: FleetCommand, view: FleetView): Step {
   }
 }
 
-function resize(size: number): Step {
+function resize(size: number): PlanStep {
   if (size < 1 || size > SIZE_MAX) throw new FleetRefusal(`the size must be 1 to ${SIZE_MAX}`);
   return step(`set the size to ${size}`, undefined, { size });
 }
 
-function setVoterZones(zones: readonly string[], view: FleetView): Step {
+function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
   const { record, members, standbys } = view;
   const voterZones = [...new Set(zones)].sort();
   const text = `set the voter zones to ${zonesText(voterZones)}`;
@@ -88,7 +88,7 @@ function setVoterZones(zones: readonly string[], view: FleetView): Step {
 }
 
 /** Without voter zones the fleet would spread its voters over the replicas' zones too. */
-function clearVoterZones(view: FleetView): Step {
+function clearVoterZones(view: FleetView): PlanStep {
   const hosts = [...replicasOf(view), ...view.outsiders];
   if (hosts.length > 0) {
     throw new FleetRefusal(
@@ -101,7 +101,7 @@ function clearVoterZones(view: FleetView): Step {
   });
 }
 
-function drain(wanted: string, undo: boolean, view: FleetView): Step {
+function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
   const { record, hosts, standbys } = view;
   const known = [
     ...hosts,
@@ -151,14 +151,14 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   return step(`drain ${host.name}`, undefined, { drained: [...others, host.id] });
 }
 
-function restart({ record, hosts }: FleetView): Step {
+function restart({ record, hosts }: FleetView): PlanStep {
   // A repeated command joins the restart in progress, so a client can retry safely.
   if (record.restart?.state === "running") return step("restart all hosts");
   const pending = hosts.map(({ id, name, boot }) => ({ host: id, name, boot }));
   return step("restart all hosts", undefined, { restart: { state: "running", pending } });
 }
 
-function cancelRestart({ record: { restart } }: FleetView): Step {
+function cancelRestart({ record: { restart } }: FleetView): PlanStep {
   if (restart?.state !== "running") throw new FleetRefusal("no restart is running");
   const stopped = { ...restart, state: "stopped", reason: "it was canceled" } as const;
   return step("cancel the restart", undefined, { restart: stopped });

@@ -5,11 +5,11 @@
 import { assert } from "#base";
 import { quorumSize } from "#quorum";
 import { sharesUrl } from "#recovery";
-import type { Action, Step } from "./step.ts";
+import type { Action, PlanStep } from "./step.ts";
 import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";
 
 /** A rolling restart takes a host down only while the cluster can spare it. */
-export function assertSafeRestart({ changes }: Step, { members, record }: FleetView): void {
+export function assertSafeRestart({ changes }: PlanStep, { members, record }: FleetView): void {
   const host = changes?.restart?.current;
   // A step that sets `revision` only copies another member's newer record, so it is exempt.
   if (host === undefined || changes?.revision !== undefined) return;

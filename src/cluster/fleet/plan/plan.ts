@@ -21,14 +21,14 @@ import {
 } from "./replicas.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { withHostOf } from "./standbys.ts";
-import { blocked, invite, type Plan, seconds, step } from "./step.ts";
+import { blocked, invite, type FleetPlan, seconds, step } from "./step.ts";
 import {
   type FleetView,
   hostsWithId,
   isDead,
   isHealthy,
   learnersOf,
-  type MemberView,
+  type FleetMemberView,
   replicasOf,
   successorAmong,
   votersOf,
@@ -48,20 +48,20 @@ import {
 const VOTERS_KEPT = 3;
 
 interface Voters {
-  readonly all: readonly MemberView[];
-  readonly dead: readonly MemberView[];
+  readonly all: readonly FleetMemberView[];
+  readonly dead: readonly FleetMemberView[];
   /** Voters that are dead, drained or outside the voter zones. */
-  readonly leaving: readonly MemberView[];
+  readonly leaving: readonly FleetMemberView[];
   /** Voters that leave only because of their zone. Each votes until its seat is taken. */
-  readonly outside: readonly MemberView[];
-  readonly staying: readonly MemberView[];
+  readonly outside: readonly FleetMemberView[];
+  readonly staying: readonly FleetMemberView[];
 }
 
 /** `initialSize` is this host's --size, or 0. It applies only until the fleet record has a size. */
-export function plan(view: FleetView, initialSize: number): Plan {
+export function plan(view: FleetView, initialSize: number): FleetPlan {
   const all = votersOf(view);
   const dead = all.filter((voter) => isDead(voter, view));
-  const isGone = (voter: MemberView): boolean => voter.isDrained || dead.includes(voter);
+  const isGone = (voter: FleetMemberView): boolean => voter.isDrained || dead.includes(voter);
   const leaving = all.filter((voter) => isGone(voter) || voter.isOutside);
   const outside = leaving.filter((voter) => !isGone(voter));
   const staying = all.filter((voter) => !leaving.includes(voter));
@@ -93,7 +93,7 @@ export function plan(view: FleetView, initialSize: number): Plan {
  * Recovered data that starts at its member's address replaces the lost cluster. Elsewhere it may be
  * a copy, whose original runs. This comes before any step that corrects the address.
  */
-function settleRecovery({ record, members }: FleetView): Plan | undefined {
+function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
   const leader = members.find(({ isLeader }) => isLeader);
   if (record.unsettled === undefined || leader?.agent === undefined) return undefined;
   const isCopy = isTakenForCopy(leader.agent);
@@ -107,14 +107,14 @@ function settleRecovery({ record, members }: FleetView): Plan | undefined {
  * Blocks all steps while any running member has no agent, as when converting a plain cluster. Only
  * the voter zones are stored, since a replica that has got its agent serves nothing without them.
  */
-function requireAgents(view: FleetView): Plan | undefined {
+function requireAgents(view: FleetView): FleetPlan | undefined {
   const unmanaged = view.members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
   if (unmanaged.length === 0) return undefined;
   const text = `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast agent" with its flags`;
   return seedVoterZones(view) ?? blocked("no-agent", text);
 }
 
-function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
+function keepRecord(view: FleetView, initialSize: number): FleetPlan | undefined {
   const { record, members, hosts } = view;
   // The leader's fleet record may be stale if it ran a version that ignores record updates.
   const copies = hosts.flatMap(({ member }) => member?.record ?? []);
@@ -137,7 +137,7 @@ function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
  * Cancels the drain of a host id that two members share. The second member may have got the id
  * after the drain command, or release 0.2.0 may have accepted the command.
  */
-function cancelSharedDrain(view: FleetView): Plan | undefined {
+function cancelSharedDrain(view: FleetView): FleetPlan | undefined {
   const { drained } = view.record;
   const id = drained.find((one) => view.members.filter(({ hostId }) => hostId === one).length > 1);
   if (id === undefined) return undefined;
@@ -146,7 +146,7 @@ function cancelSharedDrain(view: FleetView): Plan | undefined {
   });
 }
 
-function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
+function requireQuorum(voters: readonly FleetMemberView[]): FleetPlan | undefined {
   const down = voters.filter(({ isActive }) => !isActive);
   if (voters.length - down.length >= quorumSize(voters.length)) return undefined;
   return blocked(
@@ -156,8 +156,9 @@ function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
 }
 
 /** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
-function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined {
-  const isSuccessor = (one: MemberView): boolean => one.isNew || (one.isLearner && !one.isReplica);
+function awaitRepair({ repairing, members, hosts }: FleetView): FleetPlan | undefined {
+  const isSuccessor = (one: FleetMemberView): boolean =>
+    one.isNew || (one.isLearner && !one.isReplica);
   if (members.some(isSuccessor)) return undefined;
   const id = repairing.find((old) => !members.some((member) => member.id === old));
   if (id === undefined) return undefined;
@@ -166,14 +167,16 @@ function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined
   return step(`clear the alarm of removed member ${id}`, { kind: "clear-alarm", id });
 }
 
-function movedMembers({ members }: FleetView): { member: MemberView; urls: readonly string[] }[] {
+function movedMembers({
+  members,
+}: FleetView): { member: FleetMemberView; urls: readonly string[] }[] {
   return members.flatMap((member) => {
     const urls = member.agent?.peerUrls;
     return urls === undefined || hasSameUrls(urls, member.peerUrls) ? [] : [{ member, urls }];
   });
 }
 
-function updateAddress(view: FleetView): Plan | undefined {
+function updateAddress(view: FleetView): FleetPlan | undefined {
   for (const { member, urls } of movedMembers(view)) {
     if (view.members.some((other) => other !== member && sharesUrl(other.peerUrls, urls))) continue;
     const text = `change the peer URLs of ${member.name} to ${urls.join(",")}`;
@@ -186,7 +189,7 @@ function updateAddress(view: FleetView): Plan | undefined {
  * While the hosts are at different steps of a move to or from the cluster secret, a voter that
  * seems down has probably skipped a step. It keeps its seat, unless it is drained or has no data.
  */
-function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): Plan | undefined {
+function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan | undefined {
   if (new Set(hosts.map(({ secretUse }) => secretUse)).size < 2) return undefined;
   if (dead.length === 0 || dead.some(({ isDrained, isLost }) => isDrained || isLost)) {
     return undefined;
@@ -201,7 +204,7 @@ function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): Plan | unde
  * Removes a member that lost its data, is drained or is dead. The others have a quorum. A replica
  * that has served is kept while it is down, since its site may only be cut off.
  */
-function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | undefined {
+function removeGone(view: FleetView, { all, dead, staying }: Voters): FleetPlan | undefined {
   for (const member of view.members) {
     const remove = { kind: "remove", id: member.id } as const;
     const { name, isLearner, isActive, isLost, isDrained, hostId } = member;
@@ -221,11 +224,11 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
   return undefined;
 }
 
-function deathOf({ isHung }: MemberView, { deadAfterMs }: FleetView): string {
+function deathOf({ isHung }: FleetMemberView, { deadAfterMs }: FleetView): string {
   return `${isHung ? "its disk has hung" : "down"} for more than ${seconds(deadAfterMs)}`;
 }
 
-function hungText(members: readonly MemberView[]): string {
+function hungText(members: readonly FleetMemberView[]): string {
   const hung = members.filter(({ isHung }) => isHung);
   return hung.length === 0 ? "" : ` (the disk of ${namesOf(hung)} hangs)`;
 }
@@ -254,7 +257,7 @@ function probationMs(host: HostReport, view: FleetView, { staying }: Voters): nu
  * because an even split does not survive a cut link. The next promotion waits until the removed
  * voter's host serves again, so that its site keeps its endpoints.
  */
-function switchOver(view: FleetView, voters: Voters): Plan | undefined {
+function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   const { staying, outside } = voters;
   const surplus = staying.length + outside.length - view.record.size;
   const voter = surplusVoter(outside);
@@ -275,7 +278,7 @@ function switchOver(view: FleetView, voters: Voters): Plan | undefined {
   );
 }
 
-function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
+function finishLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
   const learner = bestLearner(learnersOf(view), voters.staying);
   if (learner === undefined) return undefined;
   const { id, name } = learner;
@@ -306,13 +309,13 @@ function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
 function requireLinks(
   hosts: readonly (HostReport | undefined)[],
   voters: Voters,
-): Plan | undefined {
+): FleetPlan | undefined {
   const missing = hosts.flatMap((host) => missingLinks(host, voters.staying) ?? []);
   if (missing.length === 0) return undefined;
   return blocked("no-link", `${missing.join("; ")}, and so gets no vote`);
 }
 
-function addLearner(view: FleetView, voters: Voters): Plan | undefined {
+function addLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
   if (mustWait(view, voters)) return undefined;
   const wanted = view.standbys.filter(
     (host) =>
@@ -325,7 +328,7 @@ function addLearner(view: FleetView, voters: Voters): Plan | undefined {
 }
 
 /** Removes a drained or surplus voter. */
-function shrink(view: FleetView, voters: Voters): Plan | undefined {
+function shrink(view: FleetView, voters: Voters): FleetPlan | undefined {
   const { all, staying } = voters;
   const { record } = view;
   const drained = all.filter(({ isDrained }) => isDrained);
@@ -344,7 +347,7 @@ function shrink(view: FleetView, voters: Voters): Plan | undefined {
 }
 
 /** Only if the healthy voters that remain are a quorum. */
-function removeVoter(voter: MemberView, why: string, view: FleetView): Plan {
+function removeVoter(voter: FleetMemberView, why: string, view: FleetView): FleetPlan {
   const { id, name } = voter;
   const all = votersOf(view);
   const rest = all.filter((other) => other !== voter);
@@ -366,7 +369,7 @@ function removeVoter(voter: MemberView, why: string, view: FleetView): Plan {
 }
 
 /** Some of `voters` are not healthy. */
-function awaitVoters(view: FleetView, voters: readonly MemberView[]): Plan {
+function awaitVoters(view: FleetView, voters: readonly FleetMemberView[]): FleetPlan {
   const down = voters.find(({ isActive }) => !isActive);
   if (down === undefined) {
     return blocked(
@@ -379,7 +382,7 @@ function awaitVoters(view: FleetView, voters: readonly MemberView[]): Plan {
   return blocked("dead-after", `${down.name} ${state}, and counts as dead in ${left}`);
 }
 
-function explainWait(view: FleetView, voters: Voters): Plan {
+function explainWait(view: FleetView, voters: Voters): FleetPlan {
   const { all, dead, outside, staying } = voters;
   const { size, voterZones = [] } = view.record;
   if (staying.some(({ isActive }) => !isActive)) return awaitVoters(view, staying);
@@ -405,7 +408,7 @@ function explainWait(view: FleetView, voters: Voters): Plan {
   return awaitReplicas(view) ?? explainZones(view) ?? converged(view, voters);
 }
 
-function converged(view: FleetView, voters: Voters): Plan {
+function converged(view: FleetView, voters: Voters): FleetPlan {
   const { all, staying } = voters;
   const replicas = replicasOf(view);
   const ofReplicas = ` and ${replicas.filter(isHealthy).length} of ${replicas.length} replicas`;

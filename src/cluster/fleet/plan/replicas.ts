@@ -3,13 +3,13 @@ import { ctlLine } from "#base";
 import { REPLICAS_MAX } from "#quorum";
 import { namesOf, sharesUrl } from "#recovery";
 import { hasVoterZones, mayVoteIn } from "../record.ts";
-import { blocked, invite, type Plan, step } from "./step.ts";
+import { blocked, invite, type FleetPlan, step } from "./step.ts";
 import {
   type FleetView,
   isDead,
   isPlaceOf,
   isServing,
-  type MemberView,
+  type FleetMemberView,
   replicasOf,
   votersOf,
 } from "./view.ts";
@@ -25,7 +25,7 @@ export function outdatedReleaseRefusal({ outdated }: FleetView): string | undefi
 }
 
 /** Stores a host's --voter-zones if the fleet never had any. A flag never moves a vote. */
-export function seedVoterZones(view: FleetView): Plan | undefined {
+export function seedVoterZones(view: FleetView): FleetPlan | undefined {
   if (view.record.voterZones !== undefined || view.outdated.length > 0) return undefined;
   const holdsAllVoters = (zones: readonly string[]): boolean =>
     zones.length > 0 && votersOf(view).every(({ zone }) => zones.includes(zone));
@@ -35,7 +35,7 @@ export function seedVoterZones(view: FleetView): Plan | undefined {
 }
 
 /** The learners that are receiving their first copy. */
-function joiningOf({ members, hosts }: FleetView): MemberView[] {
+function joiningOf({ members, hosts }: FleetView): FleetMemberView[] {
   return members.filter(({ isNew, isLearner, peerUrls, agent }) => {
     if (isNew) return hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
     return isLearner && agent?.member?.isServing === false && agent.member.lagMs === undefined;
@@ -43,7 +43,7 @@ function joiningOf({ members, hosts }: FleetView): MemberView[] {
 }
 
 /** One at a time, since each takes a copy of the store from the leader. */
-export function addReplica(view: FleetView): Plan | undefined {
+export function addReplica(view: FleetView): FleetPlan | undefined {
   if (joiningOf(view).length > 0 || replicasOf(view).length >= REPLICAS_MAX) return undefined;
   const { outsiders, record } = view;
   const host = outsiders.find(({ id }) => id !== record.failedHost) ?? outsiders[0];
@@ -51,7 +51,7 @@ export function addReplica(view: FleetView): Plan | undefined {
 }
 
 /** Waits for the hosts that respond outside the voter zones, and are about to serve as replicas. */
-export function awaitReplicas(view: FleetView): Plan | undefined {
+export function awaitReplicas(view: FleetView): FleetPlan | undefined {
   const { record, members, hosts } = view;
   const isBelowLimit = replicasOf(view).length < REPLICAS_MAX;
   const leaving = hosts.filter(
@@ -69,13 +69,13 @@ export function awaitReplicas(view: FleetView): Plan | undefined {
 }
 
 /** Also waits for replicas whose hosts do not respond, as when a copy saturates their link. */
-export function awaitServingReplicas(view: FleetView): Plan | undefined {
-  const isAwaited = (one: MemberView): boolean =>
+export function awaitServingReplicas(view: FleetView): FleetPlan | undefined {
+  const isAwaited = (one: FleetMemberView): boolean =>
     one.isOutside && !isServing(one) && !isDead(one, view) && one.hostId !== view.record.failedHost;
   return awaitAll(replicasOf(view).filter(isAwaited));
 }
 
-function awaitAll(awaited: readonly { readonly name: string }[]): Plan | undefined {
+function awaitAll(awaited: readonly { readonly name: string }[]): FleetPlan | undefined {
   if (awaited.length === 0) return undefined;
   return blocked(
     "catching-up",
@@ -84,7 +84,7 @@ function awaitAll(awaited: readonly { readonly name: string }[]): Plan | undefin
 }
 
 /** Why a host or a flag is not used as its operator must have meant. */
-export function explainZones(view: FleetView): Plan | undefined {
+export function explainZones(view: FleetView): FleetPlan | undefined {
   const { record, hosts, free, outsiders } = view;
   if (record.voterZones === undefined) {
     const host = hosts.find(({ voterZones = [] }) => voterZones.length > 0);
@@ -108,7 +108,7 @@ export function explainZones(view: FleetView): Plan | undefined {
 }
 
 /** What a converged plan adds about the replicas that are not healthy. */
-export function replicaNotes(replicas: readonly MemberView[]): string {
+export function replicaNotes(replicas: readonly FleetMemberView[]): string {
   const behind = replicas.filter(({ isActive, isCaughtUp }) => isActive && !isCaughtUp);
   const down = replicas.filter(({ isActive }) => !isActive);
   const progress = `; ${namesOf(behind)} is catching up`;

@@ -4,19 +4,19 @@ import { namesOf } from "#recovery";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";
-import { blocked, type Plan, seconds, step } from "./step.ts";
+import { blocked, type FleetPlan, seconds, step } from "./step.ts";
 import {
   type FleetView,
   isDead,
   isHealthy,
   isServing,
-  type MemberView,
+  type FleetMemberView,
   successorAmong,
   votersOf,
 } from "./view.ts";
 
 /** The plan while a host restarts, which blocks all other steps. Undefined if none does. */
-export function awaitRestart(view: FleetView): Plan | undefined {
+export function awaitRestart(view: FleetView): FleetPlan | undefined {
   const { restart } = view.record;
   if (restart?.current === undefined) return undefined;
   const { current } = restart;
@@ -26,7 +26,7 @@ export function awaitRestart(view: FleetView): Plan | undefined {
   const members = view.members.filter(({ hostId }) => hostId === host);
   const isOverdue = view.restartWaitedMs >= view.deadAfterMs;
   // A replica's site needs it as an endpoint before the next one restarts. The quorum does not.
-  const isReady = (one: MemberView): boolean =>
+  const isReady = (one: FleetMemberView): boolean =>
     one.isReplica ? isServing(one) || isOverdue : isHealthy(one);
   if (back !== undefined && members.every(isReady)) {
     const changes = { restart: { ...restart, current: undefined } };
@@ -38,14 +38,14 @@ export function awaitRestart(view: FleetView): Plan | undefined {
   return stop(restart, `${name} did not come back within ${seconds(view.deadAfterMs)}`);
 }
 
-function stop({ pending }: Restart, reason: string): Plan {
+function stop({ pending }: Restart, reason: string): FleetPlan {
   return step(`stop the restart: ${reason}`, undefined, {
     restart: { state: "stopped", pending, reason },
   });
 }
 
 /** The next step of a `fleet restart`. Undefined if none is in progress. */
-export function nextRestart(view: FleetView): Plan | undefined {
+export function nextRestart(view: FleetView): FleetPlan | undefined {
   const { restart } = view.record;
   if (restart?.state !== "running") return undefined;
   const unhealthy = view.members.filter((member) => !isHealthy(member) && !member.isReplica);
@@ -60,7 +60,7 @@ export function nextRestart(view: FleetView): Plan | undefined {
   }
   const reportOf = ({ boot }: HostRun): HostReport | undefined =>
     view.hosts.find((host) => host.boot === boot);
-  const memberOf = (run: HostRun): MemberView | undefined =>
+  const memberOf = (run: HostRun): FleetMemberView | undefined =>
     view.members.find(({ agent }) => agent?.boot === run.boot);
   const rank = (run: HostRun): number => {
     const member = memberOf(run);

@@ -3,8 +3,8 @@ import { compareKeys } from "#base";
 import { sharesUrl } from "#recovery";
 import type { RecordedStandby } from "../record.ts";
 import type { HostReport } from "../report.ts";
-import { type Plan, type Step, step } from "./step.ts";
-import { type FleetView, type MemberView, votersOf } from "./view.ts";
+import { type FleetPlan, type PlanStep, step } from "./step.ts";
+import { type FleetView, type FleetMemberView, votersOf } from "./view.ts";
 
 type Host = Pick<HostReport, "id" | "name" | "peerUrls" | "zone">;
 
@@ -13,7 +13,7 @@ function recordOf({ id: host, name, peerUrls, zone }: Host): RecordedStandby {
 }
 
 /** The recorded standbys, and the host of a member that is being removed. */
-export function withHostOf(member: MemberView, { record }: FleetView): RecordedStandby[] {
+export function withHostOf(member: FleetMemberView, { record }: FleetView): RecordedStandby[] {
   const { hostId: id, isLearner, isActive, isOutside } = member;
   const others = (record.standbys ?? []).filter(({ host }) => host !== id);
   if (id === undefined) return others;
@@ -74,7 +74,7 @@ function afterConvergence(view: FleetView): RecordedStandby[] {
  * The step that brings the record up to date, unless a host may be about to get a member. Each new
  * standby takes the place of one that is missing.
  */
-export function recordStandbys(view: FleetView, plan: Plan): Step | undefined {
+export function recordStandbys(view: FleetView, plan: FleetPlan): PlanStep | undefined {
   const isAwaitingVoter = plan.state === "blocked" && plan.rule === "dead-after";
   if (plan.state !== "converged" && !isAwaitingVoter) return undefined;
   const recorded = view.record.standbys ?? [];

@@ -8,7 +8,7 @@ export type Action =
   | { readonly kind: "promote" | "remove" | "transfer" | "clear-alarm"; readonly id: string };
 
 /** One plan step. The leader commits `changes` and `text` to the fleet record, then acts. */
-export interface Step {
+export interface PlanStep {
   readonly state: "acting";
   readonly text: string;
   readonly changes?: Partial<FleetRecord>;
@@ -38,14 +38,14 @@ export interface Blocked {
   readonly text: string;
 }
 
-export type Plan = Step | Blocked | { readonly state: "converged"; readonly text: string };
+export type FleetPlan = PlanStep | Blocked | { readonly state: "converged"; readonly text: string };
 
-export function step(text: string, action?: Action, changes?: Partial<FleetRecord>): Step {
+export function step(text: string, action?: Action, changes?: Partial<FleetRecord>): PlanStep {
   return { state: "acting", text, ...(action && { action }), ...(changes && { changes }) };
 }
 
 /** Adds a learner, which only this run of the host's agent may start. */
-export function invite(host: HostReport, role: "learner" | "replica"): Step {
+export function invite(host: HostReport, role: "learner" | "replica"): PlanStep {
   const { id, name, ticket, peerUrls } = host;
   return step(
     `add ${name} as a ${role}`,

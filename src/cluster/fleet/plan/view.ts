@@ -6,7 +6,7 @@ import { type FleetRecord, hasVoterZones, mayVoteIn } from "../record.ts";
 import { type HostReport, hostRunning } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
-export interface Progress {
+export interface ReplicationStatus {
   /** The member has taken part in Raft within the last election timeout. */
   readonly isActive: boolean;
   readonly isCaughtUp: boolean;
@@ -16,7 +16,7 @@ export interface Progress {
   readonly downMs: number;
 }
 
-export interface MemberView extends MemberRow, Progress {
+export interface FleetMemberView extends MemberRow, ReplicationStatus {
   readonly isLeader: boolean;
   /** Undefined if no agent has ever reported this member. */
   readonly hostId: string | undefined;
@@ -36,14 +36,14 @@ export interface MemberView extends MemberRow, Progress {
   readonly unfitness: string | undefined;
 }
 
-export interface Observation {
+export interface FleetObservation {
   readonly cluster: ClusterRef;
   readonly leader: string | undefined;
   readonly record: FleetRecord;
   readonly members: readonly MemberRow[];
   /** All hosts that respond, this one included. */
   readonly hosts: readonly HostReport[];
-  readonly progress: (id: string, agent: HostReport | undefined) => Progress;
+  readonly progress: (id: string, agent: HostReport | undefined) => ReplicationStatus;
   /** A member's leader priority. Undefined on a host without a member. */
   readonly priorityOf?: ((id: string) => number) | undefined;
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
@@ -60,8 +60,8 @@ export interface Observation {
   readonly restartWaitedMs: number;
 }
 
-export interface FleetView extends Omit<Observation, "progress"> {
-  readonly members: readonly MemberView[];
+export interface FleetView extends Omit<FleetObservation, "progress"> {
+  readonly members: readonly FleetMemberView[];
   /** The responding hosts of this cluster. */
   readonly hosts: readonly HostReport[];
   /** The hosts that have no member and are not drained, at most one for each host id. */
@@ -74,7 +74,7 @@ export interface FleetView extends Omit<Observation, "progress"> {
   readonly unfit: readonly HostReport[];
 }
 
-export function viewOf(observation: Observation): FleetView {
+export function viewOf(observation: FleetObservation): FleetView {
   const { cluster, record } = observation;
   const hosts = observation.hosts
     .filter((host) => isSameCluster(host.cluster, cluster))
@@ -105,7 +105,7 @@ export function viewOf(observation: Observation): FleetView {
 
 /** The member runs, or used to run, on this host or at its address. */
 export function isPlaceOf(
-  member: Pick<MemberView, "hostId" | "peerUrls">,
+  member: Pick<FleetMemberView, "hostId" | "peerUrls">,
   host: HostReport,
 ): boolean {
   return member.hostId === host.id || sharesUrl(member.peerUrls, host.peerUrls);
@@ -114,8 +114,8 @@ export function isPlaceOf(
 function memberView(
   row: MemberRow,
   hosts: readonly HostReport[],
-  { record, leader, progress, deadAfterMs }: Observation,
-): Omit<MemberView, "isReplica"> {
+  { record, leader, progress, deadAfterMs }: FleetObservation,
+): Omit<FleetMemberView, "isReplica"> {
   const agent = hostRunning(row, hosts);
   const placement = record.placements.find(({ memberId }) => memberId === row.id);
   const isNew = row.isLearner && row.name === "";
@@ -164,32 +164,32 @@ export function votersOf<Row extends MemberRow>({ members }: { members: readonly
   return members.filter(({ isLearner }) => !isLearner);
 }
 
-export function replicasOf({ members }: FleetView): MemberView[] {
+export function replicasOf({ members }: FleetView): FleetMemberView[] {
   return members.filter(({ isReplica }) => isReplica);
 }
 
 /** The learners that are to be promoted, or else removed. */
-export function learnersOf({ members }: FleetView): MemberView[] {
+export function learnersOf({ members }: FleetView): FleetMemberView[] {
   return members.filter(({ isLearner, isReplica }) => isLearner && !isReplica);
 }
 
 /** Which of `candidates` should lead when the leader restarts or leaves. */
-export function successorAmong(candidates: readonly MemberView[], { priorityOf }: FleetView) {
+export function successorAmong(candidates: readonly FleetMemberView[], { priorityOf }: FleetView) {
   return chooseSuccessor(candidates, ({ id, isDrained, isOutside }) => ({
     priority: priorityOf?.(id),
     isLeaving: isDrained || isOutside,
   }));
 }
 
-export function isHealthy({ isActive, isCaughtUp }: MemberView): boolean {
+export function isHealthy({ isActive, isCaughtUp }: FleetMemberView): boolean {
   return isActive && isCaughtUp;
 }
 
 /** Its host reports that the member serves clients, however far it lags. */
-export function isServing({ agent }: MemberView): boolean {
+export function isServing({ agent }: FleetMemberView): boolean {
   return agent?.member?.isServing === true;
 }
 
-export function isDead({ isActive, downMs }: MemberView, { deadAfterMs }: FleetView): boolean {
+export function isDead({ isActive, downMs }: FleetMemberView, { deadAfterMs }: FleetView): boolean {
   return !isActive && downMs >= deadAfterMs;
 }

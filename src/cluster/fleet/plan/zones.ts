@@ -1,26 +1,32 @@
 /** Picks the standby to add and the voter to remove, so that voters spread over zones. Pure. */
 import { compareKeys } from "#base";
 import type { HostReport } from "../report.ts";
-import { isHealthy, type MemberView } from "./view.ts";
+import { isHealthy, type FleetMemberView } from "./view.ts";
 
-function countIn(zone: string, voters: readonly MemberView[]): number {
+function countIn(zone: string, voters: readonly FleetMemberView[]): number {
   return voters.filter((voter) => voter.zone === zone).length;
 }
 
 /** Moving a voter from the fullest zone to `zone` would spread them more evenly. */
-export function improvesSpread(zone: string, voters: readonly MemberView[]): boolean {
+export function improvesSpread(zone: string, voters: readonly FleetMemberView[]): boolean {
   return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
 }
 
 /** No zone has more voters than this voter's, so removing it leaves the best spread. */
-export function isInFullestZone({ zone }: MemberView, voters: readonly MemberView[]): boolean {
+export function isInFullestZone(
+  { zone }: FleetMemberView,
+  voters: readonly FleetMemberView[],
+): boolean {
   return voters.every((other) => countIn(other.zone, voters) <= countIn(zone, voters));
 }
 
 /** Picks a standby in the zone with the fewest staying voters; on a tie, a leaving voter's zone. */
 export function bestStandby(
   standbys: readonly HostReport[],
-  voters: { readonly staying: readonly MemberView[]; readonly leaving: readonly MemberView[] },
+  voters: {
+    readonly staying: readonly FleetMemberView[];
+    readonly leaving: readonly FleetMemberView[];
+  },
   failedHost: string | undefined,
 ): HostReport | undefined {
   const { staying, leaving } = voters;
@@ -34,9 +40,9 @@ export function bestStandby(
 
 /** Picks the learner to promote: a healthy one, in the zone with the fewest staying voters. */
 export function bestLearner(
-  learners: readonly MemberView[],
-  staying: readonly MemberView[],
-): MemberView | undefined {
+  learners: readonly FleetMemberView[],
+  staying: readonly FleetMemberView[],
+): FleetMemberView | undefined {
   return learners.toSorted(
     (a, b) =>
       Number(a.unfitness !== undefined) - Number(b.unfitness !== undefined) ||
@@ -50,7 +56,7 @@ export function bestLearner(
  * The voter to remove: first those that are down, then those that lag, then from the fullest zone,
  * and the leader last.
  */
-export function surplusVoter(voters: readonly MemberView[]): MemberView | undefined {
+export function surplusVoter(voters: readonly FleetMemberView[]): FleetMemberView | undefined {
   return voters.toSorted(
     (a, b) =>
       Number(a.isActive) - Number(b.isActive) ||

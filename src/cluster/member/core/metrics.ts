@@ -1,6 +1,6 @@
 /** The metrics of the core, under etcd's names where it has them. */
 import { type ErrorId, errors } from "#errors";
-import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
+import { counter, gauge, histogramOf, type MetricSource, type MetricSample } from "#prometheus";
 import type { Core } from "./core.ts";
 import type { EntryApplier } from "./entry-applier.ts";
 import { repairMetrics } from "./repair/metrics.ts";
@@ -40,7 +40,7 @@ function proposalMetrics({ driver, raft, proposer }: Core): MetricSource[] {
 }
 
 function schedulerMetrics({ scheduler, driver }: Core): MetricSource[] {
-  const byQueue = (thread: number, proposals: number): Sample[] => [
+  const byQueue = (thread: number, proposals: number): MetricSample[] => [
     { labels: { queue: "main_thread" }, value: thread },
     { labels: { queue: "proposals" }, value: proposals },
   ];
@@ -112,7 +112,7 @@ function clusterMetrics({ cluster, driver, snapshots }: Core): MetricSource[] {
   ];
 }
 
-function failureSample([id, value]: [string, number]): Sample {
+function failureSample([id, value]: [string, number]): MetricSample {
   return { labels: { Reason: errors[id as ErrorId]?.message ?? id }, value };
 }
 

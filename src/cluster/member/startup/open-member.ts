@@ -34,10 +34,10 @@ export type Repeat =
   /** The member has stored its cluster's etcd version, and must be configured for it. */
   | { readonly kind: "version-adopted" };
 
-export type Outcome<Member> = { readonly kind: "started"; readonly member: Member } | Repeat;
+export type StartOutcome<Member> = { readonly kind: "started"; readonly member: Member } | Repeat;
 
 export async function untilStarted<Member>(
-  attempt: (previous: Repeat | undefined) => Promise<Outcome<Member>>,
+  attempt: (previous: Repeat | undefined) => Promise<StartOutcome<Member>>,
 ): Promise<Member> {
   let outcome = await attempt(undefined);
   while (outcome.kind !== "started") outcome = await attempt(outcome);
@@ -48,7 +48,7 @@ export async function untilStarted<Member>(
 export async function openMember(
   options: OpenMemberOptions,
   previous?: Repeat,
-): Promise<Outcome<RaftMember>> {
+): Promise<StartOutcome<RaftMember>> {
   const isWalNew = previous?.kind === "wal-replaced";
   const opening = await openDirectory(options, isWalNew ? previous.eventLog : undefined);
   const facts = await gather(opening, isWalNew);

@@ -1,6 +1,6 @@
 /** Questions about what peers report to a member that looks for its cluster. Pure. */
 import type { Rejoin } from "#datadir";
-import { parseLineage, type Permit, type Progress } from "#lineage";
+import { parseLineage, type Permit, type LineagePosition } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
 import type { JoinMode } from "./start-mode.ts";
@@ -23,7 +23,7 @@ export function areQuorum(reports: readonly PeerReport[]): boolean {
   return voters.length > 0 && running.length >= quorumSize(voters.length);
 }
 
-export function progressOf({ lineage, data }: PeerReport): Progress {
+export function progressOf({ lineage, data }: PeerReport): LineagePosition {
   return { lineage: parseLineage(lineage), revision: data?.revision ?? 0 };
 }
 

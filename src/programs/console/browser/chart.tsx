@@ -1,13 +1,13 @@
 /** A live line chart. */
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import type { Sample } from "../api.ts";
+import type { ChartSample } from "../api.ts";
 import { Card } from "./parts.tsx";
 
 const HEIGHT = 170;
 const SECONDS_SHOWN_MIN = 60;
 
-type Line = readonly [label: string, field: Exclude<keyof Sample, "atMs">];
+type Line = readonly [label: string, field: Exclude<keyof ChartSample, "atMs">];
 
 /** A function, so that each redraw follows the color scheme. */
 function color(name: string): () => string {
@@ -51,7 +51,7 @@ function optionsOf(lines: readonly Line[], width: number): uPlot.Options {
 export function Chart(props: {
   title: string;
   lines: readonly Line[];
-  samples: readonly Sample[];
+  samples: readonly ChartSample[];
 }) {
   const { title, lines, samples } = props;
   const box = useRef<HTMLDivElement>(null);

@@ -3,10 +3,10 @@ import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Failure } from "../api.ts";
 import type { Loaded } from "./client.tsx";
-import type { Route } from "./router.tsx";
+import type { PageRoute } from "./router.tsx";
 
 export interface ViewProps {
-  readonly params: Route["params"];
+  readonly params: PageRoute["params"];
   readonly allowsWrites: boolean;
 }
 

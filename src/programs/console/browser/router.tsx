@@ -4,7 +4,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 
 export type Params = Readonly<Record<string, string | number | undefined>>;
 
-export interface Route {
+export interface PageRoute {
   readonly path: string;
   readonly params: Readonly<Record<string, string | undefined>>;
 }
@@ -17,7 +17,7 @@ export function urlOf(path: string, params: Params): string {
   return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
 }
 
-function currentRoute(): Route {
+function currentRoute(): PageRoute {
   const unescape = (_: string, hex: string) => String.fromCharCode(Number.parseInt(hex, 16));
   const pairs = [...location.search.matchAll(/(\w+)=([^&]*)/g)].map(
     ([, name = "", value = ""]) => [name, value.replace(/%([0-9a-f]{2})/gi, unescape)] as const,
@@ -30,7 +30,7 @@ export function navigate(url: string): void {
   dispatchEvent(new PopStateEvent("popstate"));
 }
 
-export function useRoute(): Route {
+export function useRoute(): PageRoute {
   const [route, setRoute] = useState(currentRoute);
   useLayoutEffect(() => {
     const update = () => setRoute(currentRoute());

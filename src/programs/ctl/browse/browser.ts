@@ -17,7 +17,7 @@ export interface BrowserOptions {
   readonly root: Buffer;
 }
 
-export interface Screen {
+export interface BrowseScreen {
   readonly title: string;
   readonly lines: readonly string[];
   /** The index of the selected line; -1 = none. */
@@ -64,7 +64,7 @@ export class Browser {
   }
 
   /** Returns the screen contents, with at most `height` lines in the list. */
-  async screen(height: number): Promise<Screen> {
+  async screen(height: number): Promise<BrowseScreen> {
     const value = this.#value;
     if (value !== undefined) {
       value.first = Math.max(0, Math.min(value.first, value.lines.length - height));

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { badArgs, CliError, type CliIo } from "#cli";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
 import { keyReaderOf, plain, prettyValue } from "#key-view";
-import { Browser, type Screen } from "./browser.ts";
+import { Browser, type BrowseScreen } from "./browser.ts";
 import { TypedReader } from "./typed.ts";
 
 /** Enter and leave the terminal's alternate screen, with the cursor hidden. */
@@ -96,7 +96,7 @@ function heightOf({ rows }: CliIo): number {
   return rows || 24;
 }
 
-function drawn(io: CliIo, { title, lines, chosen, foot }: Screen): string {
+function drawn(io: CliIo, { title, lines, chosen, foot }: BrowseScreen): string {
   const cut = (text: string): string =>
     text.replace(/[\t\r]/g, "  ").slice(0, (io.columns || 80) - 1);
   const body = lines.map((line, at) => (at === chosen ? styled(cut(line), "inverse") : cut(line)));

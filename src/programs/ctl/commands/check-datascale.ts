@@ -1,7 +1,7 @@
 /** `check datascale` (CT-26): how much memory does a number of keys take? */
 import { MetricsPage } from "#verdict";
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { CliError, CliExit, Exit, textFlag, Progress } from "#cli";
+import { CliError, CliExit, Exit, textFlag, ProgressReporter } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
@@ -33,7 +33,7 @@ export const checkDatascale: Command = {
     const clients = await LoadClients.open(context, flags, model.clients);
     const interrupt = untilInterrupted(context);
     const now = (): number => performance.now();
-    const bar = new Progress(context.io, {
+    const bar = new ProgressReporter(context.io, {
       what: "putting",
       total: model.count,
       unit: "things",

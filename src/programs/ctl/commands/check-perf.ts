@@ -1,6 +1,6 @@
 /** `check perf` (CT-25): checks throughput and latency under a fixed write rate. */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { CliExit, durationFlag, Exit, textFlag, Progress } from "#cli";
+import { CliExit, durationFlag, Exit, textFlag, ProgressReporter } from "#cli";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import type { Command } from "../command.ts";
@@ -45,7 +45,7 @@ export const checkPerf: Command = {
     const now = (): number => performance.now();
     const begin = now();
     const total = Math.ceil(durationMsMax / 1000);
-    const bar = new Progress(context.io, { what: "seconds", total, unit: "things", now });
+    const bar = new ProgressReporter(context.io, { what: "seconds", total, unit: "things", now });
     const value = Buffer.alloc(VALUE_BYTES);
     try {
       const result = await runLoad({

@@ -2,7 +2,7 @@
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
-import { CliExit, Exit, formatDuration, pathFlag, Progress } from "#cli";
+import { CliExit, Exit, formatDuration, pathFlag, ProgressReporter } from "#cli";
 
 const DRAW_MS = 200;
 
@@ -37,7 +37,7 @@ export async function defragment(context: Context, endpoint: string): Promise<bo
   const isLimited = flags.isGiven("command-timeout");
   const now = (): number => performance.now();
   const begin = now();
-  const progress = new Progress(io, {
+  const progress = new ProgressReporter(io, {
     what: `defragmenting ${endpoint}`,
     total: 0,
     unit: "things",

@@ -7,7 +7,7 @@ import { BackgroundSync, humanBytes } from "#base";
 import { FileDraft } from "#host/replace-file";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { badArgs, CliError, Exit, Progress } from "#cli";
+import { badArgs, CliError, Exit, ProgressReporter } from "#cli";
 
 const DIGEST_BYTES = 32;
 /** A database file's size is a multiple of this. The digest is appended after it. */
@@ -94,7 +94,7 @@ async function fetchInto(
   const limit = flags.isGiven("command-timeout") ? { timeoutMs: context.timeoutMs } : {};
   const options = { failFast: true, ...limit };
   const now = (): number => performance.now();
-  const bar = new Progress(io, { what: "fetching snapshot", total: 0, unit: "bytes", now });
+  const bar = new ProgressReporter(io, { what: "fetching snapshot", total: 0, unit: "bytes", now });
   const check = new TrailingDigest();
   // Without it, the disk would only begin its work when the transfer has ended.
   const sync = new BackgroundSync(() => promisify(fdatasync)(descriptor));

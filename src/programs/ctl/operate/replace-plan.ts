@@ -3,7 +3,7 @@ import type { ClusterMember } from "#client";
 import { CliError } from "#cli";
 import { othersNeeded } from "#quorum";
 import { array, boolean, type Infer, object, string } from "#schema";
-import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
+import { type ClusterView, isServing, type PolledMember, votersOf } from "./view.ts";
 
 /** The state file's contents: facts that the cluster forgets once the old member is removed. */
 export type ReplaceNotes = Infer<typeof REPLACE_NOTES>;
@@ -16,14 +16,14 @@ export const REPLACE_NOTES = object({
 });
 
 export type ReplaceStep =
-  | { readonly is: "remove"; readonly old: MemberView }
+  | { readonly is: "remove"; readonly old: PolledMember }
   | { readonly is: "add" }
   /** The new member has never started. */
-  | { readonly is: "start"; readonly fresh: MemberView }
+  | { readonly is: "start"; readonly fresh: PolledMember }
   /** The new member has started, and must catch up with the leader. */
-  | { readonly is: "catch up"; readonly fresh: MemberView }
-  | { readonly is: "promote"; readonly fresh: MemberView }
-  | { readonly is: "done"; readonly fresh: MemberView };
+  | { readonly is: "catch up"; readonly fresh: PolledMember }
+  | { readonly is: "promote"; readonly fresh: PolledMember }
+  | { readonly is: "done"; readonly fresh: PolledMember };
 
 export interface ReplaceGoal {
   readonly oldId: bigint;
@@ -51,7 +51,7 @@ export function nextStep(view: ClusterView, goal: ReplaceGoal): ReplaceStep {
 }
 
 /** Explains why the other voters lack the quorum to remove `old`; undefined if they have it. */
-export function quorumProblem(view: ClusterView, old: MemberView): string | undefined {
+export function quorumProblem(view: ClusterView, old: PolledMember): string | undefined {
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));

@@ -15,7 +15,7 @@ import {
   startVariables,
 } from "./replace-plan.ts";
 import { CatchUp, moveLeadership, type Operation, releaseLeadership, tell } from "./steps.ts";
-import { type ClusterView, type MemberView, viewOf } from "./view.ts";
+import { type ClusterView, type PolledMember, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
 export interface ReplaceOptions extends Operation {
@@ -203,7 +203,7 @@ export class Replacement {
     });
   }
 
-  async #start(fresh: MemberView, view: ClusterView, wanted: ReplaceNotes): Promise<void> {
+  async #start(fresh: PolledMember, view: ClusterView, wanted: ReplaceNotes): Promise<void> {
     const { io, exec } = this.#options;
     const { name, isReplica } = wanted;
     const { member } = fresh;
@@ -232,7 +232,7 @@ export class Replacement {
     await this.#wait(name, id, (view, now) => catchUp.check(this.#options, view, now));
   }
 
-  async #promote({ member, name }: MemberView): Promise<void> {
+  async #promote({ member, name }: PolledMember): Promise<void> {
     const { changes } = this.#options;
     await this.#wait(name, member.id, async (_, now) => {
       if (!now.member.isLearner) return { is: "done", value: now };
@@ -248,7 +248,10 @@ export class Replacement {
   async #wait(
     name: string,
     id: bigint,
-    check: (view: ClusterView, now: MemberView) => Found<MemberView> | Promise<Found<MemberView>>,
+    check: (
+      view: ClusterView,
+      now: PolledMember,
+    ) => Found<PolledMember> | Promise<Found<PolledMember>>,
   ): Promise<void> {
     const { io, reader, timeoutMs } = this.#options;
     const hint = "check its log; run the same command to resume";

@@ -9,7 +9,7 @@ import { plural } from "#base";
 import { CliError } from "#cli";
 import { othersNeeded, restartRank } from "#quorum";
 import { type Infer, number, object, record, string } from "#schema";
-import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
+import { type ClusterView, isServing, lagOf, type PolledMember, votersOf } from "./view.ts";
 
 export type RollingNotes = Infer<typeof ROLLING_NOTES>;
 export const ROLLING_NOTES = object({
@@ -34,7 +34,7 @@ const SAME_START_SECONDS = 1;
 const LAG_ENTRIES_MAX = 1_000;
 
 /** False if the member does not report its start time. */
-export function isRestarted(notes: RollingNotes, { id, startSeconds }: MemberView): boolean {
+export function isRestarted(notes: RollingNotes, { id, startSeconds }: PolledMember): boolean {
   const before = notes.startSeconds[id];
   if (startSeconds === undefined) return false;
   // A member that is not in the state file joined later.
@@ -42,25 +42,25 @@ export function isRestarted(notes: RollingNotes, { id, startSeconds }: MemberVie
 }
 
 /** The state to save before restarting a member: its ID and its current start time. */
-export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: MemberView): RollingNotes {
+export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: PolledMember): RollingNotes {
   if (startSeconds === undefined) return { ...notes, current: id };
   return { ...notes, current: id, startSeconds: { ...notes.startSeconds, [id]: startSeconds } };
 }
 
 /** A replica that is down or cut off could not catch up after a restart. It is left alone. */
-export function isSkipped(view: ClusterView, one: MemberView): boolean {
+export function isSkipped(view: ClusterView, one: PolledMember): boolean {
   return one.isReplica && view.leader !== undefined && !isServing(view, one);
 }
 
 /** Learners, then followers, the leader last. */
-export function inOrder({ leader }: ClusterView, members: readonly MemberView[]): MemberView[] {
-  const rank = (one: MemberView): number =>
+export function inOrder({ leader }: ClusterView, members: readonly PolledMember[]): PolledMember[] {
+  const rank = (one: PolledMember): number =>
     restartRank({ isVoter: !one.member.isLearner, isLeader: one === leader });
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
 /** Throws CliError with advice if a member is unhealthy, except replicas and `turn`. */
-export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
+export function checkOthers(view: ClusterView, turn: PolledMember | undefined): void {
   const problem = problemOfOthers(view, turn);
   if (problem === undefined) return;
   throw new CliError(
@@ -71,7 +71,7 @@ export function checkOthers(view: ClusterView, turn: MemberView | undefined): vo
 
 export function problemOfOthers(
   view: ClusterView,
-  turn: MemberView | undefined,
+  turn: PolledMember | undefined,
 ): string | undefined {
   const others = view.members.filter((one) => one !== turn && !one.isReplica);
   const problems = others.flatMap((one) => problemsOf(view, one));
@@ -80,7 +80,7 @@ export function problemOfOthers(
 }
 
 /** Throws CliError if the cluster would lose its quorum while the member `turn` restarts. */
-export function checkMajority(view: ClusterView, turn: MemberView): void {
+export function checkMajority(view: ClusterView, turn: PolledMember): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= othersNeeded(voters, "stop")) return;
   throw new CliError(
@@ -89,7 +89,7 @@ export function checkMajority(view: ClusterView, turn: MemberView): void {
   );
 }
 
-function problemsOf(view: ClusterView, one: MemberView): string[] {
+function problemsOf(view: ClusterView, one: PolledMember): string[] {
   const { name, status, member } = one;
   if (member.name === "") return [`${name} was added but never started`];
   if (status === undefined) return [`${name} does not respond`];

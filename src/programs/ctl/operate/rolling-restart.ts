@@ -15,7 +15,7 @@ import {
   problemOfOthers,
 } from "./rolling-plan.ts";
 import { CatchUp, moveLeadership, type Operation, releaseLeadership, tell } from "./steps.ts";
-import { type ClusterView, type MemberView, viewOf } from "./view.ts";
+import { type ClusterView, type PolledMember, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
 export interface RollingOptions extends Operation {
@@ -152,7 +152,7 @@ export class RollingRestart {
   async #turns(
     view: ClusterView,
     notes: RollingNotes,
-  ): Promise<{ readonly turns: MemberView[]; readonly done: MemberView[] }> {
+  ): Promise<{ readonly turns: PolledMember[]; readonly done: PolledMember[] }> {
     const areDone = await Promise.all(view.members.map((one) => this.#isDone(notes, one)));
     return {
       turns: inOrder(
@@ -167,7 +167,7 @@ export class RollingRestart {
    * Whether a member needs no more restart. With an expected version, only its version counts, not
    * its start time. Rejects if it responds to Status but its /version cannot be fetched.
    */
-  async #isDone(notes: RollingNotes, one: MemberView): Promise<boolean> {
+  async #isDone(notes: RollingNotes, one: PolledMember): Promise<boolean> {
     const { expectVersion, actions } = this.#options;
     if (expectVersion === "") return isRestarted(notes, one);
     if (one.status === undefined) return false;
@@ -176,14 +176,14 @@ export class RollingRestart {
     return (await actions.releaseAt(one.member.clientUrls[0] ?? "")) === expectVersion;
   }
 
-  async #execute(view: ClusterView, turn: MemberView): Promise<void> {
+  async #execute(view: ClusterView, turn: PolledMember): Promise<void> {
     const { io, exec, timeoutMs } = this.#options;
     const command = hostCommand(exec, turn.member);
     tell(io, `-> ${turn.name} (${turn === view.leader ? "leader" : roleOf(turn)}): ${command}`);
     await runOnHost(io, command, timeoutMs);
   }
 
-  async #untilBack(turn: MemberView, notes: RollingNotes): Promise<void> {
+  async #untilBack(turn: PolledMember, notes: RollingNotes): Promise<void> {
     const { io, timeoutMs } = this.#options;
     const catchUp = new CatchUp();
     const hint =
@@ -197,10 +197,10 @@ export class RollingRestart {
   }
 
   async #checkRestarted(
-    turn: MemberView,
+    turn: PolledMember,
     notes: RollingNotes,
     catchUp: CatchUp,
-  ): Promise<Found<MemberView>> {
+  ): Promise<Found<PolledMember>> {
     const view = await viewOf(this.#options.reader);
     const now = view.members.find(({ id }) => id === turn.id);
     if (now === undefined) throw new CliError(`${turn.name} is no longer a member`);
@@ -220,7 +220,7 @@ export class RollingRestart {
 }
 
 /** The member whose restart was begun but not completed, by this run or an earlier one. */
-function unfinished(view: ClusterView, { current }: RollingNotes): MemberView | undefined {
+function unfinished(view: ClusterView, { current }: RollingNotes): PolledMember | undefined {
   return current === undefined ? undefined : view.members.find(({ id }) => id === current);
 }
 
@@ -231,7 +231,7 @@ function skippedLines(view: ClusterView): string[] {
   );
 }
 
-function roleOf({ member, isReplica }: MemberView): string {
+function roleOf({ member, isReplica }: PolledMember): string {
   if (isReplica) return "replica";
   return member.isLearner ? "learner" : "follower";
 }

@@ -7,7 +7,7 @@ import { CliError, type CliIo } from "#cli";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { type ClusterReader, listByMajority } from "#health-report";
 import { LEADER_RELEASE } from "../priority/methods.ts";
-import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
+import { type ClusterView, isServing, lagOf, type PolledMember, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
 /** The dependencies of a command that replaces or restarts members. */
@@ -90,7 +90,7 @@ export function tell(io: CliIo, line: string): void {
 export async function moveLeadership(
   operation: Operation,
   view: ClusterView,
-  restartsDue: readonly MemberView[] = [],
+  restartsDue: readonly PolledMember[] = [],
 ): Promise<void> {
   const { leader } = view;
   const candidates = votersOf(view).filter((one) => one !== leader && isServing(view, one));
@@ -154,8 +154,8 @@ export class CatchUp {
   async check(
     { actions }: Operation,
     view: ClusterView,
-    member: MemberView,
-  ): Promise<Found<MemberView>> {
+    member: PolledMember,
+  ): Promise<Found<PolledMember>> {
     const { name, status } = member;
     if (status === undefined) return { is: "waiting", why: `${name} does not respond` };
     if (!isServing(view, member)) {

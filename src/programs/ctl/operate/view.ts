@@ -12,7 +12,7 @@ import {
   PRIORITY_METRIC,
 } from "#verdict";
 
-export interface MemberView {
+export interface PolledMember {
   readonly member: ClusterMember;
   readonly id: string;
   /** The member's name, or its id if it has no name yet. */
@@ -33,9 +33,9 @@ export interface MemberView {
 }
 
 export interface ClusterView {
-  readonly members: readonly MemberView[];
+  readonly members: readonly PolledMember[];
   /** The member that claims leadership in the highest term. */
-  readonly leader: MemberView | undefined;
+  readonly leader: PolledMember | undefined;
   /** The leader's commit index; 0 without a leader. */
   readonly committed: number;
 }
@@ -55,7 +55,7 @@ function memberView(
   { member, status, metrics, report }: MemberPoll,
   alarms: readonly MemberAlarm[],
   isReplica: boolean,
-): MemberView {
+): PolledMember {
   const id = member.id.toString(16);
   const reported = report?.member;
   return {
@@ -75,20 +75,20 @@ function memberView(
   };
 }
 
-function termOf({ status }: MemberView): number {
+function termOf({ status }: PolledMember): number {
   return status?.raftTerm ?? 0;
 }
 
 /** Whether the member responds, and is the view's leader or follows it. */
-export function isServing({ leader }: ClusterView, { status }: MemberView): boolean {
+export function isServing({ leader }: ClusterView, { status }: PolledMember): boolean {
   return leader !== undefined && status?.leader === leader.member.id;
 }
 
-export function votersOf({ members }: ClusterView): readonly MemberView[] {
+export function votersOf({ members }: ClusterView): readonly PolledMember[] {
   return members.filter(({ member }) => !member.isLearner);
 }
 
 /** Entries that the leader has committed and the member has not applied. */
-export function lagOf({ committed }: ClusterView, { status }: MemberView): number {
+export function lagOf({ committed }: ClusterView, { status }: PolledMember): number {
   return Math.max(0, committed - (status?.raftAppliedIndex ?? 0));
 }

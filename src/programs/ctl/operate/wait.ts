@@ -1,5 +1,5 @@
 /** Polls the cluster until a condition holds or a timeout expires. */
-import { CliError, Progress, type ProgressIo } from "#cli";
+import { CliError, ProgressReporter, type ProgressIo } from "#cli";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 
@@ -38,7 +38,7 @@ export async function waitFor<T>(
   const now = (): number => performance.now();
   let endMs = now() + options.timeoutMs;
   let mostDone = 0;
-  const progress = new Progress(io, { what: options.what, total: 0, unit: "things", now });
+  const progress = new ProgressReporter(io, { what: options.what, total: 0, unit: "things", now });
   try {
     for (;;) {
       const found: Found<T> = await check().catch(asWaiting);

@@ -20,7 +20,7 @@ export interface LoadView extends LoadQuery {
   readonly limit: number;
 }
 
-export interface Screen {
+export interface LoadScreen {
   /** The start of the first line: the current time. */
   readonly title: string;
   readonly columns: number;
@@ -29,7 +29,7 @@ export interface Screen {
   readonly footer?: string;
 }
 
-export function loadPage(load: ClusterLoad, view: LoadView, screen: Screen): string {
+export function loadPage(load: ClusterLoad, view: LoadView, screen: LoadScreen): string {
   const notes = load.members.flatMap(({ name, problem }) =>
     problem ? `! ${name}: ${problem}` : [],
   );

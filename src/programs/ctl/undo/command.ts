@@ -4,7 +4,7 @@ import { isRefusal } from "#client";
 import { checkSameTimeline, positionOf, Spool, Tally, UndoWriter } from "#undo";
 import type { Command } from "../command.ts";
 import { connectionWords } from "../connection-words.ts";
-import { type Job, type Plan, planFromHistory } from "./plan.ts";
+import { type Job, type UndoPlan, planFromHistory } from "./plan.ts";
 import { Report } from "./report.ts";
 import { readRequest, UNDO_FLAGS } from "./request.ts";
 
@@ -59,7 +59,7 @@ export const undo: Command = {
   },
 };
 
-async function makePlan(job: Job): Promise<Plan> {
+async function makePlan(job: Job): Promise<UndoPlan> {
   const { start, keepAfter = 0, revision = 0 } = job;
   const checkReached = (flag: string, wanted: number): void => {
     if (wanted <= start.revision) return;
@@ -97,7 +97,7 @@ async function confirm(io: CliIo): Promise<void> {
   if (String(value).trim() !== "yes") throw new CliError("nothing was changed: not confirmed");
 }
 
-async function write(job: Job, plan: Plan, report: Report): Promise<Tally> {
+async function write(job: Job, plan: UndoPlan, report: Report): Promise<Tally> {
   const { context, cluster, span, leased } = job;
   const before = await positionOf(cluster, span);
   checkSameTimeline(job.start, before);

@@ -10,11 +10,11 @@ import {
   withBackups,
   withSnapshotState,
 } from "#utl/stored-state";
-import { type Job, type Plan, planFrom, planFromHistory } from "./plan.ts";
+import { type Job, type UndoPlan, planFrom, planFromHistory } from "./plan.ts";
 
 type Target = BackupTarget["target"];
 
-export async function planFromStored(job: Job): Promise<Plan> {
+export async function planFromStored(job: Job): Promise<UndoPlan> {
   const { context } = job;
   const { location, target } = readTarget(context.flags) as BackupTarget;
   if (!isFile(location)) {
@@ -31,7 +31,7 @@ export async function planFromStored(job: Job): Promise<Plan> {
   );
 }
 
-async function planFromBackups(job: Job, backups: Backups, given: Target): Promise<Plan> {
+async function planFromBackups(job: Job, backups: Backups, given: Target): Promise<UndoPlan> {
   if (given.timeMs === undefined && given.revision === undefined) {
     throw badArgs(
       `${backups.name} is not a snapshot file; with scheduled backups, undo needs --to-revision or --to-time`,
@@ -80,7 +80,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
   }
 }
 
-async function planFromState(job: Job, state: StoredState, source: string): Promise<Plan> {
+async function planFromState(job: Job, state: StoredState, source: string): Promise<UndoPlan> {
   const { span, spool, allowsOtherCluster: isForeign } = job;
   try {
     if (!isForeign) await checkOrigin(job, state);

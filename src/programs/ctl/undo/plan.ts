@@ -8,7 +8,7 @@ import {
   type Position,
   type Spool,
   stateInHistory,
-  type Step,
+  type UndoStep,
 } from "#undo";
 import type { Context } from "../context.ts";
 import type { Request } from "./request.ts";
@@ -21,8 +21,8 @@ export interface Job extends Request {
   readonly start: Position;
 }
 
-export interface Plan {
-  readonly steps: Iterable<Step>;
+export interface UndoPlan {
+  readonly steps: Iterable<UndoStep>;
   readonly revision: number;
   /** Where the earlier state came from, in words. */
   readonly source: string;
@@ -32,7 +32,7 @@ export interface Plan {
 }
 
 /** Undefined if the revision is compacted, or becomes so while it is read. */
-export async function planFromHistory(job: Job, revision: number): Promise<Plan | undefined> {
+export async function planFromHistory(job: Job, revision: number): Promise<UndoPlan | undefined> {
   try {
     const earlier = stateInHistory(job.cluster, job.span, revision);
     return await planFrom(job, earlier, "the cluster's history");
@@ -42,7 +42,7 @@ export async function planFromHistory(job: Job, revision: number): Promise<Plan 
   }
 }
 
-export async function planFrom(job: Job, earlier: EarlierState, source: string): Promise<Plan> {
+export async function planFrom(job: Job, earlier: EarlierState, source: string): Promise<UndoPlan> {
   const { revision } = earlier;
   const keepAfter = job.keepAfter ?? job.start.revision;
   if (keepAfter < revision && !earlier.isForeign) {

@@ -1,11 +1,11 @@
 /** What `undo` prints: text for people, or with `-w json` one object per line. */
 import { bytesFromLatin1, shellWord } from "#base";
 import { shown } from "#key-view";
-import { SKIP_REASONS, type SkipReason, type Step, Tally } from "#undo";
+import { SKIP_REASONS, type SkipReason, type UndoStep, Tally } from "#undo";
 import type { Context } from "../context.ts";
 import { hexBytes } from "../print/header.ts";
 import { goJson } from "../print/json.ts";
-import type { Plan } from "./plan.ts";
+import type { UndoPlan } from "./plan.ts";
 
 /** Keys that a preview lists for each action. A dry run and JSON list all. */
 const PREVIEW_KEYS = 20;
@@ -17,7 +17,7 @@ const REMEDIES: Partial<Record<SkipReason, string>> = {
   "over-quota": "see quota list; this undo's deletes may have freed space for another run",
 };
 
-export interface Outcome {
+export interface UndoOutcome {
   readonly tally: Tally;
   readonly isComplete: boolean;
   /** The revisions before the first change and of the last one. Undefined if nothing changed. */
@@ -35,7 +35,7 @@ export class Report {
   }
 
   /** Prints the plan, and returns its counts. */
-  plan({ steps, revision, source, keepAfter, timeMs }: Plan, isDryRun: boolean): Tally {
+  plan({ steps, revision, source, keepAfter, timeMs }: UndoPlan, isDryRun: boolean): Tally {
     const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
     const archived = time === undefined ? "" : ` (archived at ${time})`;
     this.#text(`Going back to revision ${revision}${archived}, from ${source}:`);
@@ -55,7 +55,7 @@ export class Report {
   }
 
   /** Prints a step of the plan, or a planned change that was not made. */
-  step(type: "step" | "not-written", step: Step): void {
+  step(type: "step" | "not-written", step: UndoStep): void {
     const key = bytesFromLatin1(step.key);
     const reason = step.action === "skip" ? step.reason : undefined;
     if (this.#isJson) return this.#json({ type, action: step.action, key, reason });
@@ -65,7 +65,7 @@ export class Report {
   }
 
   /** `words` select the same cluster and keys in another command. */
-  outcome({ tally, isComplete, revert }: Outcome, words: readonly string[]): void {
+  outcome({ tally, isComplete, revert }: UndoOutcome, words: readonly string[]): void {
     const { create, change, delete: deletes } = tally;
     const counts = `${create} created, ${change} changed, ${deletes} deleted.`;
     this.#text(`${isComplete ? "Done" : "Stopped"}: ${counts}`);

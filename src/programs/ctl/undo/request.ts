@@ -8,7 +8,7 @@ import {
   switchFlag,
   textFlag,
 } from "#cli";
-import { keySpan, LEASE_POLICIES, type LeasePolicy, prefixSpan, type Span } from "#undo";
+import { keySpan, LEASE_POLICIES, type LeasePolicy, prefixSpan, type UndoRange } from "#undo";
 
 function revisionFlag(name: string, help: string): FlagSpec {
   return { ...textFlag(name, "", help), valueName: "revision" };
@@ -42,7 +42,7 @@ export const UNDO_FLAGS: readonly FlagSpec[] = [
 ];
 
 export interface Request {
-  readonly span: Span;
+  readonly span: UndoRange;
   /** The words that select the same keys in another `undo` command. */
   readonly selection: readonly string[];
   readonly revision: number | undefined;

@@ -1,5 +1,5 @@
 /** The command table entries for the v2 key commands. A command's code loads when it is run. */
-import type { Entry } from "../command.ts";
+import type { CtlCommandEntry } from "../command.ts";
 
 const SUMMARIES = [
   ["get", "Prints the value of a key"],
@@ -16,7 +16,7 @@ const SUMMARIES = [
   ["exec-watch", "Runs a command at each change of a key"],
 ] as const;
 
-export const KEY_ENTRIES_V2: readonly Entry[] = SUMMARIES.map(([name, summary]) => ({
+export const KEY_ENTRIES_V2: readonly CtlCommandEntry[] = SUMMARIES.map(([name, summary]) => ({
   group: "Key-value",
   name,
   summary,

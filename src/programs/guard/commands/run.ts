@@ -28,7 +28,7 @@ import { type CallerState, callerOf, exactWords } from "../process/caller.ts";
 import { createCgroup } from "../process/cgroup.ts";
 import { ProcessRunner } from "../process/runner.ts";
 import { effectOf, FORWARDED_SIGNALS } from "../signal-rules.ts";
-import { GuardExit, type Outcome, Supervisor } from "../supervisor.ts";
+import { GuardExit, type GuardOutcome, Supervisor } from "../supervisor.ts";
 import { RUN_FLAGS, type RunOptions, runOptionsOf } from "./run-options.ts";
 import { loggerOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 
@@ -88,7 +88,7 @@ function nonBlockingLogger(io: CliIo): (line: string) => void {
   };
 }
 
-async function supervise({ runtime, options, command, flags, io }: Setting): Promise<Outcome> {
+async function supervise({ runtime, options, command, flags, io }: Setting): Promise<GuardOutcome> {
   const log = nonBlockingLogger(io);
   const cleanups: (() => void | Promise<void>)[] = [];
   let supervisor: Supervisor | undefined;

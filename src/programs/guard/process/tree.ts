@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { unlessCode } from "#base";
 import { killCgroup } from "./cgroup.ts";
 
-export interface Tree {
+export interface ProcessTree {
   readonly cgroup: string | undefined;
   /** A descendant that is not part of the command. */
   readonly exceptPid?: number | undefined;
@@ -11,7 +11,10 @@ export interface Tree {
   readonly unrelated?: ReadonlySet<number>;
 }
 
-export function signalTree({ cgroup, exceptPid, unrelated }: Tree, signal: NodeJS.Signals): void {
+export function signalTree(
+  { cgroup, exceptPid, unrelated }: ProcessTree,
+  signal: NodeJS.Signals,
+): void {
   if (signal === "SIGKILL" && cgroup !== undefined) killCgroup(cgroup);
   for (const pid of descendantsOf(process.pid, unrelated)) {
     if (pid === exceptPid) continue;

@@ -1,6 +1,12 @@
 import { CliError, type Command, switchFlag } from "#cli";
 import { newSecret, readSecretFile, replaceSecretFile, summaryOf } from "#host/pki";
-import { afterStep, nextStep, reasonsToRefuse, RESTART_ADVICE, type Step } from "../rotation.ts";
+import {
+  afterStep,
+  nextStep,
+  reasonsToRefuse,
+  RESTART_ADVICE,
+  type RotationStep,
+} from "../rotation.ts";
 import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } from "./shared.ts";
 
 const REMEDIES = {
@@ -49,7 +55,7 @@ export const rotate: Command = {
     const changed = afterStep(file, step, newSecret);
     await replaceSecretFile(path, file, changed);
     const copy = `Copy ${path} to every host.`;
-    const texts: Record<Step, string> = {
+    const texts: Record<RotationStep, string> = {
       add: `Step 1 of 3: added secret ${changed.next?.id}.\n${copy} Then run this command again.`,
       switch:
         `Step 2 of 3: switched to secret ${changed.current.id}; ${summary.current} is still accepted.\n` +

@@ -1,7 +1,7 @@
 /** Turns the entries of --join into peer URLs. DNS is queried repeatedly, since hosts change. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import type { Listing } from "#fleet";
+import type { JoinTarget } from "#fleet";
 import { errorText } from "#base";
 import { lookupSrv } from "#host";
 import type { Logger } from "#io";
@@ -61,7 +61,7 @@ function nameOf(entry: JoinEntry): string {
   return entry.kind === "srv" ? `srv+${entry.host}` : urlOf(entry.scheme, entry.host, entry.port);
 }
 
-function oneHost(url: string): Listing {
+function oneHost(url: string): JoinTarget {
   return { name: url, urls: [url], hosts: 1 };
 }
 
@@ -74,7 +74,7 @@ export interface JoinOptions {
 }
 
 /** A host name with one address is dialed by name, so that TLS verifies the name, not the IP. */
-async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Listing[]> {
+async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<JoinTarget[]> {
   const { dns, isLocalFleet } = options;
   const name = nameOf(entry);
   if (entry.kind === "socket" || isIP(entry.host) !== 0) return [oneHost(name)];
@@ -95,7 +95,7 @@ async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Lis
 export class JoinAddresses {
   readonly #options: JoinOptions;
   /** The last answer for each entry. It stays while DNS fails. */
-  readonly #answers = new Map<JoinEntry, readonly Listing[]>();
+  readonly #answers = new Map<JoinEntry, readonly JoinTarget[]>();
   readonly #failing = new Set<JoinEntry>();
   readonly #asking = new Set<JoinEntry>();
 
@@ -107,8 +107,8 @@ export class JoinAddresses {
    * What --join resolves to, each name once. An unresolved host name counts as one future host if
    * other entries resolve. Any other unresolved entry has an unknown number of hosts.
    */
-  get listings(): Listing[] {
-    const all = this.#options.entries.flatMap((entry): readonly Listing[] => {
+  get listings(): JoinTarget[] {
+    const all = this.#options.entries.flatMap((entry): readonly JoinTarget[] => {
       const hosts = entry.kind === "host" && this.#answers.size > 0 ? 1 : undefined;
       return this.#answers.get(entry) ?? [{ name: nameOf(entry), urls: [], hosts }];
     });

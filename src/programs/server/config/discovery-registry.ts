@@ -14,7 +14,7 @@ export interface Registration {
   readonly value: string;
 }
 
-export interface Registry {
+export interface DiscoveryRegistry {
   readonly token: string;
   /** The value of the size key, which an operator writes. */
   readonly size: string | undefined;
@@ -34,7 +34,7 @@ export function registryKeys(token: string): { size: string; members: string } {
 
 /** The first registrations form the cluster. Throws ConfigError if `own` cannot be among them. */
 export function nextDiscoveryStep(
-  registry: Registry,
+  registry: DiscoveryRegistry,
   own: Registration,
   hasRegistered = false,
 ): DiscoveryStep {
@@ -73,7 +73,7 @@ export function nextDiscoveryStep(
   };
 }
 
-function sizeOf({ token, size }: Registry): number {
+function sizeOf({ token, size }: DiscoveryRegistry): number {
   if (size !== undefined && /^\+?\d+$/.test(size) && Number(size) > 0) return Number(size);
   const problem = size === undefined ? "not found" : `is bad (${JSON.stringify(size)})`;
   throw new ConfigError(

@@ -12,7 +12,7 @@ import type { ServerConfig } from "./config.ts";
 import {
   nextDiscoveryStep,
   type Registration,
-  type Registry,
+  type DiscoveryRegistry,
   registryKeys,
 } from "./discovery-registry.ts";
 import { showInitialCluster } from "./initial-cluster.ts";
@@ -82,7 +82,7 @@ async function registerAndWait(
   }
 }
 
-async function readRegistry({ kv }: Client, token: string): Promise<Registry> {
+async function readRegistry({ kv }: Client, token: string): Promise<DiscoveryRegistry> {
   const keys = registryKeys(token);
   const size = (await kv.get(keys.size)).kvs[0]?.value.toString();
   const { kvs } = await kv.get(keys.members, { prefix: true });

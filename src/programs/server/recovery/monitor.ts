@@ -24,7 +24,7 @@ import {
   parseId,
   seatOf,
   SUCCESSION_FIELDS,
-  type Verdict,
+  type DataVerdict,
   verdictOn,
 } from "#recovery";
 import { type Finding, relationsOf } from "#runbook";
@@ -213,7 +213,7 @@ export class RecoveryMonitor {
     await (this.#saving = this.#options.replaced.save());
   }
 
-  #decide(): Verdict {
+  #decide(): DataVerdict {
     const hosts = this.hosts();
     const verdict = verdictOn(hosts);
     const { by } = this.#options.replaced;

@@ -15,7 +15,7 @@ import {
 import { type Logger, waitAtMost } from "#io";
 import {
   openMember,
-  type Outcome,
+  type StartOutcome,
   type RaftMember,
   type Repeat,
   takeNewRegistration,
@@ -115,7 +115,7 @@ async function attempt(
   parts: Parts,
   supervisor: SupervisingAgent | undefined,
   previous: Repeat | undefined,
-): Promise<Outcome<StartedMember>> {
+): Promise<StartOutcome<StartedMember>> {
   // Prepare the host: directories, ports, etcd's data, and the checks for a clone.
   const auth = await openAuthSettings(given, logger);
   const isAgent = supervisor !== undefined;

@@ -14,13 +14,13 @@ import {
   type Subnets,
 } from "#subnet-store";
 import { Prober } from "../probe/prober.ts";
-import type { Outcome } from "../probe/verdict.ts";
+import type { ProbeOutcome } from "../probe/verdict.ts";
 import { Host, type HostOptions } from "./host.ts";
 import { LeaseHolder } from "./lease-holder.ts";
 import { Loop } from "./loop.ts";
 import type { Ports } from "./ports.ts";
 import { type Problems, summarize } from "./problems.ts";
-import { PROBE_MS, Registry } from "./registry.ts";
+import { PROBE_MS, SubnetRegistry } from "./registry.ts";
 import { StateFile } from "./state-file.ts";
 import { EMPTY_CACHE, type State } from "./state.ts";
 import { StoreAddresses } from "./store-addresses.ts";
@@ -54,7 +54,7 @@ interface Parts {
 
 export class SubnetAgent {
   readonly #parts: Parts;
-  readonly #registry: Registry;
+  readonly #registry: SubnetRegistry;
   readonly #holder: LeaseHolder;
   readonly #storeLoop: Loop;
   readonly #kernelLoop: Loop;
@@ -77,8 +77,12 @@ export class SubnetAgent {
     this.#storeLoop = new Loop(ports.timers, () => this.#storeStep(), onError);
     this.#kernelLoop = new Loop(ports.timers, () => this.#kernelStep(), onError);
     const { graceSeconds, renewMs } = options;
-    const registry = new Registry(ports, problems, state?.cache ?? EMPTY_CACHE, graceSeconds, () =>
-      this.#wake(),
+    const registry = new SubnetRegistry(
+      ports,
+      problems,
+      state?.cache ?? EMPTY_CACHE,
+      graceSeconds,
+      () => this.#wake(),
     );
     this.#registry = registry;
     this.#prober = new Prober(ports, problems, registry);
@@ -144,7 +148,7 @@ export class SubnetAgent {
     return this.#registry.table.leases.size;
   }
 
-  get probeCounts(): Readonly<Record<Outcome, number>> {
+  get probeCounts(): Readonly<Record<ProbeOutcome, number>> {
     return this.#prober.counts;
   }
 

@@ -1,9 +1,9 @@
 /** Decides whether the store has lost data since it was last seen. */
-import type { Store, Table } from "#subnet-store";
+import type { Store, SubnetTable } from "#subnet-store";
 import type { Cache } from "./state.ts";
 
-export interface Observation {
-  readonly table: Table;
+export interface StoreObservation {
+  readonly table: SubnetTable;
   readonly incarnation: string | undefined;
   /** The cached copy of the store was kept current by this process, and not loaded from disk. */
   readonly isCacheLive: boolean;
@@ -13,7 +13,7 @@ export interface Observation {
 export async function findDataLoss(
   store: Store,
   cache: Cache,
-  seen: Observation,
+  seen: StoreObservation,
 ): Promise<string | undefined> {
   const { table, incarnation } = seen;
   const { epoch } = table;
@@ -37,7 +37,7 @@ export async function findDataLoss(
 async function findRewrittenHistory(
   store: Store,
   cache: Cache,
-  { table, isCacheLive }: Observation,
+  { table, isCacheLive }: StoreObservation,
 ): Promise<string | undefined> {
   const changed = cache.leases
     .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)

@@ -3,7 +3,7 @@ import { errorText } from "#base";
 import {
   formatLease,
   formatSubnetFile,
-  type Lease,
+  type SubnetLease,
   leaseKey,
   listSubnets,
   type NetworkConfig,
@@ -46,7 +46,7 @@ export interface Target {
   readonly config: NetworkConfig;
   readonly subnets: Subnets;
   /** `leases` and `settledMs` are functions, as they may change while the kernel is being read. */
-  leases(): readonly Lease[];
+  leases(): readonly SubnetLease[];
   settledMs(): number;
 }
 

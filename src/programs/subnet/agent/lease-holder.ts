@@ -5,7 +5,7 @@ import {
   formatLease,
   GRACE_KEY,
   isSameOwner,
-  type Lease,
+  type SubnetLease,
   LEASE_TTL_SECONDS,
   leaseKey,
   type NetworkConfig,
@@ -19,7 +19,7 @@ import { OwnerCheck } from "./owner-check.ts";
 import { type Decision, decide, findAddressTwin, findMacHolder, isInherited } from "./ownership.ts";
 import type { Ports } from "./ports.ts";
 import { type Problems, summarize } from "./problems.ts";
-import type { Registry } from "./registry.ts";
+import type { SubnetRegistry } from "./registry.ts";
 import type { Claim } from "./state.ts";
 
 /**
@@ -38,7 +38,7 @@ export interface HolderOptions {
 export interface HolderParts {
   readonly ports: Ports;
   readonly problems: Problems;
-  readonly registry: Registry;
+  readonly registry: SubnetRegistry;
   readonly host: Host;
   /** Whether the store's addresses are known, so that a new subnet can avoid them. */
   readonly knowsStore: () => boolean;
@@ -58,7 +58,9 @@ export class LeaseHolder {
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
   /** The lease record that this process sent last, until it has been read back from the store. */
-  #sent: (Pick<Lease, "key" | "publicIp" | "hostId"> & { readonly sinceMs: number }) | undefined;
+  #sent:
+    | (Pick<SubnetLease, "key" | "publicIp" | "hostId"> & { readonly sinceMs: number })
+    | undefined;
   /** An etcd lease granted for a write that lost its race, kept for the next attempt. */
   #spare:
     | { readonly id: bigint; readonly listedMs: number; readonly grantedMs: number }
@@ -212,7 +214,7 @@ export class LeaseHolder {
       : `${head} that do not overlap ${summarize(names)}; choose another Network, or see "holdfast subnet reserve"`;
   }
 
-  #reportTwin(twin: Lease | undefined): void {
+  #reportTwin(twin: SubnetLease | undefined): void {
     this.#parts.problems.set(
       "duplicate-address",
       twin &&
@@ -221,7 +223,7 @@ export class LeaseHolder {
   }
 
   /** Reports an older lease of a running host with this host's public address. */
-  async #checkAddress(own: Lease): Promise<void> {
+  async #checkAddress(own: SubnetLease): Promise<void> {
     const check = this.#ownerCheck;
     const twin = findAddressTwin(this.#parts.registry.table, own);
     if (twin === undefined) check.forget();
@@ -233,7 +235,7 @@ export class LeaseHolder {
     return this.#parts.ports.clock.monotonicMs();
   }
 
-  async #keep(lease: Lease, self: Owner): Promise<true> {
+  async #keep(lease: SubnetLease, self: Owner): Promise<true> {
     const { ports, problems, registry } = this.#parts;
     const { v4, v6, publicIp, hostId, sinceMs, leaseId } = lease;
     problems.set(

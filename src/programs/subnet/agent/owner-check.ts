@@ -5,9 +5,9 @@
  * The check marks the lease as restored, which changes no route. A running agent of any release
  * confirms a restored lease by writing it again.
  */
-import { formatRestored, type Lease } from "#subnet-store";
+import { formatRestored, type SubnetLease } from "#subnet-store";
 import type { Ports } from "./ports.ts";
-import type { Registry } from "./registry.ts";
+import type { SubnetRegistry } from "./registry.ts";
 
 /** How long the owner has to confirm its lease, while the store is reachable and intact. */
 const CONFIRM_MS = 5_000;
@@ -22,21 +22,21 @@ interface Check {
   abandonedRevision?: number;
 }
 
-function recordOf({ key, publicIp, sinceMs }: Lease): string {
+function recordOf({ key, publicIp, sinceMs }: SubnetLease): string {
   return `${key} ${publicIp} ${sinceMs}`;
 }
 
 export class OwnerCheck {
   readonly #ports: Ports;
-  readonly #registry: Registry;
+  readonly #registry: SubnetRegistry;
   #check: Check | undefined;
 
-  constructor(ports: Ports, registry: Registry) {
+  constructor(ports: Ports, registry: SubnetRegistry) {
     this.#ports = ports;
     this.#registry = registry;
   }
 
-  stateOf(lease: Lease): OwnerState {
+  stateOf(lease: SubnetLease): OwnerState {
     const check = this.#check;
     if (check?.record !== recordOf(lease)) return "unknown";
     if (check.isRunning === true) return "running";
@@ -51,7 +51,7 @@ export class OwnerCheck {
    * Advances the check; call it until `stateOf` has a result. With `asksNetwork`, a ping reply from
    * the lease's address counts as a running owner, which protects a host whose agent is stopped.
    */
-  async advance(lease: Lease, asksNetwork: boolean): Promise<void> {
+  async advance(lease: SubnetLease, asksNetwork: boolean): Promise<void> {
     const { clock, log, datagrams } = this.#ports;
     const registry = this.#registry;
     const { key, modRevision, leaseId, publicIp } = lease;

@@ -11,7 +11,7 @@ import {
   parseNetworkConfig,
   type Subnets,
   subnetsOverlap,
-  Table,
+  SubnetTable,
 } from "#subnet-store";
 import { decide } from "./ownership.ts";
 
@@ -34,7 +34,7 @@ function outcome(claimKey: string, ...records: (readonly [key: string, value: st
   });
   const decision = decide({
     config,
-    table: new Table({ revision: 100, entries }),
+    table: new SubnetTable({ revision: 100, entries }),
     self,
     claim: { ...parseLeaseKey(claimKey), sinceMs: 500 },
     preferred: undefined,

@@ -4,7 +4,7 @@ import {
   type Cidr,
   fitsConfig,
   formatLease,
-  type Lease,
+  type SubnetLease,
   leaseKey,
   listSubnets,
   type NetworkConfig,
@@ -13,15 +13,15 @@ import {
   parseAddress,
   type Subnets,
   subnetsOverlap,
-  type Table,
+  type SubnetTable,
 } from "#subnet-store";
 import { findHarmed, type HostNetwork } from "../kernel/host-networks.ts";
 import type { OwnerState } from "./owner-check.ts";
 import type { Claim } from "./state.ts";
 
-export interface Situation {
+export interface OwnershipFacts {
   readonly config: NetworkConfig;
-  readonly table: Table;
+  readonly table: SubnetTable;
   readonly self: Owner;
   readonly claim: Claim | undefined;
   /** The subnets to ask for, if they are free and this host has none yet. */
@@ -33,7 +33,7 @@ export interface Situation {
   /** This process has held the lease on the claimed subnets at some time. */
   readonly isHeld: boolean;
   /** Whether the writer of a lease is running, as far as that has been checked. */
-  readonly ownerOf: (lease: Lease) => OwnerState;
+  readonly ownerOf: (lease: SubnetLease) => OwnerState;
   /** The networks that the host uses and no lease may overlap, if `own` are its subnets. */
   readonly hostNetworks: (own: Subnets | undefined) => readonly HostNetwork[];
   readonly mayAllocate: boolean;
@@ -42,27 +42,31 @@ export interface Situation {
 
 export type Decision =
   /** The store has the right record. */
-  | { readonly action: "keep"; readonly lease: Lease }
+  | { readonly action: "keep"; readonly lease: SubnetLease }
   /** Write the lease record, overwriting `replaces` and deleting `retires` if they are given. */
   | {
       readonly action: "publish";
       readonly subnets: Subnets;
       readonly isNew: boolean;
       /** This host's present record, if there is one. */
-      readonly own?: Lease | undefined;
-      readonly replaces?: Lease | undefined;
-      readonly retires?: Lease | undefined;
+      readonly own?: SubnetLease | undefined;
+      readonly replaces?: SubnetLease | undefined;
+      readonly retires?: SubnetLease | undefined;
     }
   /** Give the subnet up: another host has it, or it conflicts with the configuration or a LAN. */
-  | { readonly action: "yield"; readonly rival: Lease | undefined; readonly own: Lease | undefined }
+  | {
+      readonly action: "yield";
+      readonly rival: SubnetLease | undefined;
+      readonly own: SubnetLease | undefined;
+    }
   /** The lease may be this host's or a clone's: find out whether its writer is still running. */
-  | { readonly action: "verify"; readonly lease: Lease }
+  | { readonly action: "verify"; readonly lease: SubnetLease }
   /** Another running host has a lease with this host's public address. */
-  | { readonly action: "blocked"; readonly twin: Lease }
+  | { readonly action: "blocked"; readonly twin: SubnetLease }
   | { readonly action: "wait" }
   | { readonly action: "exhausted" };
 
-export function decide(situation: Situation): Decision {
+export function decide(situation: OwnershipFacts): Decision {
   const { config, table, self, claim } = situation;
   // A subnet from subnet.env or from a device is only a hint, unless containers use it.
   const isFirm = claim?.sinceMs !== undefined || situation.isInUse;
@@ -86,7 +90,7 @@ export function decide(situation: Situation): Decision {
 }
 
 /** The host's networks, and the addresses of the other hosts. */
-function avoided({ table, hostNetworks }: Situation, own: Subnets | undefined): Cidr[] {
+function avoided({ table, hostNetworks }: OwnershipFacts, own: Subnets | undefined): Cidr[] {
   const peers = [...table.leases.values()].flatMap((lease) => [lease.publicIp, lease.publicIpv6]);
   return [
     ...hostNetworks(own).flatMap(({ cidr, isEnclosing }) => (own && isEnclosing ? [] : [cidr])),
@@ -105,7 +109,11 @@ export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId
 /**
  * Who wrote the lease, by its contents. "unsure": treat it as ours unless its writer still runs.
  */
-function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "other" | "unsure" {
+function authorOf(
+  situation: OwnershipFacts,
+  claim: Claim,
+  lease: SubnetLease,
+): "self" | "other" | "unsure" {
   const { self, table, isPublished } = situation;
   const isOccupied = situation.isInUse || situation.isHeld;
   const isObserver = self.hostId === undefined;
@@ -129,10 +137,10 @@ function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "o
   return isPublished && isOtherDevice && !isCopy ? "other" : "self";
 }
 
-function defend(situation: Situation, claim: Claim): Decision {
+function defend(situation: OwnershipFacts, claim: Claim): Decision {
   const { table, self, ownerOf } = situation;
   const overlapping = [...table.leases.values()].filter((lease) => subnetsOverlap(lease, claim));
-  const isUnsure = (lease: Lease): boolean => authorOf(situation, claim, lease) === "unsure";
+  const isUnsure = (lease: SubnetLease): boolean => authorOf(situation, claim, lease) === "unsure";
   const unchecked = overlapping.find((lease) => isUnsure(lease) && ownerOf(lease) === "unknown");
   if (unchecked !== undefined) return { action: "verify", lease: unchecked };
   const owned = overlapping.filter((lease) =>
@@ -165,7 +173,11 @@ function defend(situation: Situation, claim: Claim): Decision {
 }
 
 /** The host's IPv4 subnet, with an IPv6 subnet added or dropped as the configuration requires. */
-function fitted(situation: Situation, claim: Claim, own: Lease | undefined): Subnets | undefined {
+function fitted(
+  situation: OwnershipFacts,
+  claim: Claim,
+  own: SubnetLease | undefined,
+): Subnets | undefined {
   const { config, table, random } = situation;
   const { v4, v6 } = claim;
   const isHarmless = findHarmed(situation.hostNetworks(claim), listSubnets(claim)) === undefined;
@@ -179,12 +191,12 @@ function fitted(situation: Situation, claim: Claim, own: Lease | undefined): Sub
  * Another host's lease with one of this host's MAC addresses. The older lease keeps the address.
  */
 export function findMacHolder(
-  table: Table,
+  table: SubnetTable,
   self: Owner,
   claim: Claim | undefined,
-): Lease | undefined {
+): SubnetLease | undefined {
   const own = claim && table.leases.get(leaseKey(claim));
-  const isOlder = ({ createRevision, key }: Lease): boolean =>
+  const isOlder = ({ createRevision, key }: SubnetLease): boolean =>
     own === undefined ||
     (createRevision === own.createRevision ? key < own.key : createRevision < own.createRevision);
   return [...table.leases.values()].find(
@@ -198,7 +210,7 @@ export function findMacHolder(
 }
 
 /** An earlier lease of another machine for the same public address. It may just be stale. */
-export function findAddressTwin(table: Table, own: Lease): Lease | undefined {
+export function findAddressTwin(table: SubnetTable, own: SubnetLease): SubnetLease | undefined {
   return [...table.leases.values()].find(
     ({ publicIp, hostId, sinceMs }) =>
       publicIp === own.publicIp &&

@@ -11,15 +11,15 @@ import {
   FormatError,
   formatRestored,
   GRACE_KEY,
-  type Lease,
+  type SubnetLease,
   LEASE_TTL_SECONDS,
-  type Listing,
+  type SubnetListing,
   type NetworkConfig,
   parseNetworkConfig,
   StoreError,
   type StoreEvent,
   subnetsOverlap,
-  Table,
+  SubnetTable,
   type Write,
 } from "#subnet-store";
 import { findDataLoss } from "./data-loss.ts";
@@ -39,8 +39,8 @@ const RESTORE_JITTER_MS = 1_000;
 /** Most full reads of the store in one sync. If exceeded: the sync fails and is repeated. */
 const LISTINGS_MAX = 5;
 
-export class Registry {
-  table: Table;
+export class SubnetRegistry {
+  table: SubnetTable;
   /** The last valid configuration. */
   config: NetworkConfig | undefined;
   /** Why the configuration in the store is not valid. */
@@ -56,9 +56,9 @@ export class Registry {
   readonly #graceSeconds: number;
   readonly #onChange: () => void;
   #epoch: Epoch | undefined;
-  #unrestored: Map<string, Lease>;
+  #unrestored: Map<string, SubnetLease>;
   /** Cached, so that readers get the same array until something changes. */
-  #leases: readonly Lease[] | undefined;
+  #leases: readonly SubnetLease[] | undefined;
   #watch: { cancel(): void } | undefined;
   #isLive = false;
   #ownEpochId: string | undefined;
@@ -82,7 +82,7 @@ export class Registry {
     this.#problems = problems;
     this.#graceSeconds = graceSeconds;
     this.#onChange = onChange;
-    this.table = new Table({ revision: cache.revision, entries: cache.leases });
+    this.table = new SubnetTable({ revision: cache.revision, entries: cache.leases });
     this.config = cache.config;
     this.#epoch = cache.epoch;
     this.#unrestored = new Map(cache.unrestored.map((lease) => [lease.key, lease]));
@@ -99,7 +99,7 @@ export class Registry {
   }
 
   /** The leases to route to: those in the store, plus cached ones that the store has lost. */
-  get leases(): readonly Lease[] {
+  get leases(): readonly SubnetLease[] {
     if (this.#leases !== undefined) return this.#leases;
     const stored = [...this.table.leases.values()].filter(({ key }) => !this.#unrestored.has(key));
     this.#leases = [...stored, ...this.#unrestored.values()];
@@ -207,8 +207,8 @@ export class Registry {
   }
 
   /** Adopts the listing and starts watching. If it shows a data loss, starts recovery instead. */
-  async #load(listing: Listing): Promise<void> {
-    const table = new Table(listing);
+  async #load(listing: SubnetListing): Promise<void> {
+    const table = new SubnetTable(listing);
     const seen = { table, incarnation: listing.incarnation, isCacheLive: this.#isLive };
     const loss = await findDataLoss(this.#ports.store, this.cache, seen);
     if (loss !== undefined) return await this.#beginEpoch(table, listing.incarnation, loss);
@@ -242,7 +242,11 @@ export class Registry {
     this.#changed();
   }
 
-  async #beginEpoch(table: Table, incarnation: string | undefined, loss: string): Promise<void> {
+  async #beginEpoch(
+    table: SubnetTable,
+    incarnation: string | undefined,
+    loss: string,
+  ): Promise<void> {
     const { store, entropy, log } = this.#ports;
     const known = this.#epoch;
     if (known === undefined) log.info(`starting a new epoch: ${loss}`);
@@ -289,7 +293,7 @@ export class Registry {
     else this.config = config;
   }
 
-  #needsRestoring(lease: Lease): boolean {
+  #needsRestoring(lease: SubnetLease): boolean {
     const { table, config } = this;
     if (config === undefined || !contains(config.v4.network, lease.v4)) return false;
     const stored = table.leases.get(lease.key);

@@ -3,7 +3,7 @@ import {
   type Epoch,
   FormatError,
   JsonFields,
-  type Lease,
+  type SubnetLease,
   leaseKey,
   type NetworkConfig,
   parseEpoch,
@@ -35,9 +35,9 @@ export interface Cache {
   readonly config: NetworkConfig | undefined;
   readonly epoch: Epoch | undefined;
   readonly revision: number;
-  readonly leases: readonly Lease[];
+  readonly leases: readonly SubnetLease[];
   /** Leases that the store lost and that are not back yet. */
-  readonly unrestored: readonly Lease[];
+  readonly unrestored: readonly SubnetLease[];
 }
 
 export interface State {
@@ -57,7 +57,7 @@ export const EMPTY_CACHE: Cache = {
   unrestored: [],
 };
 
-function recordOf({ key, value, createRevision, modRevision, leaseId }: Lease): object {
+function recordOf({ key, value, createRevision, modRevision, leaseId }: SubnetLease): object {
   return { key, value, createRevision, modRevision, leaseId: String(leaseId) };
 }
 
@@ -77,7 +77,7 @@ export function formatState({ prefix, claim, mac, macV6, cache }: State): string
   return `${JSON.stringify(state)}\n`;
 }
 
-function parseRecord(value: unknown): Lease {
+function parseRecord(value: unknown): SubnetLease {
   const fields = new JsonFields(value, "a lease");
   const leaseId = fields.read("leaseId", "a decimal number", (id) =>
     typeof id === "string" && /^-?\d+$/.test(id) ? BigInt(id) : undefined,
@@ -107,7 +107,7 @@ export function parseState(text: string): State {
   const fields = JsonFields.parse(text, "the state");
   const version = fields.integer("version");
   if (version !== STATE_VERSION) throw new FormatError(`unknown format version ${version}`);
-  const leases = (name: string): Lease[] =>
+  const leases = (name: string): SubnetLease[] =>
     fields.read(name, "a list", (list) =>
       Array.isArray(list) ? list.map(parseRecord) : undefined,
     ) ?? [];

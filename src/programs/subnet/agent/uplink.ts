@@ -1,7 +1,7 @@
 /** Tracks the host's network interface, and derives an ID that tells the machine from a clone. */
 import { createHash } from "node:crypto";
 import { errorText } from "#base";
-import type { KernelState, Link } from "../kernel/kernel.ts";
+import type { KernelState, NetworkLink } from "../kernel/kernel.ts";
 import {
   findUnderlay,
   type Underlay,
@@ -13,7 +13,7 @@ import type { HostPorts } from "./ports.ts";
 const ID_FILES = ["/sys/class/dmi/id/product_uuid", "/etc/machine-id"];
 
 /** Whether the link is a physical NIC, or the virtual one of a host that is itself a container. */
-function isCard({ kind, addresses }: Link): boolean {
+function isCard({ kind, addresses }: NetworkLink): boolean {
   if (kind === undefined) return true;
   const isOnNetwork = addresses.some(
     ({ network }) => network.family === 4 && network.prefixLength < 32,

@@ -29,7 +29,7 @@ import {
   parseNetworkConfig,
   poolSize,
   type Store,
-  Table,
+  SubnetTable,
 } from "#subnet-store";
 import { isOverlayDevice } from "../kernel/kernel.ts";
 import type { SubnetCommand } from "./context.ts";
@@ -97,7 +97,7 @@ async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo
 
 async function write(store: Store, config: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
   const listing = await store.list();
-  const table = new Table(listing);
+  const table = new SubnetTable(listing);
   const present = table.entries.get(CONFIG_KEY)?.value;
   if (present === config.text) return io.stdout(`Already configured: ${describe(config)}\n`);
   if (present !== undefined && !flags.on("force")) {

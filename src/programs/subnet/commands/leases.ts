@@ -21,7 +21,7 @@ import {
   reportNetwork,
   type Store,
   subnetsOverlap,
-  Table,
+  SubnetTable,
   type Write,
 } from "#subnet-store";
 import type { SubnetCommand } from "./context.ts";
@@ -89,7 +89,11 @@ async function commit(store: Store, write: Write): Promise<void> {
 }
 
 /** The record that reserves subnet `v4` for the host at `publicIp`. Throws CliError if invalid. */
-function planReservation(table: Table, v4: Cidr, publicIp: string): { key: string; value: string } {
+function planReservation(
+  table: SubnetTable,
+  v4: Cidr,
+  publicIp: string,
+): { key: string; value: string } {
   const text = table.entries.get(CONFIG_KEY)?.value;
   if (text === undefined)
     throw new CliError('no network configuration; run "holdfast subnet init"', 1);
@@ -143,7 +147,7 @@ export const reserveCommand: SubnetCommand = {
     const publicIp = parseHostAddress(address, 4);
     if (publicIp === undefined) throw new FlagError(`"${address}" is not a unicast IPv4 address`);
     await withStore(flags, async (store) => {
-      const table = new Table(await store.list());
+      const table = new SubnetTable(await store.list());
       const { key, value } = planReservation(table, v4, publicIp);
       const conditions = [key, GRACE_KEY].map((one) => ({
         key: one,
@@ -164,7 +168,7 @@ export const releaseCommand: SubnetCommand = {
   flags: STORE_FLAGS,
   async run({ io }, [named = ""], flags) {
     await withStore(flags, async (store) => {
-      const table = new Table(await store.list());
+      const table = new SubnetTable(await store.list());
       const exact = [named, LEASES_PREFIX + named].find(
         (key) => table.malformed.has(key) || table.leases.has(key),
       );

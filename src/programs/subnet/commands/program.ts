@@ -1,10 +1,10 @@
 /** The command table of `holdfast subnet`. */
-import { type Entry, type Invocation, type Program, runProgram } from "#cli";
+import { type CommandEntry, type Invocation, type Program, runProgram } from "#cli";
 import type { SubnetProcess } from "./context.ts";
 
 export type { SubnetProcess };
 
-const COMMANDS: readonly Entry<Invocation<SubnetProcess>>[] = [
+const COMMANDS: readonly CommandEntry<Invocation<SubnetProcess>>[] = [
   {
     name: "agent",
     summary: "Leases a subnet for this host and routes to the other hosts, in flanneld's place",

@@ -12,7 +12,7 @@ import {
 import {
   isOverlayDevice,
   type KernelState,
-  type Link,
+  type NetworkLink,
   type LinkAddress,
   routesOf,
 } from "./kernel.ts";
@@ -25,7 +25,7 @@ export function hasPorts(state: KernelState, bridge: string): boolean {
  * Links that may have containers behind them. The CNI bridge counts only while it has ports; a
  * bridge such as docker0 always does, because its owner will keep using its address.
  */
-function containerLinks(state: KernelState, bridge: string): Link[] {
+function containerLinks(state: KernelState, bridge: string): NetworkLink[] {
   return state.links.filter(
     ({ name }) => !isOverlayDevice(name) && (name !== bridge || hasPorts(state, bridge)),
   );
@@ -38,7 +38,7 @@ export interface LinkRoles {
 }
 
 /** Whether the address is a gateway for containers, as opposed to the host's place on a LAN. */
-export function isContainerSide(link: Link, one: LinkAddress, roles: LinkRoles): boolean {
+export function isContainerSide(link: NetworkLink, one: LinkAddress, roles: LinkRoles): boolean {
   const { family, first, last } = one.network;
   if (link.name === roles.underlay || link.kind === undefined) return false;
   const isGateway = first === last || one.address === formatAddress(family, first + 1n);
@@ -66,7 +66,7 @@ export function isSubnetInUse(state: KernelState, roles: LinkRoles, subnet: Cidr
   );
 }
 
-function subnetsOn(links: readonly Link[], config: NetworkConfig): Subnets | undefined {
+function subnetsOn(links: readonly NetworkLink[], config: NetworkConfig): Subnets | undefined {
   const networks = links.flatMap((link) => link.addresses.map(({ network }) => network));
   const within = (pool: Pool): Cidr | undefined =>
     networks

@@ -1,9 +1,9 @@
 /** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
 import type { Clock } from "#io";
-import { type Cidr, type Lease, listSubnets } from "#subnet-store";
+import { type Cidr, type SubnetLease, listSubnets } from "#subnet-store";
 import { findHarmed, type HostNetwork } from "./host-networks.ts";
 import {
-  type Change,
+  type KernelChange,
   isOverlayDevice,
   type Kernel,
   type KernelState,
@@ -54,11 +54,11 @@ export class Datapath {
   readonly #ownsDevices: boolean;
   #onLink: readonly Cidr[] = [];
   #hostNetworks: readonly HostNetwork[] = [];
-  #plans = new WeakMap<Lease, Planned>();
+  #plans = new WeakMap<SubnetLease, Planned>();
   #wanted = new Map<string, TableEntry>();
   /** What the kernel is believed to hold; undefined before the first audit and after a failure. */
   #installed: Map<string, TableEntry> | undefined;
-  #convergedTo: readonly Lease[] | undefined;
+  #convergedTo: readonly SubnetLease[] | undefined;
   readonly #unwantedSinceMs = new Map<string, number>();
 
   constructor(kernel: Kernel, clock: Clock, local: Local, ownsDevices: boolean) {
@@ -113,7 +113,7 @@ export class Datapath {
    * Updates the kernel entries that differ from the leases. `settledMs` is when the store was last
    * known to be complete, so that nothing is removed while the store is down or recovering.
    */
-  async converge(leases: readonly Lease[], settledMs: number): Promise<void> {
+  async converge(leases: readonly SubnetLease[], settledMs: number): Promise<void> {
     const installed = this.#installed;
     if (installed === undefined) return;
     if (leases === this.#convergedTo && this.#unwantedSinceMs.size === 0) return;
@@ -136,7 +136,7 @@ export class Datapath {
       ) {
         // Remove our own route at once, since it may cut off the store. Leave the host's routes
         // alone.
-        const isViaPeer = (lease: Lease): boolean =>
+        const isViaPeer = (lease: SubnetLease): boolean =>
           lease.publicIp === entry.gateway || lease.publicIpv6 === entry.gateway;
         return isOverlayDevice(entry.device) || leases.some(isViaPeer);
       }
@@ -145,7 +145,7 @@ export class Datapath {
       return settledMs >= sinceMs + LINGER_MS;
     });
     if (sets.length + removals.length === 0) return;
-    const ordered = (action: "set" | "remove", entries: typeof sets): Change[] =>
+    const ordered = (action: "set" | "remove", entries: typeof sets): KernelChange[] =>
       (action === "set" ? SET_ORDER : SET_ORDER.toReversed()).flatMap((kind) =>
         entries.filter(([, entry]) => entry.kind === kind).map(([, entry]) => ({ action, entry })),
       );
@@ -156,7 +156,7 @@ export class Datapath {
     this.#installed = installed;
   }
 
-  #plan(leases: readonly Lease[]): Map<string, TableEntry> {
+  #plan(leases: readonly SubnetLease[]): Map<string, TableEntry> {
     const wanted = new Map(localEntries(this.#local).map((entry) => [keyOf(entry), entry]));
     this.skipped.clear();
     this.overlapping.clear();

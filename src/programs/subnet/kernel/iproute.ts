@@ -5,13 +5,13 @@ import type { Logger } from "#io";
 import { parseAddress, parseCidr } from "#subnet-store";
 import { Firewall } from "./firewall.ts";
 import {
-  type Change,
+  type KernelChange,
   type FirewallRules,
   isOverlayDevice,
   type Kernel,
   KernelError,
   type KernelState,
-  type Link,
+  type NetworkLink,
   type LinkAddress,
   type TableEntry,
 } from "./kernel.ts";
@@ -78,7 +78,7 @@ function addressOf(json: JsonAddress): LinkAddress[] {
   return [{ address, network, isDynamic, isTemporary, isDeprecated, isTentative }];
 }
 
-function linkOf(json: JsonLink): Link {
+function linkOf(json: JsonLink): NetworkLink {
   const { ifindex, ifname, address, mtu, flags, master, addr_info, linkinfo } = json;
   const addresses = (addr_info ?? []).flatMap(addressOf);
   const kind = linkinfo?.info_kind;
@@ -160,7 +160,7 @@ function entryCommand(isSet: boolean, entry: TableEntry): string {
 }
 
 /** The change as a line for `ip -batch`, or for `bridge -batch` if it begins with "fdb". */
-export function commandOf(change: Change): string {
+export function commandOf(change: KernelChange): string {
   switch (change.action) {
     case "set":
     case "remove":
@@ -249,7 +249,7 @@ export class LinuxKernel implements Kernel {
     return { links, entries };
   }
 
-  async apply(changes: readonly Change[]): Promise<void> {
+  async apply(changes: readonly KernelChange[]): Promise<void> {
     const batches: { readonly program: string; text: string }[] = [];
     for (const command of changes.map(commandOf)) {
       const program = command.startsWith("fdb") ? "bridge" : "ip";

@@ -22,7 +22,7 @@ export interface LinkAddress {
   readonly isTentative?: boolean | undefined;
 }
 
-export interface Link {
+export interface NetworkLink {
   readonly name: string;
   /** Stays the same when the link is renamed. */
   readonly index: number;
@@ -72,11 +72,11 @@ export interface Forwarding {
 export type TableEntry = Route | Neighbor | Forwarding;
 
 export interface KernelState {
-  readonly links: readonly Link[];
+  readonly links: readonly NetworkLink[];
   readonly entries: readonly TableEntry[];
 }
 
-export type Change =
+export type KernelChange =
   | { readonly action: "set" | "remove"; readonly entry: TableEntry }
   | {
       readonly action: "create-link";
@@ -108,7 +108,7 @@ export class KernelError extends Error {}
 export interface Kernel {
   read(): Promise<KernelState>;
   /** Applies the changes in order. One that fails does not prevent the others. */
-  apply(changes: readonly Change[]): Promise<void>;
+  apply(changes: readonly KernelChange[]): Promise<void>;
   /** How `address` is reached; undefined if there is no route to it. */
   routeTowards(address: string): Promise<{ device?: string; source?: string } | undefined>;
   /** Makes the rules what they should be. Resolves to true if someone else had changed them. */

@@ -4,7 +4,7 @@ import {
   cidrOf,
   contains,
   formatAddress,
-  type Lease,
+  type SubnetLease,
   listSubnets,
   type NetworkConfig,
   type Owner,
@@ -15,9 +15,9 @@ import {
 } from "#subnet-store";
 import { hasPorts } from "./containers.ts";
 import {
-  type Change,
+  type KernelChange,
   type KernelState,
-  type Link,
+  type NetworkLink,
   routesOf,
   type TableEntry,
   type Vxlan,
@@ -56,7 +56,7 @@ export function containerMtu({ config, underlay }: Local): number {
 }
 
 /** Creates or corrects the VXLAN devices. A device that is right is left alone. */
-export function deviceChanges(local: Local, state: KernelState): Change[] {
+export function deviceChanges(local: Local, state: KernelState): KernelChange[] {
   const { backend } = local.config;
   if (backend.type !== "vxlan") return [];
   return listSubnets(local.subnets).flatMap((subnet) =>
@@ -69,7 +69,7 @@ function vxlanChanges(
   backend: VxlanBackend,
   subnet: Cidr,
   state: KernelState,
-): Change[] {
+): KernelChange[] {
   const { underlay, self } = local;
   const { family } = subnet;
   const mac = family === 4 ? self.mac : self.macV6;
@@ -79,8 +79,8 @@ function vxlanChanges(
   const source = family === 4 ? underlay.local : underlay.localV6;
   const port = backend.port || VXLAN_DEFAULT_PORT;
   const vxlan: Vxlan = { vni, port, local: source, parent: underlay.device, gbp, learning };
-  const changes: Change[] = [];
-  let link: Link | undefined = state.links.find((one) => one.name === name);
+  const changes: KernelChange[] = [];
+  let link: NetworkLink | undefined = state.links.find((one) => one.name === name);
   const isRight =
     link?.mac === mac && isCompatible(link.vxlan, vxlan, [self.publicIp, self.publicIpv6]);
   if (link !== undefined && !isRight) {
@@ -122,7 +122,10 @@ function isInNetwork({ v4, v6 }: NetworkConfig, cidr: Cidr): boolean {
 }
 
 /** The CNI plugin refuses a bridge with an earlier subnet, so an empty bridge is reset. */
-export function bridgeChanges({ config, bridge, subnets }: Local, state: KernelState): Change[] {
+export function bridgeChanges(
+  { config, bridge, subnets }: Local,
+  state: KernelState,
+): KernelChange[] {
   if (hasPorts(state, bridge)) return [];
   const own = listSubnets(subnets);
   return (state.links.find(({ name }) => name === bridge)?.addresses ?? [])
@@ -151,7 +154,7 @@ export function localEntries({ subnets, hasBlackhole }: Local): TableEntry[] {
 export function peerEntries(
   local: Local,
   onLink: readonly Cidr[],
-  lease: Lease,
+  lease: SubnetLease,
 ): TableEntry[] | string {
   const { config, underlay, self } = local;
   const { backend } = config;

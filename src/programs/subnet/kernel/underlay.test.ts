@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCidr } from "#subnet-store";
-import type { Kernel, KernelState, Link, LinkAddress } from "./kernel.ts";
+import type { Kernel, KernelState, NetworkLink, LinkAddress } from "./kernel.ts";
 import { findUnderlay, type Underlay, type UnderlayOptions } from "./underlay.ts";
 
 function address(text: string, flags: Partial<LinkAddress> = {}): LinkAddress {
   return { address: text.replace(/\/.*/, ""), network: parseCidr(text)!, ...flags };
 }
 
-function link(name: string, index: number, ...addresses: LinkAddress[]): Link {
+function link(name: string, index: number, ...addresses: LinkAddress[]): NetworkLink {
   const blank = { kind: undefined, mac: undefined, master: undefined, vxlan: undefined };
   return { name, index, addresses, mtu: 1500, isUp: true, hasCarrier: true, ...blank };
 }
 
-function host(defaultDevice: string | undefined, ...links: Link[]): KernelState {
+function host(defaultDevice: string | undefined, ...links: NetworkLink[]): KernelState {
   const route = {
     kind: "route",
     destination: parseCidr("0.0.0.0/0")!,

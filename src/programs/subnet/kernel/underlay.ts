@@ -4,7 +4,7 @@ import {
   isOverlayDevice,
   type Kernel,
   type KernelState,
-  type Link,
+  type NetworkLink,
   type LinkAddress,
   routesOf,
 } from "./kernel.ts";
@@ -37,7 +37,7 @@ export interface Underlay {
 export class UnderlayError extends Error {}
 
 interface Choice {
-  readonly link: Link;
+  readonly link: NetworkLink;
   /** The address that the flags ask for. */
   readonly address?: string | undefined;
 }
@@ -52,7 +52,7 @@ function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): bool
  * dynamic, stable before temporary. In addition, the address in use is preferred, and a /32,
  * usually a floating address, ranks low.
  */
-function ranked(link: Link, family: Family, inUse: readonly unknown[]): LinkAddress[] {
+function ranked(link: NetworkLink, family: Family, inUse: readonly unknown[]): LinkAddress[] {
   const penalty = (one: LinkAddress): number =>
     [
       one.address.startsWith("127."),
@@ -67,7 +67,7 @@ function ranked(link: Link, family: Family, inUse: readonly unknown[]): LinkAddr
     .toSorted((a, b) => penalty(a) - penalty(b));
 }
 
-function named(links: readonly Link[], name: string | undefined): Choice[] {
+function named(links: readonly NetworkLink[], name: string | undefined): Choice[] {
   const address = parseAddress(name)?.address;
   return links.flatMap((link): Choice[] => {
     if (link.addresses.some((one) => one.address === address)) return [{ link, address }];
@@ -76,7 +76,7 @@ function named(links: readonly Link[], name: string | undefined): Choice[] {
 }
 
 /** Links that match `pattern` by address, then by name. The one in use stays while it matches. */
-function matching(links: readonly Link[], pattern: RegExp, previous?: Underlay): Choice[] {
+function matching(links: readonly NetworkLink[], pattern: RegExp, previous?: Underlay): Choice[] {
   const byAddress = links.flatMap((link) =>
     [...ranked(link, 4, [previous?.local]), ...ranked(link, 6, [previous?.localV6])]
       .filter(({ address }) => !/^(127\.|::1$)/.test(address) && pattern.test(address))
@@ -90,7 +90,7 @@ function matching(links: readonly Link[], pattern: RegExp, previous?: Underlay):
 /** The interface and the source address of the route to `destination`. */
 async function towards(
   kernel: Kernel,
-  links: readonly Link[],
+  links: readonly NetworkLink[],
   destination: string | undefined,
 ): Promise<Choice[]> {
   const route = destination === undefined ? undefined : await kernel.routeTowards(destination);

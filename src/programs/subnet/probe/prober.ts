@@ -2,13 +2,18 @@
 import { errorText } from "#base";
 import type { Ports } from "../agent/ports.ts";
 import { type Problems, summarize } from "../agent/problems.ts";
-import type { Registry } from "../agent/registry.ts";
-import { type Lease, listSubnets } from "#subnet-store";
+import type { SubnetRegistry } from "../agent/registry.ts";
+import { type SubnetLease, listSubnets } from "#subnet-store";
 import { containerMtu, type Local, probeAddress, VXLAN_DEFAULT_PORT } from "../kernel/plan.ts";
 import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
 import { ReportBoard } from "./report-board.ts";
 import { Senders } from "./senders.ts";
-import { assessProbes, type Outcome, type ProbeReport, type ProbeAssessment } from "./verdict.ts";
+import {
+  assessProbes,
+  type ProbeOutcome,
+  type ProbeReport,
+  type ProbeAssessment,
+} from "./verdict.ts";
 
 const ROUND_MS = 3_000;
 /** The delay between rounds at startup. Short, as peers probe this host once it has a lease. */
@@ -24,10 +29,10 @@ const ATTEMPTS = 2;
 const HEADER_BYTES = { 4: 28, 6: 48 } as const;
 
 export class Prober {
-  readonly counts: Record<Outcome, number> = { ok: 0, lost: 0, "too-large": 0 };
+  readonly counts: Record<ProbeOutcome, number> = { ok: 0, lost: 0, "too-large": 0 };
   readonly #ports: Ports;
   readonly #problems: Problems;
-  readonly #registry: Registry;
+  readonly #registry: SubnetRegistry;
   readonly #board: ReportBoard;
   readonly #senders: Senders;
   /** One echo socket for each address family; empty while not listening. */
@@ -43,7 +48,7 @@ export class Prober {
   #askedMs = -Infinity;
   #report: { readonly self: string; readonly report: ProbeReport } | undefined;
 
-  constructor(ports: Ports, problems: Problems, registry: Registry) {
+  constructor(ports: Ports, problems: Problems, registry: SubnetRegistry) {
     this.#ports = ports;
     this.#problems = problems;
     this.#registry = registry;
@@ -57,7 +62,7 @@ export class Prober {
    */
   async round(local: Local | undefined, skipped: ReadonlyMap<string, unknown>): Promise<number> {
     await this.#listen(local);
-    const isProbed = (lease: Lease): boolean =>
+    const isProbed = (lease: SubnetLease): boolean =>
       lease.probePort !== undefined &&
       lease.publicIp !== local?.self.publicIp &&
       !skipped.has(lease.key);
@@ -147,7 +152,7 @@ export class Prober {
     return [...new Set(all)].filter((peer) => peer !== undefined);
   }
 
-  async #probe(local: Local, peer: Lease): Promise<Outcome> {
+  async #probe(local: Local, peer: SubnetLease): Promise<ProbeOutcome> {
     const passes = async (isFullSize: boolean): Promise<boolean> => {
       const answers = listSubnets(peer).map(async (subnet, index) => {
         const echo = this.#echoes[index];
@@ -166,7 +171,7 @@ export class Prober {
 
   #record(
     self: string,
-    outcomes: ReadonlyMap<string, Outcome>,
+    outcomes: ReadonlyMap<string, ProbeOutcome>,
     { requesters, heard }: Record<"requesters" | "heard", readonly string[]>,
     { witnesses, isAtFault }: ProbeAssessment,
   ): void {
@@ -202,8 +207,8 @@ export class Prober {
 
   #raise(
     local: Local | undefined,
-    peers: ReadonlyMap<string, Lease>,
-    outcomes: ReadonlyMap<string, Outcome>,
+    peers: ReadonlyMap<string, SubnetLease>,
+    outcomes: ReadonlyMap<string, ProbeOutcome>,
     { witnesses, isAtFault }: ProbeAssessment,
   ): void {
     const name = (list: Iterable<string>): string =>

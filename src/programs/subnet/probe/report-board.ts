@@ -1,6 +1,6 @@
 /** The probe reports in the store. A report expires soon after its host has stopped. */
 import type { Ports } from "../agent/ports.ts";
-import type { Registry } from "../agent/registry.ts";
+import type { SubnetRegistry } from "../agent/registry.ts";
 import { parseReport, type ProbeReport, REPORTS_PREFIX } from "./verdict.ts";
 
 const TTL_SECONDS = 15;
@@ -8,10 +8,10 @@ const RENEW_MS = 5_000;
 
 export class ReportBoard {
   readonly #ports: Ports;
-  readonly #registry: Registry;
+  readonly #registry: SubnetRegistry;
   #written: { readonly key: string; readonly leaseId: bigint; renewedMs: number } | undefined;
 
-  constructor(ports: Ports, registry: Registry) {
+  constructor(ports: Ports, registry: SubnetRegistry) {
     this.#ports = ports;
     this.#registry = registry;
   }

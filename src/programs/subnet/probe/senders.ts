@@ -3,7 +3,7 @@ import type { Clock } from "#io";
 import {
   type Cidr,
   contains,
-  type Lease,
+  type SubnetLease,
   listSubnets,
   type NetworkConfig,
   parseAddress,
@@ -17,7 +17,7 @@ const HEARD_MS = 10_000;
  * The possible source addresses of a host's probes, in the address family of `subnet`. Without
  * encapsulation, a masquerade rule such as Docker's gives them the host's public address.
  */
-function sourcesOf(config: NetworkConfig, lease: Lease, subnet: Cidr): string[] {
+function sourcesOf(config: NetworkConfig, lease: SubnetLease, subnet: Cidr): string[] {
   const { backend } = config;
   const isDirect = backend.type !== "vxlan" || backend.directRouting;
   const publicAddress = subnet.family === 4 ? lease.publicIp : lease.publicIpv6;
@@ -33,7 +33,7 @@ export class Senders {
     this.#clock = clock;
   }
 
-  expect(config: NetworkConfig, leases: readonly Lease[]): void {
+  expect(config: NetworkConfig, leases: readonly SubnetLease[]): void {
     const sources = leases.flatMap((lease) =>
       listSubnets(lease).flatMap((subnet) => sourcesOf(config, lease, subnet)),
     );
@@ -50,7 +50,7 @@ export class Senders {
   }
 
   /** Whether the host's probes have lately arrived, in every address family. */
-  hears(config: NetworkConfig, lease: Lease): boolean {
+  hears(config: NetworkConfig, lease: SubnetLease): boolean {
     const sinceMs = this.#clock.monotonicMs() - HEARD_MS;
     return listSubnets(lease).every((subnet) =>
       sourcesOf(config, lease, subnet).some(

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assessProbes, type Outcome, parseReport, type ProbeReport } from "./verdict.ts";
+import { assessProbes, type ProbeOutcome, parseReport, type ProbeReport } from "./verdict.ts";
 
 function isAtFault(
-  outcomes: Record<string, Outcome>,
+  outcomes: Record<string, ProbeOutcome>,
   reports: Record<string, ProbeReport>,
   heard: string[] = [],
 ): boolean {

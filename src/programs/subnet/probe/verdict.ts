@@ -6,7 +6,7 @@
 import { attempt, FormatError, JsonFields } from "#subnet-store";
 
 /** "too-large": small packets pass, and those of the containers' MTU do not. */
-export type Outcome = "ok" | "lost" | "too-large";
+export type ProbeOutcome = "ok" | "lost" | "too-large";
 
 /** Stored under `_meta/probe/` while hosts cross-check a failure. IPv4 subnets name hosts. */
 export interface ProbeReport {
@@ -53,7 +53,7 @@ export interface ProbeAssessment {
  */
 export function assessProbes(
   self: string,
-  outcomes: ReadonlyMap<string, Outcome>,
+  outcomes: ReadonlyMap<string, ProbeOutcome>,
   heard: readonly string[],
   reports: ReadonlyMap<string, ProbeReport>,
 ): ProbeAssessment {

@@ -1,7 +1,7 @@
 /** The part of the command line that `dump` and `diff` share. */
 import { statSync } from "node:fs";
 import { badArgs, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
-import { prefixSpan, type Span } from "#undo";
+import { prefixSpan, type UndoRange } from "#undo";
 import type { Source } from "./member-files.ts";
 
 export const SOURCE_FLAGS: readonly FlagSpec[] = [
@@ -12,7 +12,7 @@ export const SOURCE_FLAGS: readonly FlagSpec[] = [
   },
 ];
 
-export function readSpan(flags: Flags): Span {
+export function readSpan(flags: Flags): UndoRange {
   return prefixSpan(Buffer.from(flags.text("prefix")));
 }
 

@@ -6,14 +6,14 @@ import { ClientError, isRefusal } from "#client";
 import { explainFileError, systemTimers } from "#host";
 import { yieldToLoop } from "#io";
 import { shown } from "#key-view";
-import { type EarlierState, positionOf, type Span, Spool, stateInHistory } from "#undo";
+import { type EarlierState, positionOf, type UndoRange, Spool, stateInHistory } from "#undo";
 import type { UtlCommand } from "../types.ts";
 import { decimalFlag, readDecimal } from "../values.ts";
 import { readSources, readSpan, SOURCE_FLAGS } from "./arguments.ts";
-import { compare, type Difference, type Verdict, verdictOf } from "./differences.ts";
+import { compare, type Difference, type ChangedSide, verdictOf } from "./differences.ts";
 import { type LocalState, pairsOf, withLocalState } from "./local-state.ts";
 import type { Source } from "./member-files.ts";
-import { Output, pairFields, uncommittedNote } from "./output.ts";
+import { InspectOutput, pairFields, uncommittedNote } from "./output.ts";
 
 /** As diff(1). */
 const EXIT = { different: 1, error: 2 } as const;
@@ -51,10 +51,10 @@ type NewSide = Pick<EarlierState, "revision" | "pairs"> & { readonly name: strin
 
 interface Job {
   readonly old: Source;
-  readonly span: Span;
+  readonly span: UndoRange;
   /** From --since. */
   readonly given: number | undefined;
-  readonly output: Output;
+  readonly output: InspectOutput;
   readonly spool: Spool;
 }
 
@@ -62,7 +62,13 @@ interface Job {
 async function run(args: readonly string[], flags: Flags): Promise<number> {
   const [old, other] = readSources(args, flags) as [Source, Source?];
   const given = flags.isGiven("since") ? readDecimal(flags, "since") : undefined;
-  const job = { old, span: readSpan(flags), given, output: new Output(flags), spool: new Spool() };
+  const job = {
+    old,
+    span: readSpan(flags),
+    given,
+    output: new InspectOutput(flags),
+    spool: new Spool(),
+  };
   try {
     if (other === undefined) return await diffWithCluster(job, flags);
     const unused = CONNECTION_FLAGS.find(({ name }) => flags.isGiven(name));
@@ -141,8 +147,8 @@ async function report(job: Job, state: LocalState, now: NewSide): Promise<number
 async function printDifferences(
   differences: Iterable<Difference>,
   since: number,
-  output: Output,
-): Promise<Record<Verdict, number>> {
+  output: InspectOutput,
+): Promise<Record<ChangedSide, number>> {
   const counts = { lost: 0, both: 0, later: 0 };
   for (const difference of differences) {
     const { old, now } = difference;

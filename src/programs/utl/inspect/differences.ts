@@ -6,12 +6,12 @@
  */
 import type { Key } from "#base";
 import type { Store } from "#mvcc";
-import { bytesOfItem, joinPairs, type Pair, type Span, type Spool } from "#undo";
+import { bytesOfItem, joinPairs, type Pair, type UndoRange, type Spool } from "#undo";
 import { decodeKeyValue, type KeyValue } from "#wire";
 import { pairsOf } from "./local-state.ts";
 
 /** Who changed a key: only the old side, only the new side, or both. */
-export type Verdict = "lost" | "later" | "both";
+export type ChangedSide = "lost" | "later" | "both";
 
 /** A key whose value or lease differs. Undefined = that side lacks it. */
 export interface Difference {
@@ -32,7 +32,7 @@ export interface Comparison {
 export async function compare(
   store: Store,
   newPairs: AsyncIterable<Pair> | Iterable<Pair>,
-  span: Span,
+  span: UndoRange,
   spool: Spool,
 ): Promise<Comparison> {
   let sharedRevision = 0;
@@ -54,7 +54,7 @@ export async function compare(
 }
 
 /** `since` is the last revision that both sides have. */
-export function verdictOf({ old, now }: Difference, since: number): Verdict {
+export function verdictOf({ old, now }: Difference, since: number): ChangedSide {
   // A missing key counts as changed if the other side shows that it existed at `since`.
   const isChanged = (own: Pair | undefined, other: Pair | undefined): boolean =>
     own === undefined ? (other?.createRevision ?? 0) <= since : own.modRevision > since;

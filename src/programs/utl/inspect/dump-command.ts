@@ -3,13 +3,13 @@ import { bytesFromLatin1, plural } from "#base";
 import { badArgs, switchFlag } from "#cli";
 import { formatId } from "#datadir";
 import { shown } from "#key-view";
-import type { Span } from "#undo";
+import type { UndoRange } from "#undo";
 import { isDirectory } from "../restore-input.ts";
 import type { UtlCommand } from "../types.ts";
 import { readSources, readSpan, SOURCE_FLAGS } from "./arguments.ts";
 import { inScratch, pairsOf, withLocalState } from "./local-state.ts";
 import { type Source, withMemberFiles } from "./member-files.ts";
-import { Output, pairFields, uncommittedNote } from "./output.ts";
+import { InspectOutput, pairFields, uncommittedNote } from "./output.ts";
 import { describeEntry, readEntries } from "./wal-entries.ts";
 
 export const dump: UtlCommand = {
@@ -24,7 +24,7 @@ export const dump: UtlCommand = {
   flags: [...SOURCE_FLAGS, switchFlag("wal", "list the entries in the WAL, instead of the keys")],
   arity: [1, 1],
   run: async (_context, args, flags) => {
-    const output = new Output(flags);
+    const output = new InspectOutput(flags);
     const [source] = readSources(args, flags) as [Source];
     if (!flags.on("wal")) return await dumpKeys(source, readSpan(flags), output);
     if (flags.isGiven("prefix")) throw badArgs("--wal lists all entries, and takes no --prefix");
@@ -34,7 +34,7 @@ export const dump: UtlCommand = {
   },
 };
 
-function dumpKeys(source: Source, span: Span, output: Output): Promise<void> {
+function dumpKeys(source: Source, span: UndoRange, output: InspectOutput): Promise<void> {
   return withLocalState(source, async (state) => {
     let keys = 0;
     for await (const pair of pairsOf(state.store, span)) {
@@ -54,7 +54,7 @@ function dumpKeys(source: Source, span: Span, output: Output): Promise<void> {
   });
 }
 
-async function dumpWal(source: Source, output: Output): Promise<void> {
+async function dumpWal(source: Source, output: InspectOutput): Promise<void> {
   const { metadata, hardState, lastIndex } = await inScratch((scratch) =>
     withMemberFiles(source, scratch, ({ paths }) =>
       readEntries(paths.wal, (entry, committed) => {

@@ -21,7 +21,7 @@ import {
 import { hostDisk as disk, systemClock, systemTimers as timers } from "#host";
 import { yieldToLoop } from "#io";
 import type { Store } from "#mvcc";
-import type { Span } from "#undo";
+import type { UndoRange } from "#undo";
 import { readWal } from "#wal";
 import { decodeKeyValue, type KeyValue } from "#wire";
 import { refusePipe, withPlainSnapshot } from "../restore-input.ts";
@@ -135,7 +135,7 @@ async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
 }
 
 /** In key order. */
-export async function* pairsOf(store: Store, { from, to }: Span): AsyncGenerator<KeyValue> {
+export async function* pairsOf(store: Store, { from, to }: UndoRange): AsyncGenerator<KeyValue> {
   const query = { revision: 0, limit: 0, countOnly: false, keysOnly: false };
   const cursor = store.openRange({ ...query, key: from, rangeEnd: to || "\0" });
   assert(typeof cursor === "object", "the newest revision can be read");

@@ -10,9 +10,9 @@ const VALUE_BYTES_MAX = 200;
 const BAD_FORMAT_EXIT = 3;
 
 /** Buffers are base64 in JSON, and quoted in text. Undefined fields are left out. */
-export type Fields = Readonly<Record<string, unknown>>;
+export type OutputFields = Readonly<Record<string, unknown>>;
 
-export class Output {
+export class InspectOutput {
   /** Unlike the output of the other commands, it ends the process when a write fails. */
   readonly io = processIo();
   readonly #isJson: boolean;
@@ -29,7 +29,7 @@ export class Output {
   }
 
   /** `head` is `start` as JSON has it. Both are followed by `fields`. */
-  line(start: string, head: Fields, fields: Fields = {}): void {
+  line(start: string, head: OutputFields, fields: OutputFields = {}): void {
     const line = this.#isJson
       ? JSON.stringify({ ...head, ...fields }, withBase64)
       : [start, textOfFields(fields)].filter((part) => part !== "").join("  ");
@@ -37,7 +37,7 @@ export class Output {
   }
 }
 
-export function pairFields({ modRevision, lease, value }: Pair): Fields {
+export function pairFields({ modRevision, lease, value }: Pair): OutputFields {
   return { mod_revision: modRevision, lease: idText(lease), value };
 }
 
@@ -48,7 +48,7 @@ export function uncommittedNote(path: string, { store, committedRevision }: Loca
     : `The writes in ${path} after revision ${committedRevision} are not known to be committed.\n`;
 }
 
-function withBase64(this: Fields, name: string, value: unknown): unknown {
+function withBase64(this: OutputFields, name: string, value: unknown): unknown {
   const original = this[name];
   return Buffer.isBuffer(original) ? original.toString("base64") : value;
 }

@@ -16,9 +16,9 @@ import {
   type RaftOperation,
   type RequestOp,
 } from "#wire";
-import type { Fields } from "./output.ts";
+import type { OutputFields } from "./output.ts";
 
-type Described = Fields & { readonly operation: string };
+type Described = OutputFields & { readonly operation: string };
 
 /** Passes on the entries since the last gap, without those that a later leader replaced. */
 export async function readEntries(
@@ -86,7 +86,7 @@ function describe(op: RaftOperation | RequestOp): Described {
   }
 }
 
-function describeCompare(compare: Compare): Fields {
+function describeCompare(compare: Compare): OutputFields {
   const operand = compare.operand?.value;
   return {
     ...rangeOf(compare),
@@ -96,7 +96,7 @@ function describeCompare(compare: Compare): Fields {
   };
 }
 
-function rangeOf({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): Fields {
+function rangeOf({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): OutputFields {
   return { key: bytesOf(key), range_end: rangeEnd === "" ? undefined : bytesOf(rangeEnd) };
 }
 

@@ -35,7 +35,7 @@ export interface Barrier {
   readonly reason: string;
 }
 
-export interface ScanOptions {
+export interface WalScanOptions {
   /** The last entry that etcd's store says it holds. */
   readonly storedIndex: number;
   readonly compactRevision: number;
@@ -59,7 +59,7 @@ export class WalScan {
   readonly ahead = { leases: new Set<bigint>(), auth: false, alarms: false, compaction: false };
   /** Each member salts such a password itself, so the hashes differ. */
   hasPlainPasswords = false;
-  readonly #options: ScanOptions;
+  readonly #options: WalScanOptions;
   /** By fingerprint: the index of the entry with that put, or 0 if no single entry is certain. */
   readonly #puts = new Map<number, number>();
   /** Keys that a put with `ignore_value` may have given a value that is not in its entry. */
@@ -70,7 +70,7 @@ export class WalScan {
   #hasAuth: boolean;
   #isEtcd34: boolean;
 
-  constructor(options: ScanOptions) {
+  constructor(options: WalScanOptions) {
     this.#options = options;
     this.#isEtcd34 = options.mayBeAhead;
     this.#hasAuth = options.isAuthEnabled;

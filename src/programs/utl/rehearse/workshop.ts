@@ -1,7 +1,7 @@
 /** The host's services for the steps of a rehearsal, and the progress bar that their reads move. */
 import { type Backend, openLmdbBackend } from "#backend";
 import { closing } from "#base";
-import { Progress, type ProgressIo } from "#cli";
+import { ProgressReporter, type ProgressIo } from "#cli";
 import { Replay } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
 import { type Disk, yieldToLoop } from "#io";
@@ -47,7 +47,7 @@ export class Workshop {
   /** Shows a bar while `work` reads about `total` bytes, or the time if that is 0. */
   async step<T>(what: string, total: number, work: () => Promise<T>): Promise<T> {
     const now = (): number => systemClock.monotonicMs();
-    const progress = new Progress(this.#io, { what, total, unit: "bytes", now });
+    const progress = new ProgressReporter(this.#io, { what, total, unit: "bytes", now });
     this.#readBytes = 0;
     const draw = (): void => progress.show(Math.min(total, this.#readBytes));
     const timer = setInterval(draw, REDRAW_MS);

@@ -1,10 +1,10 @@
 /** A host's network stack in memory, with enough forwarding to tell where a packet would go. */
 import { type Cidr, formatAddress, parseCidr } from "#subnet-store";
 import {
-  type Change,
+  type KernelChange,
   KernelError,
   type KernelState,
-  type Link,
+  type NetworkLink,
   type TableEntry,
 } from "../../../../src/programs/subnet/kernel/kernel.ts";
 
@@ -16,7 +16,7 @@ export function cidr(text: string): Cidr {
 
 let linkCount = 0;
 
-export function link(name: string, more: Partial<Link> = {}): Link {
+export function link(name: string, more: Partial<NetworkLink> = {}): NetworkLink {
   const blank = { kind: undefined, mac: undefined, master: undefined, vxlan: undefined };
   return {
     name,
@@ -36,11 +36,11 @@ function keyOf(entry: TableEntry): string {
 }
 
 export class SimulatedKernel {
-  readonly links = new Map<string, Link>();
+  readonly links = new Map<string, NetworkLink>();
   /** Routes by destination, neighbors by address, forwarding entries by MAC. */
   readonly entries = new Map<string, TableEntry>();
   /** Every change that was applied. */
-  changes: Change[] = [];
+  changes: KernelChange[] = [];
   reads = 0;
   /** The destination of a route that cannot be set. */
   refused: string | undefined;
@@ -75,7 +75,7 @@ export class SimulatedKernel {
     });
   }
 
-  change(name: string, changes: Partial<Link>): void {
+  change(name: string, changes: Partial<NetworkLink>): void {
     this.links.set(name, { ...this.#link(name), ...changes });
   }
 
@@ -94,7 +94,7 @@ export class SimulatedKernel {
     return { links: [...this.links.values()], entries: [...this.entries.values()] };
   }
 
-  apply(change: Change): void {
+  apply(change: KernelChange): void {
     this.changes.push(change);
     if ("entry" in change) {
       const { entry } = change;
@@ -133,7 +133,7 @@ export class SimulatedKernel {
     return fdb.remote === peer.address && fdb.mac === device.mac;
   }
 
-  #link(name: string): Link {
+  #link(name: string): NetworkLink {
     const found = this.links.get(name);
     if (found === undefined) throw new KernelError(`no device ${name}`);
     return found;

@@ -1,7 +1,7 @@
 /** etcd in memory: revisions, history, leases and watches, with its behavior after a data loss. */
 import {
-  type Entry,
-  type Listing,
+  type SubnetEntry,
+  type SubnetListing,
   type Store,
   StoreError,
   type StoreEvent,
@@ -14,7 +14,7 @@ import type { ManualTime } from "#fakes";
 export interface Data {
   revision: number;
   compactedRevision: number;
-  entries: Map<string, Entry>;
+  entries: Map<string, SubnetEntry>;
   history: StoreEvent[];
   leases: Map<bigint, { ttlSeconds: number; expiresMs: number }>;
 }
@@ -51,7 +51,7 @@ export class SimulatedStore {
   #incarnation = 1;
   #nextLeaseId = 1n;
   /** Sees every write before it is applied. */
-  onPut: (before: Entry | undefined, after: Entry) => void = () => undefined;
+  onPut: (before: SubnetEntry | undefined, after: SubnetEntry) => void = () => undefined;
 
   constructor(time: ManualTime, reportsIncarnation: boolean) {
     this.#time = time;
@@ -183,7 +183,7 @@ export class SimulatedStore {
     });
   }
 
-  #list(key: string | undefined): Listing {
+  #list(key: string | undefined): SubnetListing {
     const { revision, entries } = this.data;
     const found = key === undefined ? [...entries.values()] : [entries.get(key) ?? []].flat();
     return { revision, incarnation: this.incarnation, entries: found };

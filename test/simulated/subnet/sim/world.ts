@@ -9,7 +9,7 @@ import {
 } from "../../../../src/programs/subnet/agent/agent.ts";
 import type { Datagrams, Ports } from "../../../../src/programs/subnet/agent/ports.ts";
 import { Problems } from "../../../../src/programs/subnet/agent/problems.ts";
-import { type Cidr, type Lease, parseSubnetFile, Table } from "#subnet-store";
+import { type Cidr, type SubnetLease, parseSubnetFile, SubnetTable } from "#subnet-store";
 import { ManualTime } from "#fakes";
 import { cidr, SimulatedKernel } from "./kernel.ts";
 import { type Link, SimulatedStore } from "./store.ts";
@@ -73,7 +73,7 @@ export class SimulatedHost {
     return text === undefined ? undefined : parseSubnetFile(text).v4;
   }
 
-  get lease(): Lease | undefined {
+  get lease(): SubnetLease | undefined {
     return this.#world.leases.find(({ publicIp }) => publicIp === this.address);
   }
 
@@ -254,12 +254,12 @@ export class World {
     if (config !== undefined) this.store.put("config", JSON.stringify(config));
   }
 
-  get table(): Table {
+  get table(): SubnetTable {
     const { revision, entries } = this.store.data;
-    return new Table({ revision, entries: [...entries.values()] });
+    return new SubnetTable({ revision, entries: [...entries.values()] });
   }
 
-  get leases(): Lease[] {
+  get leases(): SubnetLease[] {
     return [...this.table.leases.values()];
   }
 

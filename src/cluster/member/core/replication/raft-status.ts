@@ -1,5 +1,5 @@
 /** Raft's state as one value. It is a live view, so reading it allocates nothing but `progress`. */
-import type { Progress, RawNode, Role } from "#raft";
+import type { Progress, RawNode, RaftRole } from "#raft";
 
 export class RaftStatus {
   /* The Ready loop sets these four. */
@@ -25,7 +25,7 @@ export class RaftStatus {
     return this.#node.raft.lead;
   }
 
-  get role(): Role {
+  get role(): RaftRole {
     return this.#node.raft.role;
   }
 

@@ -1,6 +1,6 @@
 /** What a member says about its space, its memory and the speed of its disk. */
 import { diskReserveOf } from "#integrity";
-import type { History } from "#runbook";
+import type { CompactionFacts } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { type CapacityFacts, capacityFindings } from "./findings.ts";
@@ -10,7 +10,7 @@ export interface MemberCapacity {
   /** The 99th percentile of recent WAL syncs; undefined if there were none. */
   readonly fsyncSeconds: number | undefined;
   readonly isDiskSlow: boolean;
-  readonly history: Required<History>;
+  readonly history: Required<CompactionFacts>;
 }
 
 interface Memory {

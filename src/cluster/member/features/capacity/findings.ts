@@ -1,7 +1,7 @@
 /** Which limit a member has reached or is near. Pure. */
 import { humanBytes, MEMORY_WARNED_SHARE, NEARLY_USED_SHARE, secondsText } from "#base";
 import type { DiskSpaceFound } from "#io";
-import { diagnose, type Finding, type History, type Place, type SyncDelay } from "#runbook";
+import { diagnose, type Finding, type CompactionFacts, type Place, type SyncDelay } from "#runbook";
 
 /** One reserve is where NOSPACE begins. The second gives the operator time. */
 const DISK_RESERVES = 2;
@@ -9,7 +9,7 @@ const DISK_RESERVES = 2;
 export interface CapacityFacts {
   readonly name: string;
   readonly place: Place | undefined;
-  readonly history: History;
+  readonly history: CompactionFacts;
   /** The member's own NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
   readonly isReplica?: boolean;
