@@ -9,4 +9,4 @@ export { MetricsPage } from "./metrics-page.ts";
 export { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
 export { foreignAddresses, parseSelfReport } from "./self-report.ts";
 export { tlsHintOf, tlsRemedyOf } from "./tls-problem.ts";
-export { type Assessment, assess, type ClusterPoll } from "./verdict.ts";
+export { type Assessment, assessPoll, type ClusterPoll } from "./verdict.ts";

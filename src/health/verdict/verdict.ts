@@ -1,6 +1,6 @@
 /** Adds the verdict to the assessment of a poll: whether every member serves. */
 import {
-  assess as assessReport,
+  assess,
   type Assessment as ReportAssessment,
   type MemberRow,
   type ClusterReport,
@@ -26,8 +26,8 @@ export interface Assessment extends ReportAssessment {
   readonly lines: readonly string[];
 }
 
-export function assess(poll: ClusterPoll, minor: number): Assessment {
-  const found = assessReport(poll.clusterReport);
+export function assessPoll(poll: ClusterPoll, minor: number): Assessment {
+  const found = assess(poll.clusterReport);
   const healths = found.rows.map((row, at) => healthOf(poll, row, at));
   const lines = healths.flatMap((one) => one.lines);
   const verdicts = healths.map(({ verdict }) => verdict);

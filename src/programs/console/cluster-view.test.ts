@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assess, type MemberPoll, MetricsPage } from "#verdict";
+import { assessPoll, type MemberPoll, MetricsPage } from "#verdict";
 import { clusterStateOf, type ClusterObservation, sampleOf } from "./cluster-view.ts";
 
 /** A fake cluster observation with one member for each /metrics text in `pages`. */
@@ -25,7 +25,7 @@ function observation(atMs: number, ...pages: string[]): ClusterObservation {
   const roundTrips = [{ from: "m0", to: "m1", seconds: 0.04 }];
   const voting = { failureTolerance: -1, voters: 3, answeringVoters: 1 };
   const assessment = {
-    ...assess(poll, 7),
+    ...assessPoll(poll, 7),
     verdict: "unavailable",
     roundTrips,
     findings: [],

@@ -11,7 +11,7 @@ import {
   pollLoad,
   RootNeeded,
 } from "#health-report";
-import { assess, tlsHintOf } from "#verdict";
+import { assessPoll, tlsHintOf } from "#verdict";
 import type { ClusterView, FleetView, ChartSample } from "./api.ts";
 import {
   type ClusterState,
@@ -105,7 +105,7 @@ export class Monitor {
       if (refused !== undefined) throw refusalOf(refused);
     });
     const before = this.#last;
-    const now = { atMs, poll, assessment: assess(poll, ETCDCTL_MINOR) };
+    const now = { atMs, poll, assessment: assessPoll(poll, ETCDCTL_MINOR) };
     for (const { repairEvents = [] } of poll.members) this.timeline.addRepairs(repairEvents);
     this.timeline.observe(now, before);
     await this.#readFleet(now);

@@ -7,7 +7,7 @@ import { Collector, type HostHealth } from "#exchange";
 import { fakeLogger } from "#fakes";
 import { type ClusterReader, pollCluster } from "#health-report";
 import { MemberStateReader } from "#metrics-and-probes";
-import { type Assessment, assess } from "#verdict";
+import { type Assessment, assessPoll } from "#verdict";
 import { alarmName } from "#wire";
 import type { SimulatedHost, World } from "./sim-host.ts";
 
@@ -40,7 +40,7 @@ export async function healthOf(world: World, inReach = world.hosts): Promise<Ass
       return JSON.stringify({ health: reports.get(host)?.member?.failure === undefined });
     },
   };
-  return assess(
+  return assessPoll(
     await pollCluster(
       reader,
       running.flatMap(({ node }) => node.clientUrls),

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { incidentsOf } from "#assessment";
 import { type ClusterReader, pollCluster } from "#health-report";
 import { diagnose, findingText } from "#runbook";
-import { assess } from "#verdict";
+import { assessPoll } from "#verdict";
 import { clusterReaderOf, type Fake } from "../../../../test/support/fixtures/health-cluster.ts";
 import { failureLines, reportText } from "./show.ts";
 
@@ -23,7 +23,7 @@ function members(count: number, cuts = "", more: Record<string, Partial<Fake>> =
 }
 
 async function check(fakes: readonly Fake[], changes: Partial<ClusterReader> = {}) {
-  const found = assess(await pollCluster({ ...clusterReaderOf(fakes), ...changes }), 7);
+  const found = assessPoll(await pollCluster({ ...clusterReaderOf(fakes), ...changes }), 7);
   return { ...found, causes: incidentsOf(found.findings).map(({ cause }) => findingText(cause)) };
 }
 
@@ -372,6 +372,6 @@ test("health: a fenced host lists the members first → the table is that of the
     get: (url) => at(url).get(url),
     status: (url) => at(url).status(url),
   };
-  const { rows } = assess(await pollCluster(reader, endpoints), 7);
+  const { rows } = assessPoll(await pollCluster(reader, endpoints), 7);
   assert.equal(rows.map(({ name }) => name).join(), "a,b,c");
 });

@@ -4,7 +4,7 @@
  */
 import { allowsColors, CLEAR_SCREEN, mapStrings, printable, printableLines } from "#base";
 import { CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
-import { assess, type Assessment, type ClusterPoll } from "#verdict";
+import { assessPoll, type Assessment, type ClusterPoll } from "#verdict";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { type ClusterReader, pollCluster, waitingMembers } from "#health-report";
@@ -60,7 +60,7 @@ export const health: Command = {
 
 /** The assessment as it is printed. JSON has escapes of its own. */
 function assessFor(context: Context, poll: ClusterPoll): Assessment {
-  const found = withTargets(assess(poll, context.minor), context);
+  const found = withTargets(assessPoll(poll, context.minor), context);
   if (context.requireFormat("simple", "json") === "json") return found;
   return { ...mapStrings(found, printable), lines: found.lines.map(printableLines) };
 }

@@ -4,7 +4,7 @@ import { ClientError, type MemberAlarm } from "#client";
 import { errors } from "#errors";
 import { diagnose, type Finding, findingText } from "#runbook";
 import { type ClusterReader, listByFirst, pollCluster, waitingMembers } from "#health-report";
-import { assess, tlsHintOf } from "#verdict";
+import { assessPoll, tlsHintOf } from "#verdict";
 import {
   clusterReaderOf,
   type Fake,
@@ -20,7 +20,7 @@ const PLAIN: readonly Fake[] = [
 const ETCD = PLAIN.map((fake) => ({ ...fake, isOld: true }));
 
 const found = async (fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []) =>
-  assess(await pollCluster(clusterReaderOf(fakes, alarms)), 7);
+  assessPoll(await pollCluster(clusterReaderOf(fakes, alarms)), 7);
 
 const codesOf = ({ findings }: { findings: readonly Finding[] }): string[] =>
   findings.map(({ state }) => state);
@@ -28,7 +28,7 @@ const codesOf = ({ findings }: { findings: readonly Finding[] }): string[] =>
 /** Member a answers at the tunnel, and no advertised client URL can be reached. */
 const throughTunnel = async (fakes: readonly Fake[]) => {
   const reader = clusterReaderOf(fakes.map((fake) => ({ ...fake, isOutOfReach: true })));
-  return assess(await pollCluster(reader, [TUNNEL]), 7);
+  return assessPoll(await pollCluster(reader, [TUNNEL]), 7);
 };
 
 const listedProblems = ({ problems }: { problems: readonly string[] }): string[] =>
@@ -187,10 +187,10 @@ test("health: one client port can be reached → the whole cluster report, and n
 
 test("health: a member that --endpoints names runs, but cannot be reached → said so, not down", async () => {
   const reader = clusterReaderOf(but("b", { isOutOfReach: true }));
-  const named = assess(await pollCluster(reader, ["http://a:2379", "http://b:2379"]), 7);
+  const named = assessPoll(await pollCluster(reader, ["http://a:2379", "http://b:2379"]), 7);
   assert.deepEqual([named.verdict, codesOf(named)], ["healthy", ["endpoint-unreachable"]]);
   // Member c can be reached too, so the caller is behind no tunnel.
-  assert.deepEqual(codesOf(assess(await pollCluster(reader, ["http://a:2379"]), 7)), [
+  assert.deepEqual(codesOf(assessPoll(await pollCluster(reader, ["http://a:2379"]), 7)), [
     "endpoint-unreachable",
   ]);
 });
@@ -203,7 +203,7 @@ test("health: an endpoint is a removed member that is cut off → said so, and i
   });
   const get: ClusterReader["get"] = async (url) => (url.includes("//d:") ? stale : reader.get(url));
   const poll = await pollCluster({ ...reader, get }, ["http://a:2379", "http://d:2379"]);
-  assert.deepEqual(codesOf(assess(poll, 7)), ["endpoint-removed"]);
+  assert.deepEqual(codesOf(assessPoll(poll, 7)), ["endpoint-removed"]);
 });
 
 test("health: all members advertise one client URL → each keeps its own report", async () => {
@@ -213,7 +213,7 @@ test("health: all members advertise one client URL → each keeps its own report
     const { header, members } = await reader.list();
     return { header, members: members.map((one) => ({ ...one, clientUrls: ["http://a:2379"] })) };
   };
-  const assessment = assess(await pollCluster({ ...reader, list }, ["http://a:2379"]), 7);
+  const assessment = assessPoll(await pollCluster({ ...reader, list }, ["http://a:2379"]), 7);
   assert.deepEqual(codesOf(assessment), ["client-url-shared", "disk-unwritable"]);
   assert.deepEqual(
     assessment.rows.map(({ role }) => role),
@@ -281,7 +281,7 @@ test("health: a report that cannot be read → a finding, never an empty list", 
   const reader = clusterReaderOf(PLAIN);
   for (const page of ["", "<html>", '{"members":7}', '{"needs":"user"}']) {
     const get = async (url: string) => (url.includes("/health/cluster") ? page : reader.get(url));
-    const assessment = assess(await pollCluster({ ...reader, get }), 7);
+    const assessment = assessPoll(await pollCluster({ ...reader, get }), 7);
     assert.deepEqual(codesOf(assessment), Array(3).fill("report-missing"), page);
   }
 });
@@ -635,7 +635,7 @@ test("health: a leaderless member of another cluster at a member's address → r
       get: async (url) =>
         isB(url) && url.endsWith("/health/details") ? details : await reader.get(url),
     });
-    const { findings, ...assessment } = assess(poll, 7);
+    const { findings, ...assessment } = assessPoll(poll, 7);
     const problems = findings.filter(({ state }) => state !== "partly-checked").map(findingText);
     return { ...assessment, problems };
   };
@@ -665,7 +665,7 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
       reader,
       all.map(({ name }) => `http://${name}:2379`),
     );
-    const assessment = assess(poll, 7);
+    const assessment = assessPoll(poll, 7);
     const codes = assessment.findings.map(({ state }) => state);
     assert.ok(codes.every((code) => code === "different-clusters"));
     return [assessment.isHealthy, ...listedProblems(assessment)];

@@ -2,7 +2,7 @@
 import { incidentLines, incidentsOf, type MemberRow } from "#assessment";
 import { bytesText, mapStrings, printable, secondsText } from "#base";
 import { columns } from "#cli";
-import { assess, type ClusterPoll, type MetricsPage } from "#verdict";
+import { assessPoll, type ClusterPoll, type MetricsPage } from "#verdict";
 
 export interface TopPage {
   readonly now: ClusterPoll;
@@ -35,7 +35,7 @@ const WATCHERS = "etcd_debugging_mvcc_watcher_total";
 const MEMORY = "process_resident_memory_bytes";
 
 export function topPage({ now, before, seconds, minor, title, columns }: TopPage): string {
-  const found = mapStrings(assess(now, minor), printable);
+  const found = mapStrings(assessPoll(now, minor), printable);
   const earlier = new Map(before.members.map(({ member, metrics }) => [member.id, metrics]));
   const rates = now.members.map(({ member, metrics }) =>
     ["Put", "Range", "Txn"].map((method) =>
