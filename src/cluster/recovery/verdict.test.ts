@@ -77,10 +77,10 @@ test("verdictOn: a replaced member → the same whether an agent has stopped it 
     [chosenOver(EARLY), "wait"],
     [chosenOver(EARLY, LATE), "leave"],
   ] as const) {
-    const successor = successor("c", lineage);
-    const running = { ...A, replacedBy: successor.cluster };
+    const chosen = successor("c", lineage);
+    const running = { ...A, replacedBy: chosen.cluster };
     assert.deepEqual(
-      [running, stopped(running)].map((one) => verdictOn([one, successor]).kind),
+      [running, stopped(running)].map((one) => verdictOn([one, chosen]).kind),
       [kind, kind],
     );
   }

@@ -27,8 +27,10 @@ const CLIENT = object({
   name: string.optional(),
   /** Its certificates in base64, leaf first. */
   chain: array(string),
-  /** If not, the host only asks whether the client is admitted. */
-  /** Whether the client asks for the cluster report. Older releases read this name. */
+  /**
+   * Whether the client wants the cluster report. If not, the host only asks whether the client is
+   * admitted. Other releases read this name.
+   */
   wantsPicture: boolean,
 });
 const REFUSED = 403;

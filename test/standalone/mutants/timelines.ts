@@ -12,8 +12,8 @@ export const TIMELINES: readonly Mutant[] = [
     patches: [
       {
         file: GATE,
-        search: 'if (found === "holds" || found === "discarded") return',
-        replace: "if (successor?.spans.length !== 0) return",
+        search: 'if (found === "holds" || found === "discarded")',
+        replace: "if (successor?.spans.length !== 0)",
       },
     ],
     trial: { kind: "histories", scope: "replicas" },
@@ -32,7 +32,7 @@ export const TIMELINES: readonly Mutant[] = [
   },
   {
     name: "history-consent-covers-later-writes",
-    story: "A waiver also covers what the other side wrote after the operator was asked.",
+    story: "A discard record also covers what the other side wrote after the operator was asked.",
     patches: [
       {
         file: "src/state/lineage/compare.ts",

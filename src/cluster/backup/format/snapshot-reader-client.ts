@@ -1,4 +1,4 @@
-/** Reads a snapshot back in a worker thread (snapshot-reader-worker.ts), so the member is not blocked. */
+/** Reads a snapshot back in snapshot-reader-worker.ts, so that the member is not blocked. */
 import { createHash } from "node:crypto";
 import { closing } from "#base";
 import type { Disk } from "#io";

@@ -1,4 +1,4 @@
-/** The worker thread of snapshot-reader-client.ts. Reads a snapshot file at the main thread's pace. */
+/** The worker thread of snapshot-reader-client.ts. Reads a snapshot at the main thread's pace. */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { workerData } from "node:worker_threads";

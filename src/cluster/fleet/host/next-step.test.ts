@@ -91,8 +91,8 @@ test("nextStep: a copy without a leader has a higher index → it stops, and not
 test("nextStep: a removed member is ahead of a report → asks an operator only if that is the leader's", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   const reasonUnder = (leader: string) => {
-    const successor = voter("a", EARLY, { leader, members: rows("abd"), removed: ["c"] });
-    return nextStep(removed, [successor], () => ({ kind: "resume" })).reason;
+    const remaining = voter("a", EARLY, { leader, members: rows("abd"), removed: ["c"] });
+    return nextStep(removed, [remaining], () => ({ kind: "resume" })).reason;
   };
   assert.match(reasonUnder("c"), /until another host shows/);
   assert.match(reasonUnder("a"), /holdfast disaster/);
