@@ -1,7 +1,7 @@
 /**
  * Reads a snapshot file back to get its position and its HashKV.
  *
- * A member runs this in a worker thread (snapshot-reader-client.ts): a large store takes seconds, and needs
+ * A member runs this in snapshot-reader-worker.ts: a large store takes seconds, and needs
  * a key index if it has been compacted.
  */
 import type { AppliedPoint } from "#backend";

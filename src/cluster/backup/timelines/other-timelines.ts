@@ -28,7 +28,7 @@ const MESSAGES: Record<TimelineConflict["reason"], string> = {
 
 export class OtherTimelines {
   readonly #parts: Parts;
-  readonly #metrics: Pick<BackupMetrics, "divergence">;
+  readonly #metrics: Pick<BackupMetrics, "timelineConflict">;
   /** The member's directory, and where the backups of its history begin. */
   #own = { directory: "", firstMs: 0, firstRevision: 0 };
   /** The last names in each other directory. While they stay, it is not listed in full again. */
@@ -36,7 +36,7 @@ export class OtherTimelines {
   #timelines: readonly BackupTimeline[] = [];
   #dueMs = Infinity;
 
-  constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
+  constructor(parts: Parts, metrics: Pick<BackupMetrics, "timelineConflict">) {
     this.#parts = parts;
     this.#metrics = metrics;
   }

@@ -63,7 +63,7 @@ export class OwnDirectory {
   #claimedMs = Number.NEGATIVE_INFINITY;
 
   /** Create it when the member has published its attributes, and so has replayed its log. */
-  constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
+  constructor(parts: Parts, metrics: Pick<BackupMetrics, "timelineConflict">) {
     const { applied } = parts.source.position;
     this.#parts = parts;
     this.#others = new OtherTimelines(parts, metrics);
@@ -111,7 +111,7 @@ export class OwnDirectory {
   }
 
   /**
-   * Lists the history as `readTimeline` does, and compares it. `chain` is what the member continues:
+   * Lists the timeline like `readTimeline`, and compares it. `chain` is what the member continues:
    * all members' files if they take turns to upload, and otherwise its own.
    */
   async read(

@@ -62,7 +62,7 @@ function hasMarker(
   );
 }
 
-/** Whether `other` was waived after the restore that began `successor`, which may have been a test. */
+/** Whether `other` was discarded after the restore (possibly a test) that began `successor`. */
 function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefined): boolean {
   if (successor === undefined || other === undefined) return false;
   const shared = new Set(other.spans.map(({ name }) => name));
