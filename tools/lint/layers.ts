@@ -269,6 +269,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
 export const SUITES: Readonly<Record<string, string>> = {
   // The host module's tests are in its own folders, but import it through its entry point.
   host: "src/foundation/host/*/",
+  // The tests in one folder of the backup module also cover its other folders.
+  backup: "src/cluster/backup/*/",
   assessment: "src/programs/ctl/health/",
   verdict: "src/programs/ctl/health/",
   "health-report": "src/programs/ctl/health/",

@@ -228,7 +228,7 @@ async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promis
     io.stdout(`To finish the recovery, run:\n\n  ${commandFor(unfinished)}\n`);
     return Exit.SUCCESS;
   }
-  const verdict = await assessAndCompare(survivors, io);
+  const verdict = await assessWithBackups(survivors, io);
   io.stdout(verdictText(verdict));
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
   const others = verdict.leftOut?.survivors ?? [];
@@ -238,7 +238,7 @@ async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promis
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }
 
-async function assessSurvivors(
+async function assessWithBackups(
   survivors: readonly Survivor[],
   io: DisasterIo,
 ): Promise<RecoveryAssessment> {
@@ -287,7 +287,7 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
     io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
     return printRecovered(marked, io);
   }
-  const verdict = await assessAndCompare(survivors, io);
+  const verdict = await assessWithBackups(survivors, io);
   const { chosen, leftOut } = verdict;
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
