@@ -15,7 +15,11 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
 }
 
 function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricSource[] {
-  const infoGauge = (name: string, help: string, labels: () => MetricSample["labels"]): MetricSource => ({
+  const infoGauge = (
+    name: string,
+    help: string,
+    labels: () => MetricSample["labels"],
+  ): MetricSource => ({
     name,
     help,
     type: "gauge",
