@@ -2,7 +2,7 @@
 import {
   type Command,
   CONNECTION_FLAGS,
-  type Entry,
+  type CommandEntry,
   type FlagSpec,
   type Program,
   type Verb,
@@ -18,7 +18,7 @@ import { subnetProgram } from "../../../src/programs/subnet/commands/program.ts"
 import { UTL } from "../../../src/programs/utl/registry.ts";
 import { codeBlock, prose, sentence } from "./markdown.ts";
 
-type Declaration = Omit<Command, "run"> & Pick<Entry, "summary" | "aliases">;
+type Declaration = Omit<Command, "run"> & Pick<CommandEntry, "summary" | "aliases">;
 
 /** What each verb runs. A string refers to the place where the verb is documented. */
 const VERBS: Readonly<Record<Verb, Program<never> | Declaration | string>> = {
