@@ -1,5 +1,5 @@
 /**
- * The record of which writes a store holds (docs/internals/integrity.md#histories).
+ * The record of which writes a store holds (docs/internals/integrity.md#timelines).
  *
  * A span is a run of writes that one leader committed in one term. Its name comes from its first
  * write, so two stores with a span of that name have the same history up to the lower of their two
