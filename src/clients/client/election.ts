@@ -1,6 +1,6 @@
 import { Contender, OLDEST, queuePrefix, refusal, type WaitOptions } from "./contender.ts";
 import { isTransient } from "./error-table.ts";
-import { isHistoryGone } from "./history.ts";
+import { isRevisionGone } from "./cluster-reset.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
 import type { Session } from "./session.ts";
@@ -123,7 +123,7 @@ export class Election {
         if (first.kv === undefined) revision = await this.#waitForCandidate(from);
         else revision = yield* this.#follow(first.kv, from);
       } catch (error) {
-        if (!isHistoryGone(error)) throw error;
+        if (!isRevisionGone(error)) throw error;
         revision = 0;
       }
     }

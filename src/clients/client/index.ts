@@ -8,7 +8,7 @@ export type { Cluster, MemberListOptions } from "./cluster.ts";
 export { ClientError, isRefusal } from "./error.ts";
 export { type Guard, GuardError, type GuardOptions } from "./guard/guard.ts";
 export type { GuardCondition, GuardMethod, GuardReason, GuardValues } from "./guard/types.ts";
-export { ClusterResetError, type ClusterResetReason } from "./history.ts";
+export { ClusterResetError, type ClusterResetReason } from "./cluster-reset.ts";
 export type { Kv } from "./kv.ts";
 export type { GrantOptions, Lease, TimeToLiveOptions } from "./lease.ts";
 export type { Maintenance, MemberClient } from "./maintenance.ts";

@@ -208,7 +208,7 @@ export class ClientWatchHub implements WatchHost {
         if (incarnation === undefined || this.#stream !== stream) return retry();
         this.#incarnation = incarnation;
         for (const subscription of this.#subscriptions) {
-          const reset = subscription.history.checkIdentity(header, incarnation);
+          const reset = subscription.resetDetector.checkIdentity(header, incarnation);
           if (reset !== undefined) subscription.fail(reset);
         }
       }, retry);
@@ -223,7 +223,7 @@ export class ClientWatchHub implements WatchHost {
     const options = { endpoint: stream.endpoint, signal: this.#abort.signal };
     try {
       const { header } = await this.#core.unary(METHODS.range, subscription.probe, options);
-      const reset = subscription.history.checkRevision(header);
+      const reset = subscription.resetDetector.checkRevision(header);
       if (this.#stream !== stream || subscription.isOver) return;
       if (reset !== undefined) subscription.fail(reset);
       else if (subscription.watchId === 0 && !subscription.isParked) this.#create(subscription);
@@ -271,10 +271,10 @@ export class ClientWatchHub implements WatchHost {
     subscription.watchId = response.watchId;
     this.#byId.set(response.watchId, subscription);
     const { header } = response;
-    const { history } = subscription;
-    const reset = history.checkIdentity(header, this.#incarnation);
+    const { resetDetector } = subscription;
+    const reset = resetDetector.checkIdentity(header, this.#incarnation);
     if (reset !== undefined) subscription.fail(reset);
-    else if (header.revision >= history.revision) subscription.accepted(header);
+    else if (header.revision >= resetDetector.revision) subscription.accepted(header);
     else void this.#verifyRevision(subscription, this.#stream as WatchStream);
   }
 

@@ -4,7 +4,7 @@ import { Code, errors } from "#errors";
 import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "#wire";
 import { offAbort, onAbort } from "./abort.ts";
 import { ClientError, shareAcrossCopies } from "./error.ts";
-import { SeenHistory } from "./history.ts";
+import { ResetDetector } from "./cluster-reset.ts";
 import { keyValueOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
 import {
   WATCH_FRAGMENTS_BYTES_MAX,
@@ -128,7 +128,7 @@ export class Subscription implements Watch {
   isEstablished = false;
   /** How often a new token was tried since the server last accepted it. */
   logins = 0;
-  readonly history: SeenHistory;
+  readonly resetDetector: ResetDetector;
   readonly #host: WatchHost;
   readonly #create: Omit<WatchCreateRequest, "startRevision" | "watchId">;
   readonly #wantsProgress: boolean;
@@ -149,7 +149,7 @@ export class Subscription implements Watch {
 
   constructor(host: WatchHost, key: Bytes, options: FollowOptions, namespace: Key) {
     this.#host = host;
-    this.history = new SeenHistory(options.incarnation);
+    this.resetDetector = new ResetDetector(options.incarnation);
     this.#create = {
       ...spanOf(key, options, namespace),
       // Always request progress, so that the resume revision advances while the keys are idle.
@@ -178,13 +178,13 @@ export class Subscription implements Watch {
   }
 
   get incarnation(): string | undefined {
-    return this.history.incarnation;
+    return this.resetDetector.incarnation;
   }
 
   /** Says which read the watch continues, so that it notices a reset between the two. */
   continues(header: ResponseHeader): void {
-    this.history.checkIdentity(header, undefined);
-    this.history.advance(header.revision);
+    this.resetDetector.checkIdentity(header, undefined);
+    this.resetDetector.advance(header.revision);
   }
 
   /** A cheap linearizable read that any user who may watch these keys is permitted to make. */
@@ -209,13 +209,13 @@ export class Subscription implements Watch {
   accepted(header: ResponseHeader): void {
     this.isEstablished = true;
     this.logins = 0;
-    this.history.advance(header.revision);
+    this.resetDetector.advance(header.revision);
     if (this.nextRevision === 0) this.#resumeAfter(header.revision);
     this.#resolveCreated(header);
   }
 
   #resumeAfter(revision: number): void {
-    this.history.advance(revision);
+    this.resetDetector.advance(revision);
     this.nextRevision = revision + 1;
     this.#eventsFrom = revision + 1;
   }
@@ -262,7 +262,7 @@ export class Subscription implements Watch {
 
   /** As `progress`, without telling the reader. */
   advance(header: ResponseHeader): void {
-    this.history.advance(header.revision);
+    this.resetDetector.advance(header.revision);
     this.nextRevision = Math.max(this.nextRevision, header.revision + 1);
   }
 

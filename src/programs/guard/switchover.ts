@@ -11,7 +11,7 @@ import {
   type RegisteredGuard,
   type GuardRegistry,
   registryKeys,
-  SeenHistory,
+  ResetDetector,
   type Settled,
   type Switchover,
 } from "#client/guard";
@@ -58,7 +58,7 @@ export class SwitchError extends Error {
 export class Switcher {
   readonly #runtime: GuardRuntime;
   readonly #options: SwitchOptions;
-  readonly #history = new SeenHistory();
+  readonly #resetDetector = new ResetDetector();
   readonly #deadlineMs: number;
 
   constructor(runtime: GuardRuntime, options: SwitchOptions) {
@@ -83,7 +83,7 @@ export class Switcher {
       const response = await this.#persist((call) => {
         return kv.commit(parts, { ...call, withIncarnation: true });
       });
-      this.#checkHistory(response);
+      this.#checkForReset(response);
       const current = rangesOf(response)[0]?.[0];
       const isEqual = current?.value.equals(Buffer.from(value)) === true;
       if (response.succeeded || isEqual) return response.header.revision;
@@ -130,15 +130,16 @@ export class Switcher {
     const registry = await this.#persist((call) => {
       return readRegistry(this.#runtime.client, { ...call, registryPrefix }, announce);
     });
-    this.#checkHistory(registry);
+    this.#checkForReset(registry);
     return registry;
   }
 
-  #checkHistory({ header, incarnation }: Pick<TxnResponse, "header" | "incarnation">): void {
-    const history = this.#history;
-    const reset = history.checkIdentity(header, incarnation) ?? history.checkRevision(header);
+  #checkForReset({ header, incarnation }: Pick<TxnResponse, "header" | "incarnation">): void {
+    const resetDetector = this.#resetDetector;
+    const reset =
+      resetDetector.checkIdentity(header, incarnation) ?? resetDetector.checkRevision(header);
     if (reset !== undefined) throw resetError(reset.message);
-    history.advance(header.revision);
+    resetDetector.advance(header.revision);
   }
 
   /** Records that the wait for guards erased by a restore is over, so later switchovers skip it. */

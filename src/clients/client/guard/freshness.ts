@@ -1,5 +1,5 @@
 /** Computes from a guard's reads how old its configuration may be, and why it is stale. */
-import { type ClusterResetError, SeenHistory } from "../history.ts";
+import { type ClusterResetError, ResetDetector } from "../cluster-reset.ts";
 import { sameValues } from "./conditions.ts";
 import { HeartbeatTracker } from "./heartbeat.ts";
 import type { Reading } from "./session.ts";
@@ -22,7 +22,7 @@ export class Freshness {
   confirmedAtMs = Number.NEGATIVE_INFINITY;
   readonly #method: GuardMethod;
   readonly #maxStaleMs: number;
-  readonly #history = new SeenHistory();
+  readonly #resetDetector = new ResetDetector();
   readonly #heartbeat = new HeartbeatTracker();
   #quorumSeenAtMs = Number.NEGATIVE_INFINITY;
   #localProgressAtMs = Number.NEGATIVE_INFINITY;
@@ -35,7 +35,7 @@ export class Freshness {
 
   /** Records a write by the guard, so that reads of earlier revisions are ignored from now on. */
   noteWrite(revision: number): void {
-    this.#history.advance(revision);
+    this.#resetDetector.advance(revision);
   }
 
   /** Whether a linearizable read is due. With heartbeats, only at half the staleness limit. */
@@ -44,13 +44,13 @@ export class Freshness {
   }
 
   begin(nowMs: number, isLinearizable: boolean): ReadAttempt {
-    return { sentAtMs: nowMs, isLinearizable, knownRevision: this.#history.revision };
+    return { sentAtMs: nowMs, isLinearizable, knownRevision: this.#resetDetector.revision };
   }
 
   resetIn(reading: Reading, attempt: ReadAttempt): ClusterResetError | undefined {
-    const other = this.#history.checkIdentity(reading.header, reading.incarnation);
+    const other = this.#resetDetector.checkIdentity(reading.header, reading.incarnation);
     if (other !== undefined || !attempt.isLinearizable) return other;
-    return this.#history.checkRevision(reading.header, attempt.knownRevision);
+    return this.#resetDetector.checkRevision(reading.header, attempt.knownRevision);
   }
 
   /** Records the result of a read. Returns false if it is older than one already recorded. */
@@ -58,8 +58,8 @@ export class Freshness {
     const { sentAtMs, isLinearizable } = attempt;
     if (isLinearizable) this.#quorumSeenAtMs = Math.max(this.#quorumSeenAtMs, sentAtMs);
     else this.#noteLocalBeat(reading.beat?.elapsedMs, nowMs);
-    if (reading.revision < this.#history.revision) return false;
-    this.#history.advance(reading.revision);
+    if (reading.revision < this.#resetDetector.revision) return false;
+    this.#resetDetector.advance(reading.revision);
     const before = this.latest?.values;
     const isSame = before !== undefined && sameValues(before, reading.values);
     this.latest = isSame ? { ...reading, values: before } : reading;

@@ -1,6 +1,6 @@
 /** The internals of `client.guard` that the programs use. Not part of the public API. */
 export { isOverRate } from "../error-table.ts";
-export { SeenHistory } from "../history.ts";
+export { ResetDetector } from "../cluster-reset.ts";
 export { coversKey, sameValues } from "./conditions.ts";
 export { isDefinite, MAX_STALE_MS_MIN } from "./guard.ts";
 export { type Beat, parseBeat } from "./heartbeat.ts";

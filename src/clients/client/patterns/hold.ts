@@ -6,7 +6,7 @@ import { checkedOnRead, offAbort, onAbort, untilAborted } from "../abort.ts";
 import { Contender } from "../contender.ts";
 import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
 import { isTransient } from "../error-table.ts";
-import { ClusterResetError } from "../history.ts";
+import { ClusterResetError } from "../cluster-reset.ts";
 import { leftMsOf, type LeaseKeeper, tickMsFor } from "../keep-alive.ts";
 import { valueOf } from "../kv-messages.ts";
 import { CLEANUP_MS_MAX, HOLD_MARGIN_TICKS, HOLD_TTL_SECONDS_DEFAULT } from "../limits.ts";

@@ -1,6 +1,6 @@
 /** A copy of a prefix that a watch keeps up to date, and that is listed again if the watch ends. */
 import { assert, endOfPrefix } from "#base";
-import { isHistoryGone, SeenHistory } from "../history.ts";
+import { isRevisionGone, ResetDetector } from "../cluster-reset.ts";
 import { keyOf } from "../kv-messages.ts";
 import { LIST_PAGE_KEYS } from "../limits.ts";
 import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
@@ -154,10 +154,10 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
       try {
         let page = await kv.get(this.#prefix, options);
         const { header, incarnation } = page;
-        const history = new SeenHistory();
+        const resetDetector = new ResetDetector();
         const values = new Map<string, Buffer>();
         for (;;) {
-          const reset = history.checkIdentity(page.header, page.incarnation);
+          const reset = resetDetector.checkIdentity(page.header, page.incarnation);
           if (reset !== undefined) throw reset;
           for (const { key, value } of page.kvs) values.set(textOf(key), Buffer.from(value));
           const last = page.kvs.at(-1);
@@ -166,7 +166,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
           page = await kv.get(from, { ...options, revision: header.revision });
         }
       } catch (error) {
-        if (!isHistoryGone(error)) throw error;
+        if (!isRevisionGone(error)) throw error;
       }
     }
   }
@@ -193,7 +193,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
           this.#notify();
         }
       } catch (error) {
-        if (!signal.aborted && !isHistoryGone(error)) this.#report(error as Error);
+        if (!signal.aborted && !isRevisionGone(error)) this.#report(error as Error);
       }
       listed = undefined;
     }

@@ -6,7 +6,7 @@ import {
   type WatchEnd,
   World,
 } from "../../../test/support/fixtures/client.ts";
-import { ClusterResetError, SeenHistory } from "./history.ts";
+import { ClusterResetError, ResetDetector } from "./cluster-reset.ts";
 
 /** A watch that has seen revision 20, and the stream on which it resumes after a disconnect. */
 async function resumedWatch(world: World) {
@@ -47,11 +47,14 @@ test("Watch: if a member reports a lower revision, events wait until a wipe or r
   world.client.close();
 });
 
-test("SeenHistory: a changed cluster ID or incarnation ID means a wipe or restore; a missing ID does not", () => {
-  const history = new SeenHistory();
-  assert.equal(history.checkIdentity(HEADER, undefined), undefined);
-  assert.equal(history.checkIdentity(HEADER, "aa"), undefined);
-  assert.equal(history.checkIdentity(HEADER, undefined), undefined);
-  assert.ok(history.checkIdentity(HEADER, "bb") instanceof ClusterResetError);
-  assert.equal(history.checkIdentity({ ...HEADER, clusterId: 8n }, "aa")?.reason, "cluster-id");
+test("ResetDetector: a changed cluster ID or incarnation ID means a wipe or restore; a missing ID does not", () => {
+  const resetDetector = new ResetDetector();
+  assert.equal(resetDetector.checkIdentity(HEADER, undefined), undefined);
+  assert.equal(resetDetector.checkIdentity(HEADER, "aa"), undefined);
+  assert.equal(resetDetector.checkIdentity(HEADER, undefined), undefined);
+  assert.ok(resetDetector.checkIdentity(HEADER, "bb") instanceof ClusterResetError);
+  assert.equal(
+    resetDetector.checkIdentity({ ...HEADER, clusterId: 8n }, "aa")?.reason,
+    "cluster-id",
+  );
 });

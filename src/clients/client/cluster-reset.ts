@@ -1,7 +1,4 @@
-/**
- * Detects that a cluster no longer has the history that a client has seen, because it was wiped or
- * restored from a backup.
- */
+/** Detects that a cluster was wiped or restored since a client last saw it. */
 import { Code } from "#errors";
 import { ClientError, isRefusal, shareAcrossCopies } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
@@ -26,13 +23,13 @@ export class ClusterResetError extends ClientError {
 
 shareAcrossCopies(ClusterResetError, "ClusterResetError");
 
-export function isHistoryGone(error: unknown): boolean {
+export function isRevisionGone(error: unknown): boolean {
   if (error instanceof ClusterResetError) return true;
   return isRefusal(error, "Compacted") || isRefusal(error, "FutureRev");
 }
 
-/** The identity of a cluster's history, and the highest revision seen of it. */
-export class SeenHistory {
+/** Compares responses with the cluster ID, incarnation ID and highest revision seen so far. */
+export class ResetDetector {
   incarnation: string | undefined;
   revision = 0;
   #clusterId: bigint | undefined = undefined;
