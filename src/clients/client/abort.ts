@@ -2,6 +2,7 @@
  * Listens to a signal that many calls may share. Node.js warns of a leak at the eleventh listener
  * of a signal, and adds each in linear time, so the library has at most one on any signal.
  */
+import { withResolvers } from "#base";
 import type { Timers } from "#io";
 
 type Listener = (() => void) | { handleEvent(): void };
@@ -49,7 +50,7 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export async function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted === true) return;
-  const { promise, resolve } = Promise.withResolvers<void>();
+  const { promise, resolve } = withResolvers<void>();
   const timer = timers.after(delayMs, resolve);
   onAbort(signal, resolve);
   await promise;

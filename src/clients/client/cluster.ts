@@ -26,7 +26,10 @@ export class Cluster {
   /** Adds a member, which you then start. With `isLearner`, it does not vote until promoted. */
   memberAdd(
     peerUrls: readonly string[],
-    options: CallOptions & { readonly isLearner?: boolean | undefined } = {},
+    options: CallOptions & {
+      /** Adds the member as a learner. Default false. */
+      readonly isLearner?: boolean | undefined;
+    } = {},
   ): Promise<MemberAddResponse> {
     const isLearner = options.isLearner ?? false;
     return this.#core.unary(METHODS.memberAdd, { peerUrls, isLearner }, options);

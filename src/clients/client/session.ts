@@ -1,3 +1,4 @@
+import { withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
 import type { Claim } from "./claim.ts";
 import { cancelled } from "./error.ts";
@@ -76,7 +77,7 @@ export class Session {
     for (let taken = this.#turns.get(name); taken !== undefined; taken = this.#turns.get(name)) {
       await untilAborted(taken, signal).catch(() => Promise.reject(cancelled()));
     }
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve } = withResolvers<void>();
     this.#turns.set(name, promise);
     return () => {
       if (this.#turns.get(name) === promise) this.#turns.delete(name);

@@ -4,7 +4,7 @@
  * and would hold the lock for nobody. No request can prevent that, so once one is in doubt, the
  * key is watched until the session ends, and deleted whenever its claim (claim.ts) is free.
  */
-import { bytesFromLatin1, type Key } from "#base";
+import { bytesFromLatin1, type Key, withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
 import { isRefusal } from "./error.ts";
 import type { Kv } from "./kv.ts";
@@ -35,7 +35,7 @@ export class Sweepers {
     if (session.isLeaseShared || this.#entries.has(id)) return;
     const [oldest] = this.#entries.keys();
     if (oldest !== undefined && this.#entries.size >= SWEEPERS_MAX) this.#stop(oldest);
-    const sweeper = { session, stop: new AbortController(), nudge: Promise.withResolvers<void>() };
+    const sweeper = { session, stop: new AbortController(), nudge: withResolvers<void>() };
     this.#entries.set(id, sweeper);
     void this.#run(id, sweeper).then(() => this.#entries.get(id) === sweeper && this.#stop(id));
   }
@@ -60,7 +60,7 @@ export class Sweepers {
     const signal = AbortSignal.any([sweeper.session.over, sweeper.stop.signal]);
     const backoff = core.backoff();
     while (!signal.aborted) {
-      sweeper.nudge = Promise.withResolvers();
+      sweeper.nudge = withResolvers();
       try {
         await this.#sweep(id, sweeper, signal);
         backoff.reset();

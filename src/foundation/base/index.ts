@@ -60,3 +60,4 @@ export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.t
 export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";
+export { withResolvers } from "./with-resolvers.ts";

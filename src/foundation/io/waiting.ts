@@ -2,6 +2,7 @@
  * The ways to wait, and the delay between retries. `timers` decides whether a wait keeps the
  * process alive.
  */
+import { withResolvers } from "#base";
 import type { Timers } from "./time.ts";
 
 /** Resolves to true after `delayMs`, or to false as soon as `signal` is aborted. */
@@ -33,7 +34,7 @@ export function waitAtMost<T>(
   limitMs: number,
   work: Promise<T> | undefined,
 ): Promise<T | undefined> {
-  const { promise: late, resolve } = Promise.withResolvers<undefined>();
+  const { promise: late, resolve } = withResolvers<undefined>();
   const timer = timers.after(limitMs, () => resolve(undefined));
   return Promise.race([work, late]).finally(() => timer.cancel());
 }

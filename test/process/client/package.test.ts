@@ -3,6 +3,7 @@
  * The long suite adds the other package managers, test runners and runtimes.
  */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -49,6 +50,48 @@ import { startMember } from "holdfast";
 const member = await startMember({ dataDirectory: "data" });
 console.log(await (await member.connect()).kv.increment("n"));
 await member.close();
+`;
+
+const NODE_20 = (process.env.PATH ?? "")
+  .split(":")
+  .map((directory) => join(directory, "node"))
+  .find((node) => spawnSync(node, ["--version"], { encoding: "utf8" }).stdout?.startsWith("v20."));
+
+/** Uses the package that its argument specifies, and prints the globals that have changed. */
+const COMPARE_GLOBALS = `
+function globals() {
+  const found = new Map();
+  const record = (path, object) => {
+    if (Object(object) !== object) return;
+    for (const key of Reflect.ownKeys(object)) {
+      const { value, get } = Object.getOwnPropertyDescriptor(object, key);
+      found.set(path + "." + String(key), get ?? value);
+    }
+  };
+  for (const name of Object.getOwnPropertyNames(globalThis)) {
+    record(name, globalThis[name]);
+    record(name + ".prototype", globalThis[name]?.prototype);
+  }
+  return found;
+}
+globals(); // Node.js defines some globals when they are first read.
+const before = globals();
+const { ClientError, connect } = await import(process.argv[2]);
+${USE}
+console.log(await use());
+
+async function dispose() {
+  using client = connect({ endpoints: process.env.ENDPOINTS });
+  await client.kv.put("primary", "dc1");
+  using map = await client.liveMap("primary");
+  await using guard = await client.guard({ key: "primary" });
+  return client;
+}
+await (await dispose()).kv.get("primary").catch((error) => console.log(error.message));
+
+const after = globals();
+const paths = new Set([...before.keys(), ...after.keys()]);
+console.log([...paths].filter((path) => !Object.is(before.get(path), after.get(path))));
 `;
 
 function filesOf(name: string): Record<string, string> {
@@ -158,6 +201,15 @@ for (const name of ["holdfast-client", "holdfast/client"]) {
         await succeeds(project, ESBUILD, ["import.mjs", ...flags]);
         assert.equal(await succeeds(project, process.execPath, [file]), RESULT);
       }
+    });
+
+    test("Node.js 20: the library and `using` work, and no global changes", {
+      skip: NODE_20 === undefined && "there is no Node.js 20 on PATH",
+    }, async () => {
+      writeFileSync(join(project, "globals.mts"), COMPARE_GLOBALS);
+      await succeeds(project, ESBUILD, ["globals.mts", "--target=node20", "--outfile=globals.mjs"]);
+      const printed = await succeeds(project, NODE_20!, ["globals.mjs", name]);
+      assert.equal(printed, `${RESULT}\nthe client is closing\n[]`);
     });
 
     test("TypeScript 5: commonjs and nodenext compile and run", long, () =>

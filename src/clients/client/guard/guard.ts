@@ -1,4 +1,5 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
+import { withResolvers } from "#base";
 import type { Timer } from "#io";
 import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
 import { shareAcrossCopies } from "../error.ts";
@@ -90,7 +91,7 @@ export class Guard {
   readonly #namespace: string;
   readonly #abort = new AbortController();
   readonly #signal = checkedOnRead(AbortSignal.any([this.#abort.signal]), () => void this.#check());
-  readonly #opened = Promise.withResolvers<Guard>();
+  readonly #opened = withResolvers<Guard>();
   #permit: Permit | undefined = undefined;
   #giveUpAtMs: number;
   #graceTimer: Timer | undefined = undefined;

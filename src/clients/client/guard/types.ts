@@ -64,7 +64,21 @@ export interface Snapshot {
   readonly incarnation: string | undefined;
 }
 
-/** Why work must not run. */
+/**
+ * Why guarded work must not run.
+ *
+ * - `unreachable`: no read reached a quorum in time.
+ * - `rejected`: the cluster refused a request, for example because a permission is missing.
+ * - `heartbeat-stalled`: the heartbeat key has stopped changing.
+ * - `member-lagging`: the local member is behind, and no quorum read succeeded.
+ * - `cluster-reset`: the cluster was wiped or restored.
+ * - `registration-lost`: the guard's registration expired or was deleted.
+ * - `key-missing`: a guarded key does not exist.
+ * - `condition-false`: a condition does not hold.
+ * - `lock-held`: another client holds the lock.
+ * - `lock-lost`: the guard no longer holds its lock.
+ * - `changed`: a guarded value has changed.
+ */
 export type GuardReason =
   | "unreachable"
   | "rejected"

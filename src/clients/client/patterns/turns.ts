@@ -2,7 +2,7 @@
  * Makes one client's updates of a key take turns, in the order of their calls. That is not needed
  * for correctness: it saves them from conflicting with each other.
  */
-import { assert, type Key } from "#base";
+import { assert, type Key, withResolvers } from "#base";
 import { Code } from "#errors";
 import type { Timer, Timers } from "#io";
 import { ClientError } from "../error.ts";
@@ -36,7 +36,7 @@ export class Turns {
     }
     this.#count += 1;
     const ready = Promise.all(keys.flatMap((key) => this.#last.get(key) ?? []));
-    const ended = Promise.withResolvers<void>();
+    const ended = withResolvers<void>();
     const over = Promise.all([ready, ended.promise]).then(() => {
       for (const key of keys) if (this.#last.get(key) === over) this.#last.delete(key);
     });

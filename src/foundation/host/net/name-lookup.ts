@@ -6,6 +6,7 @@
  */
 import type { LookupAddress, LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
+import { withResolvers } from "#base";
 
 /** If a DNS lookup takes longer than this, the name's previous addresses are used. */
 const WAIT_MS_MAX = 500;
@@ -68,7 +69,7 @@ export class NameLookup {
   }
 
   #begin(name: string): Promise<readonly LookupAddress[]> {
-    const { promise, resolve, reject } = Promise.withResolvers<readonly LookupAddress[]>();
+    const { promise, resolve, reject } = withResolvers<readonly LookupAddress[]>();
     this.#running.set(name, promise);
     this.#system(name, { all: true }, (error, addresses) => {
       this.#running.delete(name);
