@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { readExamples } from "../../support/harness/pages.ts";
 import {
   ROOT,
   run,
@@ -12,6 +13,8 @@ import {
 } from "../../support/harness/process.ts";
 
 const EXAMPLE = /^## (.*?)$|^```ts\n(.*?)^```\n\n```text\n(.*?)^```$/gms;
+/** examples.test.ts runs these programs. */
+const FROM_FILES = new Set(readExamples().map(({ code }) => code));
 
 interface Example {
   readonly heading: string;
@@ -50,7 +53,9 @@ function testPage(name: string): void {
   });
 
   for (const { heading, program, prints } of examples) {
+    if (FROM_FILES.has(program)) continue;
     test(`docs: "${heading}" prints what the page says`, async () => {
+      assert.ok(program.includes('"holdfast-client"'), "the block differs from its examples/ file");
       const file = join(folder, "example.mts");
       const library = join(ROOT, "src", "clients", "client", "index.ts");
       const text = program

@@ -36,6 +36,13 @@ export function readPages(): Page[] {
     .map((path) => parsePage(path, readFileSync(join(ROOT, path), "utf8")));
 }
 
+/** The programs in examples/. */
+export function readExamples(): { path: string; code: string }[] {
+  return globSync("examples/*.ts", { cwd: ROOT })
+    .toSorted()
+    .map((path) => ({ path, code: readFileSync(join(ROOT, path), "utf8") }));
+}
+
 /** Targets of the links that stay within the repository. */
 export function linksOf(page: Page): string[] {
   const links = page.prose.replace(/`[^`\n]*`/g, "").matchAll(/\]\(([^)\s]+)\)/g);
