@@ -1,10 +1,14 @@
 /** Metrics of scheduled backups. */
 import type { BackupMetrics } from "#backup";
 import { formerMetricName } from "#base";
-import { counter, gauge, type MetricSource, withAlias } from "#prometheus";
+import { counter, gauge, type Metric, type MetricSource, withAlias } from "#prometheus";
 
 export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
-  const sources = [
+  return [...counters(metrics), ...gauges(metrics)].flatMap(withFormerName);
+}
+
+function counters(metrics: BackupMetrics): Metric[] {
+  return [
     counter(
       "holdfast_backup_snapshots_total",
       "Backup snapshots written.",
@@ -36,6 +40,11 @@ export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
       "Bytes of completed backup files.",
       () => metrics.bytesWritten,
     ),
+  ];
+}
+
+function gauges(metrics: BackupMetrics): Metric[] {
+  return [
     gauge(
       "holdfast_backup_last_snapshot_timestamp_seconds",
       "Unix time of the latest backup snapshot, or 0.",
@@ -90,10 +99,9 @@ export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
       () => (metrics.restorable?.continuousSinceMs ?? 0) / 1000,
     ),
   ];
-  return sources.flatMap(withFormerName);
 }
 
-function withFormerName(source: ReturnType<typeof gauge>): MetricSource | readonly MetricSource[] {
+function withFormerName(source: Metric): MetricSource | readonly MetricSource[] {
   const formerName = formerMetricName(source.name);
   return formerName === source.name ? source : withAlias(formerName, source);
 }
