@@ -15,7 +15,7 @@ export class AssertionError extends Error {
   }
 }
 
-/** No class instances: the bundled program would print their private members. */
+/** Plain data only. The bundled program would print the private members of a class instance. */
 type Context = string | number | boolean | undefined | null | readonly Context[] | ContextFields;
 type ContextFields = { readonly [name: string]: Context };
 

@@ -1,7 +1,7 @@
 /** Syncs a file while it is being written, so that the disk and the processor work at once. */
 export class BackgroundSync {
   readonly #sync: () => Promise<void>;
-  /** Undefined while no sync runs. After a failure it stays, and no other sync is tried. */
+  /** The running sync, if any. A failed sync stays here, which prevents any further sync. */
   #running: Promise<void> | undefined;
   #isDirty = false;
 
@@ -10,12 +10,12 @@ export class BackgroundSync {
     this.#sync = sync;
   }
 
-  /** Call it after each write. */
+  /** Starts a sync, or queues one behind the running sync. Call it after each write. */
   begin(): void {
     this.#isDirty = true;
     if (this.#running !== undefined) return;
     this.#running = this.#run();
-    // `finished` reports a failure.
+    // Avoid an unhandled rejection. The caller gets the failure from `finished`.
     this.#running.catch(() => undefined);
   }
 
@@ -24,7 +24,7 @@ export class BackgroundSync {
     await this.#running;
   }
 
-  /** As `finished`, but never rejects: for cleaning up after that, or after another error. */
+  /** Waits like `finished`, but never rejects. Use it to clean up after an error. */
   async settled(): Promise<void> {
     await this.#running?.catch(() => undefined);
   }

@@ -53,7 +53,7 @@ export class ByteReader {
     return tag;
   }
 
-  /** An unsigned varint; beyond 2^53 the nearest double. */
+  /** Reads an unsigned varint. Values beyond 2^53 are rounded to the nearest double. */
   uint(): number {
     if (this.pos < this.end) {
       const first = this.buffer[this.pos] as number;
@@ -66,7 +66,7 @@ export class ByteReader {
     return fromHalves(this.hi >>> 0, this.lo >>> 0);
   }
 
-  /** An int64 varint (two's complement); beyond 2^53 the nearest double. */
+  /** Reads an int64 varint (two's complement). Values beyond 2^53 are rounded. */
   int(): number {
     if (this.pos < this.end) {
       const first = this.buffer[this.pos] as number;
@@ -165,7 +165,7 @@ export class ByteReader {
     return this.buffer.latin1Slice(start, start + length);
   }
 
-  /** Length-delimited UTF-8; what is not UTF-8 reads as U+FFFD. */
+  /** Reads a length-delimited UTF-8 string. Invalid bytes become U+FFFD. */
   utf8(): string {
     const length = this.length();
     if (length === 0) return "";

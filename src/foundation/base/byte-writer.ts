@@ -61,7 +61,7 @@ export class ByteWriter {
     this.buffer[this.length++] = value;
   }
 
-  /** A varint of a whole number in [0, 2^64); what is at or beyond 2^64 is written as 2^64 - 1. */
+  /** Writes a non-negative integer as a varint. Values from 2^64 up are written as 2^64 - 1. */
   uint(value: number): void {
     this.ensure(10);
     if (value < 0x80) {
@@ -97,7 +97,7 @@ export class ByteWriter {
     this.varint64(scratch32[0] as number, scratch32[1] as number);
   }
 
-  /** A 64-bit varint from its halves; only their low 32 bits count. */
+  /** Writes a 64-bit varint from its two halves. Only the low 32 bits of each half are used. */
   varint64(lo: number, hi: number): void {
     this.ensure(10);
     if (hi === 0) this.#varint32(lo);
@@ -220,7 +220,8 @@ export class ByteWriter {
 
 /** Bytes that `ByteWriter.uint` writes. */
 export function sizeOfUint(value: number): number {
-  // No branches below 2^32: V8 would deoptimize when a growing log index first took a new one.
+  // Avoid branches below 2^32. V8 would deoptimize this code each time that a growing value, such
+  // as the log index, first reached another branch.
   if (value < TWO_32) return ((38 - Math.clz32(value | 1)) / 7) | 0;
   if (value < 0x8_0000_0000) return 5;
   if (value < 0x400_0000_0000) return 6;

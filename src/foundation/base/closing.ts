@@ -1,4 +1,4 @@
-/** Runs `use` on what `opening` yields, and closes that afterwards, also if `use` fails. */
+/** Runs `use` on the opened resource, and then closes the resource, even if `use` fails. */
 export async function closing<R extends { close(): Promise<void> }, T>(
   opening: R | Promise<R>,
   use: (resource: R) => Promise<T> | T,

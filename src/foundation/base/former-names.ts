@@ -1,14 +1,14 @@
 /** Names that releases up to 0.2.0 used, and that users still rely on. */
 
-/** Where they serve /health/details. */
+/** The path at which releases up to 0.2.0 serve what is now /health/details. */
 export const FORMER_DETAILS_PATH = "/care";
 
-/** The backup metrics had "image" for a snapshot and "piece" for a segment. */
+/** The old name of a backup metric, with "image" for snapshot and "piece" for segment. */
 export function formerMetricName(name: string): string {
   return name.replace("snapshot", "image").replace("segment", "piece");
 }
 
-/** Two fields of the JSON that `health` prints. */
+/** Repeats two fields of `health`'s JSON output under their old names. */
 export function formerHealthFields(now: { failureTolerance: number; problems: unknown }): object {
   return { spare: now.failureTolerance, troubles: now.problems };
 }

@@ -48,7 +48,7 @@ function escapedRune(rune: string): string {
     : `\\U${code.toString(16).padStart(8, "0")}`;
 }
 
-/** How many bytes the UTF-8 sequence at `at` takes; 0 when there is none. */
+/** The length in bytes of the UTF-8 sequence at `at`, or 0 if it is invalid. */
 export function runeLength(bytes: Uint8Array, at: number): number {
   const first = bytes[at] as number;
   if (first < 0x80) return 1;

@@ -30,7 +30,7 @@ export class IdTable<V> {
     return this.#values[this.#find(id)];
   }
 
-  /** `id`: a whole number above 0. */
+  /** Adds or replaces an entry. `id` must be a positive integer. */
   set(id: number, value: V): void {
     let slot = this.#find(id);
     if (this.#ids[slot] === 0) {

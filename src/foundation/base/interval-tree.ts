@@ -16,7 +16,7 @@ interface Node<T> {
   value: T;
   /** Greatest `hi` in this subtree. */
   maxHi: Key;
-  /** Height of this subtree; 1 for a leaf. Invariant: the children's differ by at most 1. */
+  /** Height of this subtree; 1 for a leaf. The heights of its children differ by at most 1. */
   height: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;

@@ -8,8 +8,7 @@ export type Key = string;
 
 declare global {
   /**
-   * Node has these on every Buffer; @types/node leaves them out. No bounds checks: callers make
-   * them.
+   * Node has these methods on every Buffer, but @types/node omits them. Callers check the bounds.
    */
   interface Buffer {
     latin1Slice(lo?: number, hi?: number): string;

@@ -20,12 +20,12 @@ export const ELECTION_MS_MAX = 50_000;
 /** The leader priority of a member that has none set. */
 export const PRIORITY_DEFAULT = 1;
 
-/** A fixed limit, lowered to its budget if the member has a memory limit. */
+/** Returns `bytesMax`, or the memory budget if the member has one and it is smaller. */
 export function withinBudget(bytesMax: number, budgetBytes: number | undefined): number {
   return Math.min(bytesMax, budgetBytes ?? bytesMax);
 }
 
-/** `health` warns from this share of the memory limit, as does deploy/monitoring/alerts.yaml. */
+/** `health` and deploy/monitoring/alerts.yaml warn when this share of the memory limit is used. */
 export const MEMORY_WARNED_SHARE = 0.7;
-/** The same for the storage quota, the memory of the key index, and file descriptors. */
+/** The warning threshold for the storage quota, the key index's memory, and file descriptors. */
 export const NEARLY_USED_SHARE = 0.8;

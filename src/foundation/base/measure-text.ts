@@ -1,4 +1,4 @@
-/** Counts, sizes and times as text. One that is not known is "-". */
+/** Formats counts, sizes and times. An unknown value is printed as "-". */
 import { humanBytes } from "./human-bytes.ts";
 
 const LONG_UNITS = [
@@ -7,7 +7,7 @@ const LONG_UNITS = [
   ["min", 60],
 ] as const;
 
-/** JSON has no Infinity, so the largest number stands for it too. */
+/** Formats a duration. Number.MAX_VALUE is treated as Infinity, which JSON cannot represent. */
 export function secondsText(seconds: number | undefined): string {
   if (seconds === undefined) return "-";
   if (seconds >= Number.MAX_VALUE) return "very long";

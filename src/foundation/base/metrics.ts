@@ -11,7 +11,8 @@ export class Counter {
 }
 
 /**
- * Fixed upper bounds, ascending; an implicit +Inf bucket follows. Units are the caller's (seconds).
+ * A histogram with fixed, ascending upper bounds and an implicit +Inf bucket. The caller chooses
+ * the unit, usually seconds.
  */
 export class Histogram {
   readonly bounds: readonly number[];

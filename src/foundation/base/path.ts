@@ -7,8 +7,8 @@ export function parentOf(path: string): string {
 
 /**
  * Why `text` is probably not the local path that the user meant, with the remedy; undefined if it
- * looks like one. Taken literally, it would create a directory under the working directory. The
- * result never quotes `text`, which may be a URL with a secret.
+ * looks like one. Taken literally, a mistyped path would create a directory under the working
+ * directory. The result never quotes `text`, which may be a URL with a secret.
  */
 export function mistypedPath(text: string): string | undefined {
   const problem = problemOf(text);

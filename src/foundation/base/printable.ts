@@ -1,9 +1,12 @@
-/** Keeps text from users and other hosts from acting on a terminal. */
+/** Escapes text from users and other hosts, so that printing it cannot control the terminal. */
 
 /** Control characters, line separators, and the marks that change the direction of text. */
 const ACTIVE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-/** One line, with those characters escaped as in JSON. A line of JSON so keeps its value. */
+/**
+ * Escapes control characters, line separators and direction marks as `\uXXXX`, which yields a
+ * single line. These are JSON's escapes, so a line of JSON still parses to the same value.
+ */
 export function printable(text: string): string {
   return text.replace(ACTIVE, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -12,7 +12,7 @@ export function scaledTimeoutMs(baseMs: number, electionTimeoutMs: number): numb
 /** The slowest speed at which a working member is expected to read or write its store: 10 MB/s. */
 const STORE_BYTES_PER_MS_MIN = 10_000;
 
-/** What to add to a timeout for work that passes over `bytes` of a store and shows no progress. */
+/** Extra timeout for work that reads or writes `bytes` of a store without reporting progress. */
 export function storePassMsMax(bytes: number): number {
   return Math.ceil(bytes / STORE_BYTES_PER_MS_MIN);
 }

@@ -6,8 +6,9 @@ export function shellWord(word: string): string {
 }
 
 /**
- * An argument list as a line to print and paste. It has no control character, and no backtick,
- * which ends a command in a text: a word with one is written as `$'...'`.
+ * Formats arguments as a command line that a user can paste into a shell. A word with a control
+ * character or a backtick is escaped as `$'...'`, because messages use backticks to delimit
+ * commands.
  */
 export function shellLine(...words: readonly string[]): string {
   const isPlain = (word: string): boolean => printable(word) === word && !word.includes("`");
@@ -20,7 +21,7 @@ function escapedWord(word: string): string {
   return `$'${bytes.replace(/[^\w/.:=-]/g, octal)}'`;
 }
 
-/** A `holdfast ctl` command. `verb` has its fixed words, such as "member remove". */
+/** Formats a `holdfast ctl` command line. `verb` is the subcommand, such as "member remove". */
 export function ctlLine(verb: string, operands: readonly string[], ...flags: string[]): string {
   const isLikeFlag = operands.some((operand) => operand.startsWith("-"));
   const words = isLikeFlag ? [...flags, "--", ...operands] : [...operands, ...flags];

@@ -32,9 +32,9 @@ export function writeUint64Be(bytes: Uint8Array, value: bigint, at: number): num
 }
 
 /**
- * `hi` * 2^32 + `lo`, where `lo` is unsigned; beyond 2^53 the nearest double. Avoids multiplying
- * when `hi` is 0: V8 treats the product as a double, however small, and then boxes any field that
- * stores it in all objects of that shape.
+ * Returns `hi` * 2^32 + `lo`, rounded beyond 2^53. `lo` is unsigned. The multiplication is skipped
+ * when `hi` is 0, because V8 treats even a small product as a double. Storing a double in a field
+ * makes V8 box that field in all objects of the same shape.
  */
 export function fromHalves(hi: number, lo: number): number {
   return hi === 0 ? lo : hi * 0x1_0000_0000 + lo;

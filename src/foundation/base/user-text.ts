@@ -1,10 +1,10 @@
 /**
- * The one reader of text that people supply in files and streams. It takes UTF-8 and UTF-16, with
- * or without a byte order mark, and any line ends. Anything else is an error that names the cause.
- * Data is not text: values and HMAC secrets are used byte for byte.
+ * Decodes all text that users supply in files and streams. It accepts UTF-8 and UTF-16, with or
+ * without a byte order mark, and any line endings. Any other encoding is an error. Do not use it
+ * for values or HMAC secrets, which must be kept byte for byte.
  */
 
-/** The message names the source and the remedy, and never quotes the content. */
+/** Text in an unsupported encoding. The message gives the source and remedy, never the content. */
 export class EncodingError extends Error {
   override readonly name = "EncodingError";
 }
@@ -18,7 +18,7 @@ export interface TextOptions {
 }
 
 const LINE_FEED = 0x0a;
-/** The longest byte order mark, UTF-32's. */
+/** Bytes needed to detect the encoding: the length of the longest byte order mark (UTF-32). */
 const HEAD_BYTES = 4;
 
 /** Decodes a stream chunk by chunk, and leaves line ends as they are. Throws EncodingError. */

@@ -5,9 +5,9 @@ type WatchId = number | bigint;
 
 /** Charges what one call costs to its client and to the prefix of its keys. */
 export interface CallMeter {
-  /** Names the keys of the current request. Only the first report of each request counts. */
+  /** Records the key range of the current request. Further calls for that request are ignored. */
   keys(key: Key, rangeEnd: Key): void;
-  /** The call spent this long in the member's queue. */
+  /** Records the time that the call spent in the member's queue. */
   waited(ms: number): void;
   sent(bytes: number): void;
   /** The watch counts as open until `watchClosed` or `ended`. */
@@ -15,6 +15,9 @@ export interface CallMeter {
   watchClosed(id: WatchId): void;
   /** Call before sending the events, so that their bytes are charged to the watch's prefix. */
   events(id: WatchId, count: number): void;
-  /** `code` is the gRPC status, 0 for success. `nowMs` saves reading the clock. Counts once. */
+  /**
+   * Records the end of the call; repeated calls are ignored. `code` is the gRPC status, 0 for
+   * success. Pass `nowMs` to save a clock read.
+   */
   ended(code: number, nowMs?: number): void;
 }

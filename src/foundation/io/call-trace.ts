@@ -1,4 +1,4 @@
-/** What a call waits for, or does. Each becomes a span of this name. */
+/** The stages of a traced call. Each stage becomes a span of the same name. */
 export type CallStage = "queue" | "read_index" | "read" | "raft";
 
 /** Records where a sampled call spends its time. A stage lasts until the next one begins. */
@@ -12,7 +12,7 @@ export interface CallTrace {
   ended(code: number): void;
 }
 
-/** Is told how far the Raft log has come, so that a trace can show its entry's progress. */
+/** Receives the progress of the Raft log, so that a trace can show the progress of its entry. */
 export interface LogProgress {
   /** These entries were handed to the WAL. They replace any earlier ones from `first` on. */
   writing(first: number, last: number): void;

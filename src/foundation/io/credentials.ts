@@ -23,7 +23,7 @@ export interface TokenRejection {
 
 /** Signs and verifies JSON Web Tokens with the key of `--auth-token`. */
 export interface TokenSigner {
-  /** Equal for two signers exactly if each accepts the other's tokens. It is no secret. */
+  /** A public fingerprint of the key. Two signers with the same ID accept each other's tokens. */
   readonly keyId: string;
   readonly ttlMs: number;
   /** False when only a public key is configured. */

@@ -1,4 +1,4 @@
-/** The names in a data directory that `host` needs too. datadir/layout.ts declares the entries. */
+/** File names in a data directory that the `host` module needs. datadir/layout.ts has them all. */
 export const DATA_NAMES = {
   lock: "lock",
   lostAndFound: "lost+found",

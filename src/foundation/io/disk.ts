@@ -35,7 +35,7 @@ export interface Disk {
   open(path: string, mode: "read" | "write" | "create"): Promise<OpenFile>;
   /** Names in a directory, sorted; ENOENT rejects. */
   list(directory: string): Promise<string[]>;
-  /** As `list`, but slower, and without a pause if there are very many names. */
+  /** Like `list`, but slower, and does not block the event loop on a very large directory. */
   listInSlices?(directory: string): Promise<string[]>;
   /** Lets the event loop run, between the slices of work on a long listing. */
   pause?(): Promise<void>;
@@ -49,8 +49,9 @@ export interface Disk {
   /** Free space (for an unprivileged process) and total size of the file system at `path`. */
   space(path: string): Promise<DiskSpaceFound>;
   /**
-   * A text that differs between any two files that exist at once, such as device and inode.
-   * Undefined if nothing is at `path`. Absent if no other program can touch the files.
+   * Returns a string that uniquely identifies the file, such as its device and inode, or undefined
+   * if `path` does not exist. An implementation omits this method if no other program can replace
+   * its files.
    */
   identify?(path: string): Promise<string | undefined>;
   /** Total bytes that this process has read from disk rather than from the page cache. */

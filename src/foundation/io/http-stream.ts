@@ -55,9 +55,11 @@ export interface HttpStreamResponse {
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
   /** Begins a body that lasts until `end`: sends the head at once. */
   writeHead(status: number, headers: HttpHeaders): void;
-  /** Responds with 101, and hands over the connection. Only if the request asks for an upgrade. */
+  /** Responds with 101 and hands over the connection. Present only on upgrade requests. */
   readonly upgrade?: (accept: (connection: Connection) => void) => void;
-  /** Each call is one socket write and takes ownership of `bytes`. False: wait for onDrain. */
+  /**
+   * Writes to the socket, and takes ownership of `bytes`. If it returns false, wait for onDrain.
+   */
   write(bytes: Buffer): boolean;
   /** Bytes not yet handed to the kernel. */
   readonly bufferedBytes: number;
@@ -80,7 +82,7 @@ export interface HttpClientRequest {
   /** Path and query: "/raft/probing". */
   readonly target: string;
   readonly headers: HttpHeaders;
-  /** A stream is read as fast as the connection takes it; its error ends the request. */
+  /** The request body. A stream is read with back-pressure, and its errors fail the request. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
   /** Called after the last chunk of a streamed body. */
   readonly trailers?: () => HttpHeaders;
@@ -95,9 +97,9 @@ export interface HttpClientRequest {
    * streamed body always do so.
    */
   readonly isAlone?: boolean;
-  /** Fails if a pooled connection breaks before the response, instead of sending it again. */
+  /** Do not resend the request if a pooled connection breaks before the response arrives. */
   readonly isSentOnce?: boolean;
-  /** Asks for an upgrade. If the server agrees, this gets the connection, and the status is 101. */
+  /** Requests an upgrade. If the server agrees (status 101), this callback gets the connection. */
   readonly onUpgrade?: (connection: Connection) => void;
   readonly signal?: AbortSignal;
 }
@@ -119,9 +121,12 @@ export interface HttpClient {
   close(): void;
 }
 
-/** What a peer's certificate from a cluster secret shows. A failed request has it as `mismatch`. */
+/**
+ * A difference between this host and a peer, detected from the peer's cluster secret certificate.
+ * The error of a failed request carries it in the property `mismatch`.
+ */
 export type PeerMismatch =
   /** The two clocks are this far apart, give or take an hour. */
   | { readonly kind: "clock"; readonly seconds: number }
-  /** The IDs of the current secrets. */
+  /** The two hosts have different current secrets, with these IDs. */
   | { readonly kind: "secret"; readonly theirs: string; readonly ours: string };

@@ -20,7 +20,7 @@ export interface HttpRequest {
    * has) before the response is complete. A half-close counts as a disconnect.
    */
   onGone(run: () => void): void;
-  /** Whether the client has left. Unlike `onGone`, it lets a half-closed one be answered. */
+  /** Whether the client has disconnected. Unlike `onGone`, this briefly tolerates a half-close. */
   readonly hasLeft?: () => boolean;
 }
 
@@ -32,7 +32,7 @@ export interface HttpChannel {
   onClose: (() => void) | undefined;
   /** WebSocket only. Messages that were read already still arrive after `pause`. */
   onMessage: ((message: Buffer) => void) | undefined;
-  /** One chunk, or one WebSocket message or a part of it. False: wait for `onDrain`. */
+  /** Writes a chunk, or all or part of a WebSocket message. After false, wait for `onDrain`. */
   write(text: string, endsMessage?: boolean): boolean;
   pause(): void;
   resume(): void;
@@ -55,7 +55,7 @@ export interface HttpResponse {
   readonly hangsUp?: true;
 }
 
-/** A rejection is answered with 500. */
+/** Handles one request. If the promise rejects, the client gets status 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
 
 export function plainResponse(status: number, body: string): HttpResponse {

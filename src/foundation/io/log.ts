@@ -11,7 +11,7 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
   isEnabled(level: LogLevel): boolean;
   child(caller: string): Logger;
-  /** Why an output is not written or rotated, which the log itself may be unable to say. */
+  /** Why a log output cannot be written or rotated. A broken log cannot report that itself. */
   readonly outputProblem?: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface LineSink {
   /** Why the output's file is not rotated as it should be. Lines are still written. */
   readonly rotationError: Error | undefined;
   readonly pendingBytes: number;
-  /** Counts up whenever a whole line has left the process. */
+  /** The total bytes of the complete lines written so far. */
   readonly writtenBytes: number;
   /** Writes what is queued, for at most `limitMs`. Resolves to the number of lines left over. */
   close(limitMs: number): Promise<number>;

@@ -34,7 +34,7 @@ export interface Connection {
   readonly peer: PeerInfo;
   /** Set by the owner before it returns from the listener's callback. */
   events: ConnectionEvents;
-  /** Queues `bytes` and takes ownership of them. False: wait for `onDrain`. */
+  /** Queues `bytes` and takes ownership of them. If it returns false, wait for `onDrain`. */
   write(bytes: Uint8Array): boolean;
   /** Bytes queued and not yet handed to the kernel. */
   readonly bufferedBytes: number;

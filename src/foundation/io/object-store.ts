@@ -9,8 +9,8 @@ export interface ObjectStore {
   /** The path or URL of `name`, for messages. "" is the root. It holds no secret. */
   describe(name: string): string;
   /**
-   * The entries in `directory`, sorted by name. "" is the root. A missing one is empty. With
-   * `after`, only those whose names sort after it.
+   * Lists `directory`, sorted by name. "" is the root, and a missing directory is empty. With
+   * `after`, only names that sort after it are listed.
    */
   list(directory: string, after?: string): Promise<ObjectListing>;
   /** Lets the event loop run, between the slices of work on a long listing. */
@@ -18,9 +18,10 @@ export interface ObjectStore {
   /** Streams an object from `offset` on. Ending the iteration early releases it. */
   read(name: string, offset?: number): AsyncIterable<Uint8Array>;
   /**
-   * Stores `chunks` durably, with bounded memory. If `chunks` throws, no object appears. A chunk
-   * is borrowed until the next one is requested. `expectedBytes` is an estimate of the total.
-   * A store that buffers megabytes calls `onProgress` as they leave, also while it takes no chunk.
+   * Stores `chunks` durably, with bounded memory. If `chunks` throws, no object appears. A chunk is
+   * borrowed until the next one is requested. `expectedBytes` is an estimate of the total. A store
+   * with a large buffer may request no chunk for a long time, so it calls `onProgress` as it sends
+   * the buffered data.
    */
   write(
     name: string,
@@ -28,11 +29,11 @@ export interface ObjectStore {
     expectedBytes?: number,
     onProgress?: () => void,
   ): Promise<void>;
-  /** Removes an object. A missing one is no error. */
+  /** Removes an object. Succeeds if the object does not exist. */
   remove(name: string): Promise<void>;
   /**
-   * Removes what interrupted writes left in `directory`. No write to it may be in progress. A
-   * directory calls `onRemoved` for each file.
+   * Removes what interrupted writes left in `directory`. No write to it may be in progress. A store
+   * on a local directory calls `onRemoved` for each file that it removes.
    */
   removeUnfinished(directory: string, onRemoved?: (path: string) => void): Promise<void>;
   /** Fails the calls in progress, and releases connections. */

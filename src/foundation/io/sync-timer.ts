@@ -1,23 +1,26 @@
-/** Times syncs, and tells the wait for the disk from that for a CPU (docs/internals/health.md). */
+/** Times syncs, and separates disk time from time waiting for a CPU (docs/internals/health.md). */
 import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";
 
-/** The age at which the measurement of CPU waits starts again: as a rule, and after a slow sync. */
+/**
+ * The measurement of CPU waits is restarted when it is this old. Restarting is slow, so the more
+ * precise `alert` age applies only for ALERT_MS after a slow sync.
+ */
 const AGE_MS_MAX = { usual: 10_000, alert: 50 };
 const ALERT_MS = 30_000;
-/** A smaller share of a slow sync does not explain it. */
+/** A CPU wait below this share of a slow sync is ignored, and the disk is charged for all of it. */
 const CPU_SHARE_MIN = 0.25;
 const BOUNDS = exponentialBounds(0.001, 2, 14);
 
-/** One sync at a time. */
+/** Measures the duration of syncs. The syncs must not overlap. */
 export class SyncTimer {
   /** From the start of each sync until the event loop saw its end. */
   readonly totalSeconds = new Histogram(BOUNDS);
-  /** The same without `cpuWaitSeconds`. */
+  /** The duration of each sync, minus the time that it waited for a CPU. */
   readonly diskSeconds = new Histogram(BOUNDS);
-  /** Has only the slow syncs that waited for a CPU. */
+  /** The time spent waiting for a CPU. Only slow syncs with a significant wait are recorded. */
   readonly cpuWaitSeconds = new Histogram(BOUNDS);
-  /** Whether the system told how long the last slow sync waited for a CPU. */
+  /** Whether the system reported how long the last slow sync waited for a CPU. */
   isCpuWaitKnown = false;
   readonly #slowMs: number;
   #cpuWaitMs: (() => number | undefined) | undefined;
@@ -38,7 +41,7 @@ export class SyncTimer {
     return this.#measuredSinceMs;
   }
 
-  /** Returns the total in milliseconds. */
+  /** Records the end of a sync, and returns its total duration in milliseconds. */
   end(clock: Clock, startMs: number): number {
     const nowMs = clock.monotonicMs();
     const totalMs = nowMs - startMs;
@@ -53,7 +56,7 @@ export class SyncTimer {
     this.#alertUntilMs = nowMs + ALERT_MS;
     const waitMs = this.#cpuWaitMs?.();
     this.isCpuWaitKnown = waitMs !== undefined;
-    // If the measurement began long before the sync, the sync gets its share.
+    // If the measurement began long before the sync, prorate the CPU wait by the sync's duration.
     const share = Math.min(1, (totalMs + AGE_MS_MAX.alert) / (nowMs - this.#measuredSinceMs));
     const cpuMs = Math.min(totalMs, share * (waitMs ?? 0));
     if (cpuMs < CPU_SHARE_MIN * totalMs) return 0;

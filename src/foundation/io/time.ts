@@ -5,8 +5,9 @@ export interface Clock {
   /** Milliseconds from an arbitrary start; never goes back. For timeouts and leases. */
   monotonicMs(): number;
   /**
-   * Returns a function that tells how many milliseconds file I/O has waited for a CPU since this
-   * call, or undefined if the system does not say. Both are too slow to call for each request.
+   * Starts a measurement. The returned function reports how many milliseconds file I/O has waited
+   * for a CPU since then, or undefined if that is unknown. Starting and reading a measurement are
+   * both too slow to do for each request.
    */
   readonly measureCpuWait?: () => () => number | undefined;
 }

@@ -1,9 +1,9 @@
 /**
  * Shares a memory budget among clients, for what they keep open: watches, streams, connections.
  *
- * A client may take more only while it holds less than a multiple of what is still free. So one
- * that leaks is refused while there is space left for the others, and nothing open is taken away.
- * The rule applies to each connection and to each identity, which may have many connections.
+ * A client may take more only while it holds less than a multiple of what is still free. So a
+ * client that leaks is refused while there is space left for the others, and nothing open is taken
+ * away. The rule applies to each connection and to each identity, which may have many connections.
  *
  * Source: A. K. Choudhury and E. L. Hahne, Dynamic queue length thresholds, 1998.
  */
@@ -11,7 +11,7 @@ import { assert } from "#base";
 import type { Clock, Logger } from "#io";
 import type { Requester } from "./requester.ts";
 
-/** Alone, a connection gets 80 % of the budget, and an identity 94 %. */
+/** With no other clients, these factors give a connection 80 % of the budget, an identity 94 %. */
 const CONNECTION_FACTOR = 4;
 const IDENTITY_FACTOR = 16;
 const LOG_INTERVAL_MS = 10_000;
@@ -76,7 +76,7 @@ export class ClientMemory {
     return this.#options.clock.monotonicMs() - atMs < RECENT_MS ? identity : undefined;
   }
 
-  /** Returns undefined if the client may not take `firstBytes`. Otherwise it must be closed. */
+  /** Reserves `firstBytes`, or returns undefined if refused. The caller must close the result. */
   open({ identity, peer: { address } }: Requester, firstBytes: number): Holding | undefined {
     const client = this.#identities.open(identity);
     const connection = this.#connections.open(address);

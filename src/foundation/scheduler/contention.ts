@@ -1,6 +1,7 @@
 /**
- * Detects a light client beside heavy ones. Short turns and small batches keep its latency low but
- * cost throughput, so they are used only then: a uniform load loses nothing.
+ * Detects when a light client competes with heavy clients. Short turns and small batches keep the
+ * light client's latency low, but cost throughput. So they are used only during contention, and a
+ * uniform load runs at full speed.
  */
 import { Lane } from "./requester.ts";
 
@@ -12,7 +13,7 @@ const LIGHT_RATIO = 8;
 
 export class Contention {
   isContended = false;
-  /** This period's cost by connection: of small requests, and of all other work. */
+  /** Each connection's cost in this period: `#small` for small requests, `#bulk` for the rest. */
   readonly #small = new Map<string, { cost: number }>();
   readonly #bulk = new Map<string, { cost: number }>();
   #periodEndMs = 0;

@@ -13,11 +13,13 @@ import { assert } from "#base";
 import { Deque } from "./deque.ts";
 import type { Lane, Requester } from "./requester.ts";
 
-/** What new flows may use before a backlogged flow gets its turn, so that they cannot starve it. */
+/** The quanta that new flows may use before a backlogged flow is served. Prevents starvation. */
 const NEW_FLOW_QUANTA = 8;
-/** The most that one item is charged. A garbage collection may have been timed with it. */
+/** The most quanta charged for one item, since its measured time may include a GC pause. */
 const CHARGE_QUANTA_MAX = 64;
-/** The same for a new flow, so that one such pause does not cost a light client many rounds. */
+/**
+ * A lower cap on the charge for a new flow, so that a GC pause does not penalize a light client.
+ */
 const NEW_CHARGE_QUANTA_MAX = 2;
 
 class Flow {
@@ -92,7 +94,7 @@ class Group<F extends Flow> extends Flow {
     if (child.isNew) this.#newCredit -= cost;
   }
 
-  /** The heaviest child that has items; of equals, the one that came last. */
+  /** The heaviest child that has items. A tie goes to the child that was added last. */
   heaviest(isCandidate?: (key: string) => boolean): F | undefined {
     let found: F | undefined;
     for (const child of this.children.values()) {
@@ -121,8 +123,8 @@ export class FairQueue<T extends object> {
   #served: Path<T> | undefined;
 
   /**
-   * `quantum`: the cost that a flow may run up in one turn. `weightOf`: what an item counts, as a
-   * whole number, when the heaviest client is looked for.
+   * `quantum` is the cost that a flow may use in one turn. `weightOf` returns an item's integer
+   * weight, by which `popHeaviest` finds the heaviest client.
    */
   constructor(quantum: number, weightOf: (item: T) => number) {
     this.#quantum = quantum;
@@ -152,7 +154,7 @@ export class FairQueue<T extends object> {
   push({ identity: name, peer: { address } }: Requester, laneKey: Lane, item: T): void {
     const root = this.#root;
     const quantum = this.#quantum;
-    // Nobody waits, so nobody is owed anything.
+    // The queue is empty, so past credits and debts no longer matter.
     if (root.size === 0 && root.children.size > 0) root.forgetEmpty();
     const identity = root.children.get(name) ?? root.adopt(new Group(name, quantum));
     const connection =

@@ -10,29 +10,31 @@
 import type { Clock, Timer, Timers } from "#io";
 
 const MIB = 1024 * 1024;
-/** Every task gets at least this many bytes a second, so that it ends. */
+/** Every task gets at least this many bytes per second, so that it eventually finishes. */
 const RATE_MIN = 16 * MIB;
 /** Above this rate the limit is lifted. */
 const RATE_MAX = 1024 * MIB;
-/** Added for each window in which clients were not affected. */
+/** The rate grows by this much after each window in which clients were not affected. */
 const RATE_STEP = 4 * MIB;
 const WINDOW_MS = 100;
 /** After this long without a step, or without a client, the limit is lifted. */
 const IDLE_MS = 2_000;
-/** Clients are affected if the mean WAL sync exceeds its quiet value by this factor and margin. */
+/**
+ * Clients are affected if the mean WAL sync time exceeds its baseline by this factor and margin.
+ */
 const SYNC_FACTOR = 1.5;
 const SYNC_MARGIN_MS = 0.25;
-/** They are also affected if the event loop runs this late on average. */
+/** Clients are also affected if the event loop's average delay exceeds this. */
 const LOOP_DELAY_MS_MAX = 5;
-/** The weight of one window in the quiet value. */
+/** The weight of one window in `#quietSyncMs`, the moving average that is the sync baseline. */
 const QUIET_WEIGHT = 1 / 16;
 /** A task that fell behind the rate may catch up by at most this long. */
 const LATE_MS_MAX = 20;
 
 export interface ClientActivity {
-  /** The mean of the last WAL syncs. Undefined before the first. */
+  /** The mean duration of recent WAL syncs. Undefined before the first sync. */
   readonly recentSyncMs: number | undefined;
-  /** This and the following are totals since the member started. */
+  /** `syncs`, `syncMs` and `reads` are totals since the member started. */
   readonly syncs: number;
   readonly syncMs: number;
   readonly reads: number;
@@ -48,7 +50,7 @@ export interface PacerMetrics {
 export interface MaintenanceStep {
   /** The bytes processed, or an equivalent for other work. */
   readonly bytes: number;
-  /** How long the step blocked the main thread. If there are clients, they get as long. */
+  /** How long the step blocked the main thread. With active clients, the task pauses as long. */
   readonly blockedMs?: number;
   readonly pauseMsMin?: number;
 }
@@ -67,7 +69,7 @@ export class MaintenancePacer {
   readonly #timers: Timers;
   #activity = (): ClientActivity => NO_ACTIVITY;
   #rate = Infinity;
-  /** The mean WAL sync without maintenance; undefined before the first sync. */
+  /** The baseline: the mean WAL sync time without maintenance. Undefined before the first sync. */
   #quietSyncMs: number | undefined;
   #window = { startMs: -Infinity, before: NO_ACTIVITY, bytes: 0, wakeUps: 0, lateMs: 0 };
   #lastStepMs = -Infinity;
@@ -80,7 +82,10 @@ export class MaintenancePacer {
     this.#timers = timers;
   }
 
-  /** The store is opened before the member that serves clients, so this comes later. */
+  /**
+   * Sets the source of client activity. It is not a constructor argument, because the store needs
+   * the pacer before the member that serves clients exists.
+   */
   observe(activity: () => ClientActivity): void {
     this.#activity = activity;
   }
@@ -91,7 +96,9 @@ export class MaintenancePacer {
     return { bytesPerSecond, slowdowns: this.#slowdowns, pausedMs: this.#pausedMs };
   }
 
-  /** The limit applies to each task by itself. One that is slower anyway never waits. */
+  /**
+   * Starts a task. The rate limit applies to each task separately, and delays only faster tasks.
+   */
   begin(): PacedTask {
     let dueMs = this.#clock.monotonicMs();
     const after = (
@@ -108,7 +115,7 @@ export class MaintenancePacer {
     return { after, rest: (step) => new Promise((resolve) => void after(step, resolve)) };
   }
 
-  /** How late the wait ends is the sample of the event loop's delay. */
+  /** Calls `next` after the pause, and records how late it ran as a sample of event-loop delay. */
   #wait(pauseMs: number, nowMs: number, next: () => void): Timer {
     let isCancelled = false;
     const wake = (): void => {
@@ -134,7 +141,8 @@ export class MaintenancePacer {
     const syncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : undefined;
     const hadClients = syncs > 0 || now.reads > before.reads;
     if (hadClients) this.#lastClientMs = nowMs;
-    // A quiet value from an earlier burst of writes would hide the effect of this task.
+    // Reset the baseline after an idle period, or if syncs have become faster. A high baseline left
+    // by an earlier burst of writes would hide the effect of this task.
     if (wasIdle || (now.recentSyncMs ?? Infinity) < (this.#quietSyncMs ?? Infinity))
       this.#quietSyncMs = now.recentSyncMs;
     if (wasIdle || nowMs - this.#lastClientMs > IDLE_MS) this.#rate = Infinity;
@@ -162,7 +170,10 @@ export class MaintenancePacer {
     }
   }
 
-  /** Syncs that stay slow at the lowest rate have another cause, such as more writes. */
+  /**
+   * Updates the baseline sync time. It may rise only at the lowest rate, because syncs that are
+   * still slow then have another cause than maintenance, such as more writes.
+   */
   #learn(syncMs: number): void {
     const quietMs = this.#quietSyncMs ?? syncMs;
     const isQuiet = syncMs < quietMs || this.#rate === RATE_MIN;

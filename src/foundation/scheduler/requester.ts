@@ -1,14 +1,14 @@
-/** Whose work is scheduled, and of which kind it is. */
+/** Identifies the client that scheduled work belongs to, and the lane that it is queued in. */
 import { type CallMeter, type CallTrace, identityOfPeer, type PeerInfo } from "#io";
 import type { Presence } from "./presence.ts";
 
-/** The client of one request. A gRPC call is its own `Requester`. */
+/** The client of one request. A gRPC call implements this interface. */
 export interface Requester extends Presence {
   /** The authenticated user, else the certificate's name, else the host. */
   readonly identity: string;
   /** The address, with its port, tells the connections of one identity apart. */
   readonly peer: { readonly address: string };
-  /** Is told how long the request has waited for the main thread or for a Raft batch. */
+  /** Records how long the request has waited for the main thread or for a Raft batch. */
   readonly meter?: Pick<CallMeter, "waited"> | undefined;
   /** Set only if the request is sampled for tracing. */
   readonly trace?: CallTrace | undefined;
@@ -19,7 +19,10 @@ export function requesterOf(peer: PeerInfo, user = ""): Requester {
   return { identity: user === "" ? identityOfPeer(peer) : user, peer };
 }
 
-/** Work that gets the share of one client, but has no single client. No user has such a name. */
+/**
+ * A requester for internal work, which gets the same share as one client. The NUL prefix keeps its
+ * identity apart from user names.
+ */
 export function internalRequester(name: string): Requester {
   return { identity: `\0${name}`, peer: { address: name } };
 }
@@ -32,7 +35,7 @@ export function isInternal(identity: string): boolean {
 export const Lane = { SMALL: 0, LARGE: 1, SLICES: 2 } as const;
 export type Lane = (typeof Lane)[keyof typeof Lane];
 
-/** Enough for the transaction that renews a Kubernetes Lease object. */
+/** The largest request in the small lane. The renewal of a Kubernetes Lease object fits. */
 const SMALL_BYTES_MAX = 2_048;
 
 export function laneOf(requestBytes: number): Lane {

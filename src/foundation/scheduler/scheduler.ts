@@ -16,24 +16,25 @@ import { Lane, laneOf, type Requester } from "./requester.ts";
 /** The budget of one iteration of the event loop. */
 const TURN_MS = 4;
 /**
- * With a light client to protect, the budget is this share of what the rest of the iteration took,
- * so that other work cannot crowd out the queue, and no less than the minimum.
+ * During contention, the budget is this share of the time that the rest of the event-loop iteration
+ * took, but at least CONTENDED_TURN_MS_MIN. It scales so that work outside the scheduler cannot
+ * starve the queue.
  */
 const CONTENDED_SHARE = 0.5;
 const CONTENDED_TURN_MS_MIN = 0.5;
-/** What a flow may use before the next one is served. */
+/** The time that a flow may use before the next flow is served. */
 const QUANTUM_MS = 0.1;
-/** The least that a job is charged, so that turns also end where the clock stands still. */
+/** The minimum charge for a job, so that a turn ends even if the clock does not advance. */
 const JOB_MS_MIN = 0.001;
 /** For `Contention`, jobs shorter than this are estimated by size: their timing is mostly noise. */
 const TIMED_MS_MIN = 0.25;
 const ESTIMATED_MS_PER_BYTE = 0.01 / 1_024;
-/** What a waiting request counts beyond its own bytes. */
+/** The memory charged for a waiting request in addition to its own bytes. */
 export const REQUEST_OVERHEAD_BYTES = 1_024;
 /** Bytes of waiting requests. If exceeded: `too many requests` for the heaviest client. */
 export const WAITING_BYTES_MAX = 128 * 1024 * 1024;
 
-/** One of the two methods is called, once. Neither may throw. */
+/** A unit of client work. Exactly one of its methods is called, once. Neither may throw. */
 export interface Job {
   run(): void;
   /** The queue was full, and this job belonged to the heaviest client. */
@@ -44,7 +45,7 @@ interface Waiting {
   readonly requester: Requester;
   readonly lane: Lane;
   readonly job: Job;
-  /** 0 for a slice, which is therefore never refused. */
+  /** The bytes charged against the queue limit. A slice has weight 0, so it is never refused. */
   readonly weight: number;
   readonly sinceMs: number;
 }
@@ -78,7 +79,7 @@ export class Scheduler {
     return this.#queue.size + this.#slices.length;
   }
 
-  /** A light client has lately been seen beside heavy ones. */
+  /** Whether a light client has recently competed with heavy clients. */
   get isContended(): boolean {
     return this.#contention.isContended;
   }
@@ -88,7 +89,7 @@ export class Scheduler {
     return this.isContended ? this.#contendedTurnMs : TURN_MS;
   }
 
-  /** Runs a request of `bytes`: before returning if the budget allows, else in its turn. */
+  /** Runs the job for a request of size `bytes` at once if the budget allows, or else queues it. */
   submit(requester: Requester, bytes: number, job: Job): void {
     // A job that starts another is charged for both.
     if (this.#isInJob) return job.run();
@@ -126,7 +127,7 @@ export class Scheduler {
     this.#contention.tick(nowMs);
   }
 
-  /** Returns the time at which the job ended. */
+  /** Runs a job and accounts for its duration. Returns the time at which it ended. */
   #run({ peer }: Requester, lane: Lane, weight: number, job: Job, startMs: number): number {
     this.#isInJob = true;
     try {
@@ -139,7 +140,7 @@ export class Scheduler {
     const estimateMs = Math.max(weight, REQUEST_OVERHEAD_BYTES) * ESTIMATED_MS_PER_BYTE;
     this.#contention.add(peer.address, lane, tookMs < TIMED_MS_MIN ? estimateMs : tookMs, endMs);
     this.#spentMs += Math.max(tookMs, JOB_MS_MIN);
-    // Only a turn renews the budget. One is scheduled no earlier, so idle loops pay nothing for it.
+    // Schedule a turn to renew the budget only once it is used up, to save turns under light load.
     if (this.#spentMs >= this.turnMs) this.#schedule();
     return endMs;
   }

@@ -11,7 +11,7 @@ const ITEMS_AHEAD = 2;
 export type CallFrame =
   | { readonly kind: "item" | "end"; readonly value: unknown }
   | { readonly kind: "taken" }
-  /** Cloning an Error would drop its properties, such as `name` and `code`. */
+  /** An error is sent as plain properties, because cloning it would drop `name` and `code`. */
   | { readonly kind: "error"; readonly properties: object };
 
 /** The thread answers a ping with "alive", and also sends that during long synchronous work. */
@@ -37,7 +37,7 @@ interface Port {
 export class ThreadCall {
   readonly #port: Port;
   readonly #id: number;
-  /** Its length is limited by the other end's flow control. */
+  /** Items that have arrived but were not consumed yet. Flow control bounds their number. */
   readonly #arrived: unknown[] = [];
   #outcome: { readonly value: unknown } | Error | undefined;
   #aborted: Error | undefined;
@@ -57,7 +57,7 @@ export class ThreadCall {
     if (this.#aborted) throw this.#aborted;
   }
 
-  /** With `owns`, a chunk that fills its buffer is moved instead of copied. */
+  /** Sends each chunk. If `owns` is set, a chunk that fills its buffer is moved, not copied. */
   async sendChunks(
     chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     owns: boolean,
@@ -102,7 +102,7 @@ export class ThreadCall {
     this.#wake();
   }
 
-  /** Fails the waits of this end, which sends nothing more. */
+  /** Makes pending `send` and `receive` calls fail with `reason`, and stops all further sending. */
   abort(reason: Error): void {
     this.#aborted ??= reason;
     this.#outcome ??= reason;
@@ -119,5 +119,5 @@ export class ThreadCall {
   }
 }
 
-/** Aborts what is left of a call that has ended, or that its caller has abandoned. */
+/** The abort reason for a call that has ended, or that its caller has abandoned. */
 export const CALL_OVER = new Error("the call between two threads is over");

@@ -25,7 +25,8 @@ const methods = {
         else if (order === "exit") process.exit(3);
         else if (order === "hang") block();
         else if (order !== "never answer") {
-          // Many short waits, so that most of them remain after a suspension.
+          // Use many short waits, so that the thread is still busy after the process is suspended
+          // and resumed.
           if (order === "be busy") for (let step = 0; step < 50; step += 1) block(10);
           resolve(order);
         }

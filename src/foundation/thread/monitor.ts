@@ -5,7 +5,7 @@ export interface ThreadProblem {
   /** What the thread does, such as "S3 client". */
   readonly feature: string;
   readonly cause: string;
-  /** Since the thread last ran for a minute. */
+  /** The number of failures since the thread last ran for a minute without failing. */
   readonly failures: number;
 }
 
@@ -17,7 +17,7 @@ export class ThreadMonitor {
     this.#logger = logger;
   }
 
-  /** One for each feature, although it may have several threads. */
+  /** The recent problems, at most one per feature, even if a feature has several threads. */
   get problems(): ThreadProblem[] {
     const problems = [...this.#problems.values()];
     return [...new Map(problems.map((problem) => [problem.feature, problem])).values()];

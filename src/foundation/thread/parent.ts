@@ -7,17 +7,19 @@ const PROGRESS_PERIOD_MS = 100;
 
 /** A method's view of its call: it may `receive` the input, and `send` items to the caller. */
 export type ServedCall = Pick<ThreadCall, "receive" | "send" | "sendChunks"> & {
-  /** What the result moves to the caller, instead of copying it. */
+  /** Buffers in the result that are transferred to the caller instead of copied. */
   moved?: readonly Transferable[] | undefined;
 };
 
-/** An error of a method rejects its call, and leaves the thread running. */
+/**
+ * The methods that a thread serves. If one throws, its call rejects and the thread keeps running.
+ */
 export type ThreadMethods = Readonly<Record<string, (request: never, call: ServedCall) => unknown>>;
 
 let port: MessagePort | undefined;
 let nextProgressMs = 0;
 
-/** Runs any number of calls at once. For `cleanUp`, see `ThreadOptions.cleansUp`. */
+/** Serves concurrent calls from the parent thread. For `cleanUp`, see `ThreadOptions.cleansUp`. */
 export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): void {
   const parent = (port = parentPort as MessagePort);
   const running = new Map<number, { readonly call: ThreadCall; readonly done: Promise<void> }>();
@@ -57,8 +59,8 @@ export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): voi
 }
 
 /**
- * Synchronous work that can take long, such as reading from a slow disk, calls this after each
- * step, and is then no hang. It does nothing outside a supervised thread.
+ * Tells the supervisor that this thread is not hung. Call it after each step of long synchronous
+ * work, such as reading from a slow disk. It does nothing outside a supervised thread.
  */
 export function noteProgress(): void {
   if (port === undefined || performance.now() < nextProgressMs) return;

@@ -7,21 +7,21 @@ import { ThreadCall, CALL_OVER, type ParentMessage, type ThreadMessage } from ".
 import type { ThreadMonitor } from "./monitor.ts";
 import type { ThreadMethods } from "./parent.ts";
 
-/** A thread is ended if, for this long, its event loop does not run and it notes no progress. */
+/** A thread is considered hung if it neither answers a ping nor reports progress for this long. */
 const HANG_MS = 30_000;
 /** The delay before the first restart. It doubles with each failure, up to `STABLE_MS`. */
 const BACKOFF_MS = 1_000;
 /** A failure is forgotten when the thread has not failed again for this long. */
 const STABLE_MS = 60_000;
-/** Checks are counted, not timed, so that a pause of the whole process is no hang. */
+/** Hangs are detected by counting missed checks, so a suspended process does not look hung. */
 const CHECKS_PER_HANG = 6;
 
-/** The exits of all threads of this process that still run. */
+/** One promise for each running thread of this process, which resolves when the thread exits. */
 const allExits = new Set<Promise<void>>();
 
 /**
- * Whether all threads have exited within `limitMs`. `process.exit` waits for one that is stuck in a
- * name lookup or on a hung file system.
+ * Whether all threads have exited within `limitMs`. `process.exit` would block on a thread that is
+ * stuck in a name lookup or on a hung file system.
  */
 export async function haveThreadsEnded(limitMs: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -38,18 +38,18 @@ export interface ThreadOptions<Notice> {
    * tools/build/bundle.mjs must list it.
    */
   readonly entry: readonly [name: string, beside: string];
-  /** Called for each start. */
+  /** Returns the worker's `workerData`. Called each time the thread starts. */
   readonly workerData?: () => unknown;
-  /** Limits of the old and the young generation. Defaults: V8's limit, and 4. */
+  /** Heap limits in MB: the old generation (default: V8's own) and the young one (default: 4). */
   readonly heapMb?: number;
   readonly youngMb?: number;
-  /** With it, a failure is reported there, and the thread is restarted with a backoff. */
+  /** If set, failures are reported to this monitor, and the thread is restarted with a backoff. */
   readonly monitor?: ThreadMonitor | undefined;
-  /** The thread is not terminated when it is stopped, but runs its `cleanUp` and exits. */
+  /** If true, `stop` lets the thread run its `cleanUp` and exit, instead of terminating it. */
   readonly cleansUp?: boolean;
   /**
-   * Even after a hang it is only asked to clean up. A thread that is terminated inside an LMDB
-   * transaction keeps its lock and never exits.
+   * If true, the thread is never terminated, even after a hang, but only asked to stop. A thread
+   * that is terminated inside an LMDB transaction keeps its lock and never exits.
    */
   readonly holdsLocks?: boolean;
   readonly onNotice?: (notice: Notice) => void;
@@ -57,18 +57,20 @@ export interface ThreadOptions<Notice> {
 }
 
 export interface ThreadCallOptions {
-  /** What the request moves to the thread, instead of copying it. */
+  /** Buffers in the request that are transferred to the thread instead of copied. */
   readonly moved?: readonly Transferable[] | undefined;
-  /** Chunks for the method to `receive`. If they throw, the call rejects with that error. */
+  /**
+   * Chunks for the method to `receive`. If the iterable throws, the call rejects with its error.
+   */
   readonly input?: AsyncIterable<Uint8Array>;
-  /** The input's chunks may be moved. */
+  /** If true, the buffers of `input` may be transferred to the thread instead of copied. */
   readonly ownsInput?: boolean;
 }
 
 /** A call got no result, because the thread was stopped, or has failed with `cause`. */
 export class ThreadLost extends Error {}
 
-/** Starts with the first call, and keeps the process alive only while there are calls. */
+/** The thread starts with the first call, and keeps the process alive only during calls. */
 export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   readonly #options: ThreadOptions<Notice>;
   readonly #exits = new Set<Promise<void>>();
@@ -100,8 +102,9 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   }
 
   /**
-   * Rejects with the method's error, or with ThreadLost. `onItem` gets what the method sends, and
-   * holds the method back while it is pending. If it rejects, so does the call.
+   * Calls a method in the thread. Rejects with the method's error, or with ThreadLost. `onItem`
+   * receives each item that the method sends, and can return a promise to apply back-pressure. If
+   * that promise rejects, so does the call.
    */
   async call<Name extends keyof Methods & string>(
     method: Name,
@@ -155,8 +158,8 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   }
 
   /**
-   * Fails the calls and ends the thread. Resolves when it has exited, which a system call can put
-   * off for ever. A later call starts a new thread.
+   * Fails all calls and ends the thread. Resolves when the thread has exited, which may be never if
+   * it is stuck in a system call. A later call starts a new thread.
    */
   async stop(): Promise<void> {
     const worker = this.#detach(this.#stopped());
@@ -165,7 +168,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     await Promise.all(this.#exits);
   }
 
-  /** As `stop`, but for good. */
+  /** Like `stop`, but permanent: later calls fail instead of starting a new thread. */
   close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#timer);
@@ -173,7 +176,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     return this.stop();
   }
 
-  /** Ends the thread as if `error` had been uncaught there. */
+  /** Ends the thread as if it had thrown `error` as an uncaught exception. */
   fail(error: unknown): void {
     const { feature, monitor, onFailure } = this.#options;
     const cause = errorText(error);
@@ -200,7 +203,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     else worker?.postMessage({ kind: "stop" } satisfies ParentMessage);
   }
 
-  /** Gives the thread up, and returns it. */
+  /** Aborts all calls and detaches the worker. Returns the worker, for the caller to end. */
   #detach(reason: ThreadLost): Worker | undefined {
     const worker = this.#worker;
     this.#worker = undefined;
@@ -209,7 +212,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     return worker;
   }
 
-  /** Returns whether the thread was still working on the call. */
+  /** Removes a call from the running calls. Returns whether the thread was still working on it. */
   #forget(id: number): boolean {
     const wasRunning = this.#calls.delete(id);
     if (this.#calls.size === 0) this.#worker?.unref();
@@ -234,7 +237,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
       workerData: workerData?.(),
       resourceLimits: { maxYoungGenerationSizeMb: youngMb, maxOldGenerationSizeMb: heapMb },
     });
-    // What a thread does after it was given up concerns nobody.
+    // Ignore errors from a worker that has already been detached.
     const fail = (error: unknown): void => {
       if (this.#worker === worker) this.fail(error);
     };
@@ -265,7 +268,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   }
 
   async #restart(): Promise<void> {
-    // Threads that are stuck in a system call must not pile up.
+    // Wait for the old thread to exit, so that threads stuck in a system call do not pile up.
     await Promise.all(this.#exits);
     this.#failure = undefined;
     if (!this.start()) return;

@@ -11,7 +11,7 @@ function alternativeNames(certificate: X509Certificate, type: "DNS" | "IP Addres
     .map((name) => (name.startsWith('"') ? (JSON.parse(name) as string) : name));
 }
 
-/** The common name. If the subject has several, only the last one counts. */
+/** The certificate's common name. If the subject has several, the last one is returned. */
 export function commonNameOf(certificate: X509Certificate): string {
   const names = certificate.toLegacyObject().subject?.CN as string | string[] | undefined;
   return (Array.isArray(names) ? names.at(-1) : names) ?? "";
@@ -19,7 +19,7 @@ export function commonNameOf(certificate: X509Certificate): string {
 
 /**
  * Whether a subject alternative name matches `host`, a DNS name or an IP address. The common name
- * never counts, and a wildcard must be the whole leftmost label.
+ * is ignored, and a wildcard must be the whole leftmost label.
  */
 export function isValidForHost(certificate: X509Certificate, host: string): boolean {
   const address = host.replace(/^\[(.*)\]$/, "$1");
@@ -58,7 +58,8 @@ export async function addressMismatch(
   }
   const lookups = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
   return (
-    `certificate is valid for ${[...addresses, ...dnsNames].join(", ")}, not ${address}${lookups}; ` +
+    `certificate is valid for ${[...addresses, ...dnsNames].join(", ")}, ` +
+    `not ${address}${lookups}; ` +
     "add the peer's source address to its certificate, or set --peer-skip-client-san-verification"
   );
 }

@@ -4,7 +4,7 @@ import { warningPeriodMs } from "./certificate-expiry.ts";
 import { commonNameOf } from "./certificate-names.ts";
 
 const DAY_MS = 86_400_000;
-/** As early as the alert rule, so that `health` can always name the client of an alert. */
+/** Matches the alert rule's period, so that `health` can always show which client set it off. */
 const WARNING_PERIOD_MS_MIN = 7 * DAY_MS;
 
 export interface ClientCertificate {
@@ -20,14 +20,15 @@ interface ClientSocket {
 }
 
 export class ClientCertificates {
-  /** One for each connection, so the port's connection limit bounds it. */
+  /** One entry per open connection, so the port's connection limit bounds the size. */
   readonly #open = new Set<ClientCertificate & { readonly warnsFromMs: number }>();
 
   /** Keeps a verified certificate until its connection closes. */
   add(socket: ClientSocket, leaf: X509Certificate): void {
     const expiresAtMs = leaf.validToDate.getTime();
     const validMs = expiresAtMs - leaf.validFromDate.getTime();
-    // A machine renews one that lasts only days, and no renewal would end the warning.
+    // Skip certificates that are valid for a week or less. They are renewed automatically, and even
+    // a fresh one would trigger the warning.
     if (socket.destroyed || validMs <= WARNING_PERIOD_MS_MIN) return;
     const entry = {
       name: commonNameOf(leaf),
@@ -39,14 +40,14 @@ export class ClientCertificates {
     socket.once("close", () => this.#open.delete(entry));
   }
 
-  /** In Unix milliseconds. Undefined if no client with a certificate is connected. */
+  /** The earliest expiry of any connected client's certificate, in Unix milliseconds. */
   get firstExpiryMs(): number | undefined {
     let first: number | undefined;
     for (const { expiresAtMs } of this.#open) first = Math.min(first ?? expiresAtMs, expiresAtMs);
     return first;
   }
 
-  /** Those that have expired or soon will: each name and address once, the earliest first. */
+  /** Certificates that have expired or soon will, earliest first, one per name and address. */
   expiring(nowMs: number): ClientCertificate[] {
     const due = [...this.#open]
       .filter(({ warnsFromMs }) => nowMs >= warnsFromMs)

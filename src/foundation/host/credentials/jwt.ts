@@ -54,15 +54,15 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   return { ttlMs, keyId: keyIdOf(method, verifying), canSign: signing !== undefined, sign, verify };
 }
 
-/** For a shared secret, this reveals no more than any token that was signed with it. */
+/** A fingerprint of the key. It reveals no more about a shared secret than a signed token does. */
 function keyIdOf(method: string, key: Keys["verifying"]): string {
   const bytes = key instanceof Uint8Array ? key : key.export({ type: "spki", format: "der" });
   return createHmac("sha256", bytes).update(method).digest("hex");
 }
 
 /**
- * Reads the claims as etcd and golang-jwt do, where jose differs: fractions are cut off, a time of
- * 0 counts as absent, and "iat" is not looked at.
+ * Reads the claims by the rules of etcd and golang-jwt, which differ from those of the jose
+ * library: fractions are truncated, a time of 0 means absent, and "iat" is ignored.
  */
 function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenRejection {
   let claims: Record<string, unknown>;
@@ -79,7 +79,7 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
   if (nowMs >= expiresAtMs) return { cause: "it has expired" };
   if (nowMs < Math.floor(nbf) * 1_000) return { cause: 'it is not valid yet ("nbf")' };
   if (typeof username !== "string") return { cause: 'it has no "username" claim' };
-  // Go's conversion of a negative number to uint64 depends on the CPU architecture.
+  // Reject a negative revision: etcd converts it to uint64, with a result that varies by CPU.
   if (typeof revision !== "number" || revision < 0) {
     return { cause: 'its "revision" claim is missing, negative or not a number' };
   }
@@ -87,7 +87,7 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
   return { username, revision: whole, expiresAtMs };
 }
 
-/** Why a token was rejected, from the jose library's error code. Its messages may leak tokens. */
+/** Explains a rejection from jose's error code. jose's own messages could leak the token. */
 function causeOf(code: string, method: string): string {
   switch (code) {
     case "ERR_JWS_SIGNATURE_VERIFICATION_FAILED":
@@ -95,7 +95,9 @@ function causeOf(code: string, method: string): string {
     case "ERR_JOSE_ALG_NOT_ALLOWED":
       return `it is not signed with ${method}, the sign-method in --auth-token`;
     default:
-      return "it is not a well-formed JWT; if it is a simple token, check the members' --auth-token";
+      return (
+        "it is not a well-formed JWT; " + "if it is a simple token, check the members' --auth-token"
+      );
   }
 }
 
@@ -139,7 +141,8 @@ async function readKey<T>(
     throw unreadable(
       bytes.includes("OPENSSH PRIVATE KEY")
         ? 'it is in OpenSSH\'s format; convert it with "ssh-keygen -p -m PKCS8 -f KEY"'
-        : `it must be a PEM ${option === "pub-key" ? "public" : "private"} key (${errorText(error)})`,
+        : `it must be a PEM ${option === "pub-key" ? "public" : "private"} key ` +
+            `(${errorText(error)})`,
     );
   }
 }

@@ -5,7 +5,7 @@ import type { SecureContextOptions } from "node:tls";
 import { userText } from "#base";
 import { HostError } from "../system/host-error.ts";
 
-/** Where Linux distributions keep their CA bundle. The first one that exists counts. */
+/** Where Linux distributions keep their CA bundle. The first one that exists is used. */
 const SYSTEM_BUNDLES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -36,13 +36,16 @@ export function systemCertificates(env: NodeJS.ProcessEnv = process.env): string
 
 function addCertificates(found: Set<string>, path: string): void {
   const bytes = ifReadable(() => readFileSync(path), Buffer.alloc(0));
-  // The directories also hold binary files, which need no error.
+  // The CA directories also hold binary files. Skip them, to avoid an encoding error.
   const isPem = /B\0?E\0?G\0?I\0?N/.test(bytes.toString("latin1"));
   const text = isPem ? userText(bytes, path, { replacesInvalid: true }) : "";
   for (const [pem] of text.matchAll(CERTIFICATE)) found.add(pem);
 }
 
-/** Most of the candidate paths do not exist on any one system, and some are subdirectories. */
+/**
+ * Returns `otherwise` if `read` fails with a file system error. Such errors are normal: most
+ * candidate paths do not exist on a given system, and some are subdirectories.
+ */
 function ifReadable<T>(read: () => T, otherwise: T): T {
   try {
     return read();
@@ -65,10 +68,11 @@ export function trusting(
   return system.length === 0 ? {} : { ca: system, allowPartialTrustChain: true };
 }
 
-/** OpenSSL's own error for an encrypted key names neither cause nor remedy. Throws HostError. */
+/** Throws HostError if the key is encrypted. OpenSSL's own error would not explain the cause. */
 export function refuseEncryptedKey(key: Buffer | string, what: string): void {
   if (!/^(-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED)/m.test(String(key))) return;
   throw new HostError(
-    `${what} is encrypted, which is not supported; decrypt it with "openssl pkey -in KEY -out NEWKEY"`,
+    `${what} is encrypted, which is not supported; ` +
+      `decrypt it with "openssl pkey -in KEY -out NEWKEY"`,
   );
 }

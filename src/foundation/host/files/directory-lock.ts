@@ -40,7 +40,7 @@ const FLAGS = { data: "--data-dir", WAL: "--wal-dir", backup: "--backup-location
 
 export interface LockOptions {
   readonly kind?: keyof typeof FLAGS;
-  /** A path whose owner is given the lock files when run as root. Default: `<directory>/member`. */
+  /** When run as root, the lock files get this path's owner. Default: `<directory>/member`. */
   readonly ownerModel?: string;
 }
 
@@ -64,7 +64,8 @@ export async function lockDirectory(
     const holder = await acquire(descriptor, place);
     if (holder !== undefined) {
       throw new DirectoryInUse(
-        `${kind} directory ${directory} is in use by ${holder}: stop it first, or choose another ${FLAGS[kind]}`,
+        `${kind} directory ${directory} is in use by ${holder}: ` +
+          `stop it first, or choose another ${FLAGS[kind]}`,
       );
     }
     recordHolder(descriptor);
@@ -78,8 +79,9 @@ export async function lockDirectory(
 }
 
 /**
- * Keeps members off a data directory while it is read. Writes nothing, so it works on a read-only
- * mount, and beside other readers. Throws DirectoryInUse.
+ * Takes a shared lock, so that no member can start on a data directory while it is being read.
+ * Several readers can hold the lock. It writes nothing, so it works on a read-only mount. Throws
+ * DirectoryInUse.
  */
 export function shareDirectory(directory: string): DirectoryLock {
   const path = join(directory, LOCK_DIRECTORY, "holder");
@@ -91,7 +93,7 @@ export function shareDirectory(directory: string): DirectoryLock {
   throw new DirectoryInUse(`data directory ${directory} is in use by ${holder}: stop it first`);
 }
 
-/** Takes an OFD lock on the whole file, by default an exclusive one. False if that conflicts. */
+/** Takes an OFD lock on the whole file, exclusive by default. False if another lock conflicts. */
 export function tryLockFile(descriptor: number, shared = false): boolean {
   return (tryLock as (descriptor: number, options: object) => boolean)(descriptor, { shared });
 }

@@ -204,7 +204,7 @@ async function makeDirectories(path: string, mode: number): Promise<void> {
   }
 }
 
-/** Node names the file only in errors of calls that take a path, not a descriptor. */
+/** Adds the path to an error. Node omits it from the errors of calls that take a descriptor. */
 function withPath(error: NodeJS.ErrnoException, path: string): Error {
   if (error.path !== undefined) return error;
   error.message += ` '${path}'`;

@@ -1,7 +1,10 @@
-/** A repeated look at some files, which may hang with their file system. */
+/** Checks some files repeatedly, and reports a check that hangs because of their file system. */
 import { systemClock } from "../system/clock.ts";
 
-/** A look makes several requests, and waits for its turn in the thread pool. */
+/**
+ * A check that takes longer than this is reported as hung. The limit is generous, because a check
+ * makes several requests, and each may queue for the thread pool.
+ */
 const HUNG_MS = 10_000;
 
 export class FileCheck {
@@ -10,20 +13,23 @@ export class FileCheck {
   #running: { readonly done: Promise<void>; readonly sinceMs: number } | undefined;
   #failure: string | undefined;
 
-  /** `look` resolves to what is wrong with the files that `what` names, and never rejects. */
+  /**
+   * `what` describes the files in messages. `look` checks them and resolves to the problem that it
+   * found, if any. It must never reject.
+   */
   constructor(what: string, look: (previous: string | undefined) => Promise<string | undefined>) {
     this.#what = what;
     this.#look = look;
   }
 
-  /** What the last look found, or that the present one hangs. */
+  /** The problem that the last check found, or a message that the running check is hung. */
   get failure(): string | undefined {
     const waitedMs = this.#running ? systemClock.monotonicMs() - this.#running.sinceMs : 0;
     if (waitedMs <= HUNG_MS) return this.#failure;
     return `the file system of ${this.#what} does not respond; check the mount`;
   }
 
-  /** Only one look runs at a time, so a hung mount holds one thread. */
+  /** Starts a check or joins the running one, so that a hung mount blocks only one thread. */
   run(): Promise<void> {
     this.#running ??= {
       sinceMs: systemClock.monotonicMs(),

@@ -43,7 +43,7 @@ const EXPLANATIONS: Readonly<Record<string, Explain>> = {
 
 /**
  * A HostError if `error` or one of its causes comes from the file system, and otherwise `error`
- * itself. `fallbackPath` is named for an error that carries no path, as a failed write does.
+ * itself. `fallbackPath` is used if the error carries no path, as is the case for a failed write.
  */
 export function explainFileError(error: unknown, fallbackPath?: string): Error {
   if (!(error instanceof Error)) return new Error(String(error));
@@ -51,7 +51,7 @@ export function explainFileError(error: unknown, fallbackPath?: string): Error {
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
     const { code = "", syscall, path = fallbackPath } = cause as NodeJS.ErrnoException;
     const explain = EXPLANATIONS[code];
-    // Sockets and buckets use some of the same codes.
+    // Skip socket and S3 errors, which use some of the same codes.
     if (explain === undefined || path === undefined || "address" in cause || "url" in cause)
       continue;
     const verb = VERBS[syscall ?? "write"] ?? syscall ?? "write";
@@ -84,16 +84,21 @@ function nearestExisting(path: string): string {
 }
 
 function permissionAdvice(existing: string): string {
-  // Renaming or removing an accessible file fails because of its directory.
+  // If the file itself is accessible, its directory must have denied a rename or removal.
   const culprit = isFullyAccessible(existing) ? dirname(existing) : existing;
   const stats = statSync(culprit);
   const uid = process.geteuid?.();
   const mode = (stats.mode & 0o7777).toString(8).padStart(4, "0");
-  const found = `${culprit} has owner ${stats.uid}:${stats.gid} and mode ${mode}, and this process runs as uid ${uid}`;
+  const found =
+    `${culprit} has owner ${stats.uid}:${stats.gid} and mode ${mode}, ` +
+    `and this process runs as uid ${uid}`;
   if (isFullyAccessible(culprit)) return `${found}: check for security policies such as SELinux`;
   if (stats.uid === uid) return `${found}: run chmod u+rwX ${culprit}`;
   // Do not suggest chown on this very path: it may be a system directory such as /var/lib.
-  return `${found}: run as its owner, or give this user the files that it needs (chown -R ${uid} <directory>), creating the directory first if it is missing`;
+  return (
+    `${found}: run as its owner, or give this user the files that it needs ` +
+    `(chown -R ${uid} <directory>), creating the directory first if it is missing`
+  );
 }
 
 function isFullyAccessible(path: string): boolean {

@@ -2,7 +2,7 @@
 import { SupervisedThread } from "#thread";
 import type { HashMethods } from "./hash-thread.ts";
 
-/** The digest of the file's first `bytes`, or of all that it has. Rejects with a disk error. */
+/** Hashes the first `bytes` of a file, or all of a shorter file. Rejects on a disk error. */
 export function sha256OfFile(path: string, bytes: number): Promise<Uint8Array> {
   const thread = new SupervisedThread<HashMethods>({
     feature: "checksum",

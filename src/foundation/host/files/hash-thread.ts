@@ -4,7 +4,7 @@ import { openSync, readSync } from "node:fs";
 import { noteProgress, serveCalls } from "#thread";
 
 function sha256([path, bytes]: [string, number]): Uint8Array {
-  // Node.js closes a thread's descriptors when it exits.
+  // No explicit close is needed: Node.js closes a thread's descriptors when the thread exits.
   const descriptor = openSync(path, "r");
   const chunk = Buffer.allocUnsafeSlow(256 * 1024);
   const hash = createHash("sha256");

@@ -1,4 +1,4 @@
-/** Tells a hung file system, such as NFS without its server, from one that fails. */
+/** Detects a file system that hangs instead of failing, such as NFS with its server down. */
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
@@ -6,11 +6,11 @@ import { codeOf } from "#base";
 import { waitAtMost } from "#io";
 import { holdingTimers } from "../system/timers.ts";
 
-/** A file system that takes longer for one small request counts as hung. */
+/** A file system is considered hung if one small request takes longer than this. */
 const RESPONSE_MS_MAX = 5_000;
 const REMINDER_MS = 30_000;
 
-/** Rejects as `request` does, unless that comes too late. */
+/** Whether `request` resolves within RESPONSE_MS_MAX. Rejects if it fails within that time. */
 export async function respondsInTime(request: Promise<unknown>): Promise<boolean> {
   let hasResponded = false;
   const response = request.then(() => void (hasResponded = true));
@@ -27,13 +27,13 @@ export async function reportingHang<T>(request: Promise<T>, onHung: () => void):
 }
 
 /**
- * Resolves when the file system that holds `path`, or would hold it, has responded: with its
- * figures, or undefined after an error. A network file system answers stat from its cache, but not
- * statfs.
+ * Waits for a response from the file system that holds `path`, or would hold it. Resolves to its
+ * statistics, or to undefined after an error. It uses statfs, because a network file system can
+ * answer stat from its cache.
  */
 export async function reachFileSystem(path: string): Promise<StatsFs | undefined> {
   const at = resolve(path);
-  // An error is a response too. Whoever uses the path reports it.
+  // An error also shows that the file system responds. The code that uses the path will report it.
   return statfs(at).catch((error: unknown) =>
     codeOf(error) === "ENOENT" && at !== dirname(at) ? reachFileSystem(dirname(at)) : undefined,
   );

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 
 const SLICE_NAMES = 1_024;
 
-/** Sorted. */
+/** Returns the sorted names in `directory`, yielding to the event loop as it reads and sorts. */
 export async function listInSlices(directory: string): Promise<string[]> {
   const names: string[] = [];
   for await (const { name } of await opendir(directory, { bufferSize: SLICE_NAMES }))

@@ -13,7 +13,7 @@ export interface MemberDirectories {
   readonly walDirectory: string | undefined;
 }
 
-/** Rejects with HostError. */
+/** Creates the data and WAL directories if they are missing. Rejects with HostError. */
 export async function makeMemberDirectories(directories: MemberDirectories): Promise<void> {
   const paths = { data: directories.dataDirectory, WAL: separateWal(directories) };
   for (const [kind, path] of Object.entries(paths)) {

@@ -1,6 +1,7 @@
 /**
  * Replaces a file that the operator may have set up, and keeps its mode, owner and place: a
- * symbolic link stays a link, and a file that is a mount point stays mounted. Everything blocks.
+ * symbolic link stays a link, and a file that is a mount point stays mounted. All calls are
+ * synchronous.
  */
 import { closeSync, copyFileSync, fchmodSync, fchownSync, fstatSync, fsyncSync } from "node:fs";
 import { lstatSync, openSync, readlinkSync, realpathSync, renameSync, rmSync } from "node:fs";
@@ -8,7 +9,7 @@ import { type Stats, statSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, resolve } from "node:path";
 import { failureOf, HostError } from "../system/host-error.ts";
 
-/** The same limit as the kernel's. */
+/** The most symbolic links that are followed for one path, as in the kernel. */
 const LINKS_MAX = 40;
 const GROUP_BITS = 0o070;
 /** Sticky and writable by all, as /tmp is. */
@@ -25,10 +26,13 @@ export interface DraftOptions {
   readonly isSynced?: boolean;
 }
 
-/** The next contents of a file. Write to `descriptor`, then commit. Disposal discards the rest. */
+/**
+ * A temporary file that will replace its target. Write to `descriptor`, then call `commit`.
+ * Disposing of a draft that was not committed deletes it.
+ */
 export class FileDraft implements Disposable {
   readonly descriptor: number;
-  /** Says which owner or group this user cannot give to the new file, if so. */
+  /** An error message, set if this user cannot give the new file the old owner and group. */
   readonly ownerProblem: string | undefined;
   readonly #target: string;
   readonly #path: string;
@@ -45,7 +49,8 @@ export class FileDraft implements Disposable {
     this.descriptor = openSync(this.#path, "wx", model === undefined ? mode : 0o600);
     try {
       if (model !== undefined && !copyAccess(model, this.descriptor)) {
-        this.ownerProblem = `only root can keep the owner and group of ${path} (${model.uid}:${model.gid})`;
+        const owner = `${model.uid}:${model.gid}`;
+        this.ownerProblem = `only root can keep the owner and group of ${path} (${owner})`;
       }
     } catch (error) {
       this[Symbol.dispose]();
@@ -53,13 +58,13 @@ export class FileDraft implements Disposable {
     }
   }
 
-  /** Writes the whole contents, so that a full disk shows before any file is replaced. */
+  /** Writes the whole draft, so that a full disk is detected before any file is replaced. */
   write(text: string): void {
     writeFileSync(this.descriptor, text);
     if (this.#isSynced) fsyncSync(this.descriptor);
   }
 
-  /** Atomic, except for a mount point, which can only be overwritten. */
+  /** Replaces the target atomically, unless it is a mount point, which can only be overwritten. */
   commit(): void {
     if (this.#isSynced) fsyncSync(this.descriptor);
     try {
@@ -73,7 +78,7 @@ export class FileDraft implements Disposable {
   }
 
   #overwrite(): void {
-    // A read-only mount fails here, with the file still whole.
+    // Test for write access first, so that a read-only mount fails while the file is still intact.
     closeSync(openSync(this.#target, "r+"));
     try {
       copyFileSync(this.#path, this.#target);
@@ -94,7 +99,7 @@ export class FileDraft implements Disposable {
   }
 }
 
-/** For a file of the program's own, where an owner that cannot be kept is no reason to fail. */
+/** Replaces a file that Holdfast manages. Succeeds even if the old owner cannot be preserved. */
 export function replaceFile(path: string, text: string, options: DraftOptions): void {
   const draft = new FileDraft(path, options);
   try {
@@ -105,7 +110,7 @@ export function replaceFile(path: string, text: string, options: DraftOptions): 
   }
 }
 
-/** Where `path` leads, even if nothing is there yet. */
+/** Follows symbolic links from `path` to their final target, which need not exist yet. */
 function followLinks(path: string): string {
   let at = path;
   for (let count = 0; count < LINKS_MAX; count += 1) {
@@ -113,7 +118,8 @@ function followLinks(path: string): string {
     if (link?.isSymbolicLink() !== true) return at;
     const text = readlinkSync(at);
     const next = isAbsolute(text) ? text : resolve(realpathSync(dirname(at)), text);
-    // Otherwise a service could have root overwrite any file, by a link in its own directory.
+    // Follow another user's link only if that user also owns its target. Otherwise a service could
+    // plant a link in its own directory, and trick root into overwriting any file.
     const { uid } = lstatSync(next, { throwIfNoEntry: false }) ?? statSync(dirname(next));
     if (!isTrusted(link.uid) && link.uid !== uid) {
       throw new HostError(
@@ -126,7 +132,10 @@ function followLinks(path: string): string {
   throw new HostError(`${path} leads through too many symbolic links`);
 }
 
-/** The file whose mode and owner are kept. Anyone can put one into a shared directory. */
+/**
+ * The stats of the existing file, whose mode and owner the new file gets. Another user's file in a
+ * shared directory such as /tmp is ignored, because anyone could have planted it.
+ */
 function modelAt(target: string): Stats | undefined {
   const found = statSync(target, { throwIfNoEntry: false });
   if (found === undefined) return undefined;
@@ -139,7 +148,10 @@ function isTrusted(uid: number): boolean {
   return uid === 0 || uid === process.geteuid?.();
 }
 
-/** False if the owner or the group could not be kept. Another group gets no access. */
+/**
+ * Applies a mode, owner and group to the open file. Returns false if the owner or group could not
+ * be set. If the group could not be set, the group permissions are cleared.
+ */
 function copyAccess({ uid, gid, mode }: Stats, descriptor: number): boolean {
   const own = fstatSync(descriptor);
   const hasGroup = own.gid === gid || tryChown(descriptor, -1, gid);
@@ -158,7 +170,7 @@ function tryChown(descriptor: number, uid: number, gid: number): boolean {
   }
 }
 
-/** EINVAL is for an ID that a user namespace does not map. */
+/** Whether chown was not allowed. EINVAL means that the user namespace does not map the ID. */
 export function isChownRefusal(error: unknown): boolean {
   return ["EPERM", "EINVAL"].includes(failureOf(error));
 }

@@ -11,7 +11,7 @@ export interface AcceptedServerOptions {
   readonly requestTimeoutMs: number;
   /** Still respond to a client that half-closes after its request, as `printf ... | nc` does. */
   readonly allowsHalfOpen: boolean;
-  /** Takes over the connection of a request to upgrade to `protocol`. Others are ignored. */
+  /** Handles requests to upgrade to `protocol`. Other `Upgrade` headers are ignored. */
   readonly upgrade: {
     readonly protocol: string;
     readonly accept: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;

@@ -15,7 +15,8 @@ export class IncomingBody implements HttpBody {
     const message = this.#message;
     let isOver = false;
     let failure: Error | undefined;
-    // A timeout on the socket would be rescheduled by every read, which is every Raft message.
+    // Track the last read instead of using a socket timeout, which Node would reschedule for every
+    // Raft message.
     let readMs = performance.now();
     let timer: Timer | undefined;
     const checkSilence = (limitMs: number): void => {

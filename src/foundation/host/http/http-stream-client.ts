@@ -31,19 +31,25 @@ export interface HttpClientOptions {
   readonly isUnverified?: boolean;
   /** The name that a server's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
-  /** Use `tls` for http URLs too. Peers keep such URLs until they have finished a transition. */
+  /** Use `tls` for http URLs too. Peers advertise those until their move to TLS is complete. */
   readonly isAlwaysTls?: boolean;
-  /** Try the cluster secret first, and connect as the URL and `tls` say only if that fails. */
+  /**
+   * Set during a transition to the cluster secret. Each connection tries the secret first, and
+   * falls back to the URL's scheme and `tls`.
+   */
   readonly transition?:
     | {
         readonly secret: TlsMaterial;
-        /** `hasSecret` is undefined if nothing listens there. Other failures are not reported. */
+        /**
+         * Reports whether the peer accepted the secret, or undefined if the peer is unreachable. It
+         * is not called if both attempts fail for another reason.
+         */
         readonly onDialled: (url: string, hasSecret: boolean | undefined) => void;
       }
     | undefined;
 }
 
-/** Node checks the host only after the chain has been verified. */
+/** Node reports a host mismatch only after verifying the chain, so it implies a valid chain. */
 const HOST_MISMATCH = "ERR_TLS_CERT_ALTNAME_INVALID";
 const KEEP_ALIVE_DELAY_MS = 10_000;
 /**
@@ -87,7 +93,11 @@ export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
 /** The server had closed a pooled connection. The request can be retried on a new one. */
 class StaleConnection extends Error {}
 
-/** A server that this side has accepted can still refuse it, which fails the first request. */
+/**
+ * The secret or clock mismatch that each server's certificate showed. A server may still reject our
+ * certificate after we have accepted its own. The first request then fails, and the mismatch is
+ * attached to the error.
+ */
 const mismatches = new WeakMap<Socket, PeerMismatch>();
 
 class PeerAgent extends Agent {
@@ -138,7 +148,7 @@ class PeerAgent extends Agent {
     } catch (error) {
       const { syscall } = error as NodeJS.ErrnoException;
       if (syscall === "connect" || syscall === "getaddrinfo") {
-        // Nothing listens there, so a second attempt would fail too.
+        // The peer is unreachable, so a second attempt without the secret would fail too.
         transition.onDialled(address.url, undefined);
         throw error;
       }
@@ -171,9 +181,10 @@ class PeerAgent extends Agent {
       ...where,
       ...serverNameOf(address),
       ...(tls?.secret && { ALPNProtocols: [SECRET_PROTOCOL, "http/1.1"] }),
-      // With a cluster secret the verdict is read below, where the refusal can be explained.
+      // With a cluster secret, `refusalOfServer` rejects the certificate, with a clearer reason.
       rejectUnauthorized: isUnverified !== true && tls?.secret === undefined,
-      // Node's name check accepts a common name and partial wildcards. Go's is applied below.
+      // Node's name check accepts a common name and partial wildcards, so turn it off.
+      // `refusalOfServer` applies Go's stricter rules.
       ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
     });
     await connected(socket, "secureConnect", timeoutMs);
@@ -183,7 +194,8 @@ class PeerAgent extends Agent {
     const [leaf] = chain;
     const mismatch = leaf && tls.secret?.peerMismatchOf(leaf);
     if (mismatch !== undefined) mismatches.set(socket, mismatch);
-    // Other hosts' lists do not apply here, since only asking those hosts can lift them.
+    // Apply only this host's revocation list. A revocation learned from a peer is lifted only by
+    // querying that peer again, so it must not block outgoing connections.
     const refusal =
       refusalOfServer(socket, leaf, tls, host) ?? revocationBy(tls.revokedSerials, chain);
     if (refusal === undefined) return socket;
@@ -195,7 +207,7 @@ class PeerAgent extends Agent {
   }
 }
 
-/** Why a server that completed the handshake is not the right one, or undefined. */
+/** The reason to reject the server's certificate after the handshake, or undefined. */
 function refusalOfServer(
   socket: TLSSocket,
   leaf: X509Certificate | undefined,

@@ -53,7 +53,10 @@ export class HttpStreamServer {
     );
   }
 
-  /** node:http has let go of the socket, so a refusal needs a response of its own. */
+  /**
+   * Handles an upgrade request. node:http supplies no response object for it, so this creates one
+   * in case the handler refuses the upgrade.
+   */
   #onUpgrade(message: IncomingMessage, head: Buffer): void {
     const { socket } = message;
     const connection = new SocketConnection(socket);

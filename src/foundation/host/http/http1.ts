@@ -1,4 +1,4 @@
-/** HTTP/1.1 by node:http, for connections that the listener accepted and sniffed. */
+/** Serves HTTP/1.1 with node:http, on connections that the listener has identified as HTTP/1.1. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "#base";
@@ -18,8 +18,8 @@ import type { Upgrade } from "./websocket.ts";
 /** Leaves space for the largest request as JSON, which base64 makes about 4/3 as large. */
 const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
 /**
- * A client that has left looks like one that has only half-closed, as `printf ... | nc` does. It
- * counts as present until its request is this old.
+ * A client that has disconnected looks the same as one that has only half-closed, as `printf ... |
+ * nc` does. Either is assumed to be waiting until its request is this old.
  */
 const HALF_CLOSED_MS_MAX = 500;
 const EMPTY = Buffer.alloc(0);
@@ -89,7 +89,7 @@ export class Http1Server {
         const { acceptWebSocket } = await import("./websocket.ts");
         return acceptWebSocket(upgrade, this.#bodyBytesMax, answer.stream);
       }
-      // node:http gives up the socket of an upgrade request, so write the error response directly.
+      // node:http detaches the socket of an upgrade request, so write the error response directly.
       const { status, body } = answer.status >= 400 ? answer : NO_WEBSOCKET;
       const head = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}`;
       socket.write(`HTTP/1.1 ${status} \r\n${head}\r\n\r\n`);

@@ -33,7 +33,7 @@ export interface ListenOptions {
   readonly tls?: TlsMaterial;
   /** Also accept the cluster secret, on http URLs too. */
   readonly transition?: PortTransition | undefined;
-  /** Learns the verified certificate of each connection. */
+  /** Records each connection's verified client certificate, for expiry warnings. */
   readonly certificates?: ClientCertificates;
   /** TLS clients wait for this before their certificates are checked. */
   readonly revocationsKnown?: Promise<void> | undefined;
@@ -72,7 +72,8 @@ export async function listen(options: ListenOptions): Promise<Listener[]> {
     for (const binding of bindingsOf(options.urls)) {
       if (binding.isTls && options.tls === undefined) {
         throw new HostError(
-          `${binding.urls.join(", ")}: a TLS listener needs --cert-file and --key-file, or --auto-tls`,
+          `${binding.urls.join(", ")}: ` +
+            `a TLS listener needs --cert-file and --key-file, or --auto-tls`,
         );
       }
       listeners.push(...(await acceptor.bind(binding)));

@@ -1,4 +1,4 @@
-/** A small HTTP server for the probes and metrics of a side program. */
+/** A small HTTP server for the probes and metrics of programs other than the member. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -6,15 +6,15 @@ import type { AddressInfo } from "node:net";
 export interface TextServerOptions {
   readonly address: { readonly host: string | undefined; readonly port: number };
   readonly contentType: string;
-  /** More connections are dropped. */
+  /** Connections beyond this number are dropped. */
   readonly connectionsMax: number;
-  /** `path` has no query. */
+  /** Returns the response for a request. `path` excludes the query string. */
   readonly answer: (path: string) => readonly [status: number, body: string];
-  /** An error after it has begun to listen. */
+  /** Called for server errors that occur after listening has started. */
   readonly onError: (error: Error) => void;
 }
 
-/** Resolves once it listens. */
+/** Starts the server, and resolves once it is listening. */
 export async function serveText(
   options: TextServerOptions,
 ): Promise<Disposable & { port: number }> {

@@ -1,4 +1,4 @@
-/** WebSocket connections by the `ws` package, as io/HttpChannel. Loaded on first use. */
+/** Implements `HttpChannel` for WebSockets with the `ws` package. Loaded on first use. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";

@@ -1,8 +1,8 @@
 /**
- * SIGHUP has two senders. A tool such as logrotate asks for the logs to be reopened. A terminal
- * that closes tells its programs to end. The signal means the latter if the terminal that the
- * process was started on goes away at about the same time. A process that has outlived its
- * terminal, as after `disown`, therefore still survives logrotate.
+ * SIGHUP has two meanings. A tool such as logrotate sends it to have the logs reopened, and a
+ * closing terminal sends it to end its programs. It is treated as a request to exit only if the
+ * process loses its terminal at about the same time. A process that has outlived its terminal, as
+ * after `disown`, therefore still survives logrotate.
  */
 import { isatty } from "node:tty";
 import { IS_LINUX } from "#native";
@@ -19,7 +19,7 @@ const TOGETHER_MS = 2_000;
  * returned function is called.
  */
 export function handleHangup(): () => void {
-  // nohup leaves none of these on the terminal.
+  // The standard streams that are attached to a terminal. Under nohup there are none.
   const descriptors = [0, 1, 2].filter((descriptor) => isatty(descriptor));
   // When a shell exits, its terminal may stay open, but controls no process any more.
   const isControlled = (): boolean => IS_LINUX && foregroundGroup() !== undefined;
@@ -37,7 +37,8 @@ export function handleHangup(): () => void {
   const watch = descriptors.length > 0 ? systemTimers.every(CHECK_MS, check) : undefined;
   const onSignal = (): void => {
     reopenLogs();
-    // The shell and the kernel may each send one, and a second SIGTERM would abort the shutdown.
+    // The shell and the kernel may each send a SIGHUP. Raise SIGTERM only once, because a second
+    // SIGTERM would abort the graceful shutdown.
     if (Math.abs(closedMs - signalMs) <= TOGETHER_MS) return;
     signalMs = performance.now();
     check();

@@ -7,21 +7,21 @@ import { holdingTimers, systemTimers } from "../system/timers.ts";
 
 const NEWLINE = 0x0a;
 const EAGAIN_WAIT_MS = 10;
-/** An output that takes no line for this long counts as failing. */
+/** An output that accepts no line for this long is reported as failing. */
 const STALL_MS = 20_000;
 
-/** Those that write to a LogFile, until they are closed. */
+/** All open writers whose target is a LogFile. */
 const fileWriters = new Set<LineWriter>();
 
-/** Makes every log of this process let go of a file that was moved away. */
+/** Reopens every log file of this process that was moved away, for example by logrotate. */
 export function reopenLogs(): void {
   for (const writer of fileWriters) writer.reopen();
 }
 
 export interface LineWriterOptions {
-  /** How long lines are collected for one write. Without it, for one event-loop iteration. */
+  /** How long lines are collected for one write. The default is one event-loop iteration. */
   readonly batchMs?: number;
-  /** A failed write is tried again after this long. Without it, its lines are dropped. */
+  /** The delay before a failed write is retried. If unset, its lines are dropped instead. */
   readonly retryMs?: number;
 }
 
@@ -43,7 +43,7 @@ export class LineWriter implements LineSink {
   #batch: Buffer = Buffer.alloc(0);
   /** Settles when nothing is left to write. Undefined while idle. */
   #writing: Promise<void> | undefined;
-  /** When the output last took a line, or the first of the waiting lines came. */
+  /** When a line was last written or, if later, when the backlog stopped being empty. */
   #progressMs = 0;
   #isClosed = false;
   #isReopenDue = false;
@@ -71,7 +71,7 @@ export class LineWriter implements LineSink {
     return this.error?.message ?? (isStalled ? stall : undefined);
   }
 
-  /** Lets go of a file that was moved away now, and not only at the next line. */
+  /** Reopens the file if it was moved away, without waiting for the next line. */
   reopen(): void {
     this.#isReopenDue = true;
     this.#writing ??= this.#drain();
@@ -98,12 +98,12 @@ export class LineWriter implements LineSink {
     this.#isClosed = true;
     fileWriters.delete(this);
     const target = this.#target;
-    // A write that is stuck still uses the descriptor.
+    // Close the file only after the pending write, which may be stuck and still use the descriptor.
     if (typeof target !== "number") void Promise.resolve(this.#writing).then(() => target.close());
     return `${this.#batch.toString()}${this.#waiting}`.split("\n").length - 1;
   }
 
-  /** No timer here keeps the process alive, so that a stalled reader cannot hold up an exit. */
+  /** Writes the backlog. Its timers are unref'd, so a stalled reader cannot delay an exit. */
   async #drain(): Promise<void> {
     const { batchMs, retryMs } = this.#options;
     do {

@@ -1,6 +1,7 @@
 /**
- * A log's file or named pipe. It follows a tool such as logrotate, which moves or truncates the
- * file, or rotates it by size. Nothing blocks, and it never waits for a reader.
+ * A log file or named pipe. It keeps working when a tool such as logrotate moves or truncates the
+ * file, and can also rotate the file by size. All I/O is asynchronous, and opening a pipe never
+ * waits for a reader.
  */
 import { close, constants, fstat, open, type Stats } from "node:fs";
 import { access, mkdir } from "node:fs/promises";
@@ -20,14 +21,14 @@ export class LogFile {
   readonly path: string;
   readonly #rotation: LogRotation | undefined;
   readonly #onError: (error: Error) => void;
-  /** The first opening. Undefined after it has failed, so that the next write tries again. */
+  /** The initial open. It is reset after a failure, so that the next write tries again. */
   #opening: Promise<void> | undefined;
-  /** Undefined until a named pipe has had a reader. */
+  /** The open file. For a named pipe, this stays undefined until the pipe has a reader. */
   #opened: { readonly descriptor: number; readonly stats: Stats } | undefined;
   readonly #errors = new Map<"rotate" | "reopen" | "tidy", Error>();
   #rotatesFromMs = 0;
 
-  /** `onError` hears of each new `rotationError`. */
+  /** `onError` is called for each new `rotationError`. */
   constructor(path: string, rotation: LogRotation | undefined, onError: (error: Error) => void) {
     this.path = path;
     this.#rotation = rotation;
@@ -48,8 +49,8 @@ export class LogFile {
   }
 
   /**
-   * The descriptor to append `bytes` to, of the file that is at the path now. The previous write
-   * must have finished. Rejects if there is nowhere to write.
+   * Returns the descriptor for an append of `bytes` bytes, after rotating or reopening the file if
+   * needed. The previous write must have finished. Rejects if there is nowhere to write.
    */
   async descriptorFor(bytes: number): Promise<number> {
     await this.#openOnce();
@@ -117,7 +118,7 @@ export class LogFile {
       this.#errors.delete("rotate");
       return false;
     }
-    // A call without bytes is the operator's request to try again.
+    // Back off after a failed rotation. SIGHUP causes a call with 0 bytes, which retries at once.
     if (bytes > 0 && performance.now() < this.#rotatesFromMs) return false;
     try {
       const target = await rotate(this.path, found, rotation);
@@ -137,7 +138,7 @@ export class LogFile {
     }
   }
 
-  /** Reports only the first failure in a row: the report is logged, which may cause the next. */
+  /** Reports only the first failure in a row, since logging it may cause another failure. */
   #fail(step: "rotate" | "reopen" | "tidy", error: Error): void {
     const isNew = !this.#errors.has(step);
     this.#errors.set(step, error);

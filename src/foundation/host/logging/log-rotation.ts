@@ -1,6 +1,6 @@
 /**
- * Rotates a log file, with the settings and backup names of etcd's rotation. The next file and the
- * backups keep the file's mode and owner, and a symbolic link keeps leading to it. Nothing blocks.
+ * Rotates a log file asynchronously, with etcd's settings and backup names. The new file and the
+ * backups keep the old file's mode and owner, and a symbolic link to the log stays valid.
  */
 import { createReadStream, createWriteStream, type Stats } from "node:fs";
 import { open, readdir, realpath, rename, rm, stat, truncate } from "node:fs/promises";
@@ -40,7 +40,7 @@ export async function rotate(path: string, found: Stats, rotation: LogRotation):
       await rename(target, backup);
       await rename(next, target);
     } else {
-      // This user cannot give a new file the same owner, so the file itself has to stay.
+      // This user cannot give a new file the same owner, so copy and truncate the existing file.
       await pipeline(createReadStream(target), createWriteStream(next, INTO_EXISTING));
       await rename(next, backup);
       await truncate(target);
@@ -48,7 +48,8 @@ export async function rotate(path: string, found: Stats, rotation: LogRotation):
   } catch (error) {
     await rm(next, { force: true });
     if (failureOf(error) !== "EBUSY") throw error;
-    // Copying would take the lines out of the mounted volume, and lose them with the container.
+    // Do not fall back to copying: the backup would be outside the mounted volume, and would be
+    // lost with the container.
     throw new Error(`${target} is a mount point; mount its directory instead`, { cause: error });
   }
   return target;

@@ -27,8 +27,8 @@ export interface HostLogger extends Logger {
   /** Logs why the process is about to exit. */
   fatal(message: string, fields?: LogFields): void;
   /**
-   * Opens the files among the outputs, and rejects if one cannot be opened. Resolves with those
-   * whose file system does not respond. Their lines wait for it.
+   * Opens the log files, and rejects if one cannot be opened. Resolves to the paths of the files
+   * whose file system does not respond. Lines for those files are queued until it does.
    */
   open(): Promise<string[]>;
   /** Resolves when all lines are written, or after half a second. Never rejects. */
@@ -40,7 +40,7 @@ export interface HostLogger extends Logger {
 }
 
 const FLUSH_LIMIT_MS = 500;
-/** Lines wait for a named pipe's reader, or for space on the disk. */
+/** The delay between write attempts while a named pipe has no reader, or the disk is full. */
 const FILE_RETRY_MS = 500;
 
 let anchorMs = Date.now() - performance.now();
@@ -107,7 +107,7 @@ interface Outputs {
 }
 
 /**
- * Loaded on demand: the command line tools do not log, and pino would be a third of their start.
+ * Loads pino on demand. Command-line tools do not log, and it would be a third of their startup.
  */
 function loadPino(): typeof pino {
   return (createRequire(import.meta.url)("pino") as { readonly pino: typeof pino }).pino;
@@ -174,7 +174,7 @@ class PinoLogger implements HostLogger {
   }
 }
 
-/** Files are opened by `open`, or else by the first line. */
+/** Creates the logger. Its files are opened by `open`, or when the first line is written. */
 export function openLog(options: LogOptions): HostLogger {
   const outputs = [...new Set(options.outputs)].map((name) =>
     openOutput(name, options.rotation, (error) =>

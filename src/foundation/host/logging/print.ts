@@ -39,7 +39,7 @@ export function printAll(descriptor: number, text: string): void {
 
 const NEVER = new Int32Array(new SharedArrayBuffer(4));
 
-/** For a library, which has no log. Node.js prints it, unless the program has turned that off. */
+/** Warns from library code, which has no logger. Node.js prints it unless warnings are disabled. */
 export function emitWarning(text: string): void {
   process.emitWarning(text, "HoldfastWarning");
 }

@@ -1,4 +1,4 @@
-/** Which hosts are reached without the proxy that the environment names. */
+/** Decides which hosts are reached directly when the environment specifies a proxy. */
 import { BlockList, isIP } from "node:net";
 
 export function isLoopback({ hostname }: URL): boolean {
@@ -22,7 +22,7 @@ export function bypassesProxy(url: URL, noProxy: string): boolean {
   });
 }
 
-/** Without the brackets of an IPv6 address, or the last dot of a name. */
+/** Strips the brackets from an IPv6 address, or the trailing dot from a name. */
 function bare(host: string): string {
   return host.replaceAll(/[[\]]|\.$/g, "");
 }

@@ -8,13 +8,13 @@ const IPPROTO_TCP = 6;
 const TCP_INFO = 11;
 /** The offset of `tcpi_retransmits` in `struct tcp_info`. */
 const RETRANSMITS_AT = 2;
-/** What a sandbox or an emulated kernel answers. */
+/** Error codes with which a sandbox or an emulated kernel rejects TCP_INFO. */
 const UNSUPPORTED = ["ENOPROTOOPT", "ENOTSUP", "ENOSYS", "EINVAL", "EPERM", "EACCES"];
 const info = new Uint8Array(8);
 
 /**
  * The retransmission timeouts since data was last acknowledged. A peer that is only slow to read
- * causes none. Always 0 for a unix socket, and where the system does not tell.
+ * causes none. Always 0 for a unix socket, and where the system does not report the count.
  */
 export function retransmissionsOf(socket: Socket): number {
   const fd = (socket as Socket & { _handle?: { fd?: number } | null })._handle?.fd ?? -1;

@@ -15,7 +15,7 @@ const IPV4_IN_IPV6 = "::ffff:";
 
 const NOT_OWNED: ConnectionEvents = { onData() {}, onDrain() {}, onClose() {} };
 
-/** Reading a certificate costs more than a small request, and it cannot change on a connection. */
+/** Cached per socket, because reading a certificate costs more than serving a small request. */
 const peers = new WeakMap<Socket, PeerInfo>();
 
 /** Who is at the other end of a connected socket (and, with TLS, after the handshake). */

@@ -43,7 +43,7 @@ function wordsOf(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== "");
 }
 
-/** Read for each lookup: DHCP may write the file after the program has started. */
+/** Reads the configuration anew for each lookup, since DHCP may write resolv.conf after startup. */
 function systemConfig(): ResolverConfig {
   // If resolv.conf is missing or unreadable, use the defaults, as the C library does.
   const file = unlessCode(["ENOENT", "EACCES"], () => readFileSync("/etc/resolv.conf", "latin1"));
@@ -53,7 +53,10 @@ function systemConfig(): ResolverConfig {
 /** The default resolver's name servers and the text of resolv.conf at the first lookup. */
 let initial: { readonly servers: string; readonly file: string } | undefined;
 
-/** Node never rereads resolv.conf, so use a new resolver if it changed, unless servers were set. */
+/**
+ * Node never rereads resolv.conf, so this returns a new resolver if the file has changed. The
+ * default resolver is kept if the program has set its name servers explicitly.
+ */
 function resolverFor(file: string): { resolveSrv(name: string): Promise<SrvTarget[]> } {
   const dns = process.getBuiltinModule("node:dns/promises");
   const servers = dns.getServers().join();

@@ -14,20 +14,20 @@ import {
 } from "./x509.ts";
 
 const DAY_MS = 86_400_000;
-/** Certificates are valid from this long before their issue, for hosts whose clocks are behind. */
+/** Certificates are backdated by this much, so that hosts with slow clocks accept them. */
 export const CLOCK_SKEW_MS_MAX = 7 * DAY_MS;
 /** A certificate in memory is replaced at this age. */
 export const RENEWAL_PERIOD_MS = 3_600_000;
-/** A client can sit through this many rotations without reading its ca.pem again. */
+/** A client keeps working through this many secret rotations without rereading its ca.pem. */
 const CROSS_SIGNED_MAX = 3;
-/** A CA is valid at any time. RFC 5280 reserves this end for "no expiry". */
+/** CA certificates are always valid. RFC 5280 reserves this `notAfter` date for "no expiry". */
 const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
 const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
 
 /**
  * The first byte of a serial number. A certificate is "issued" if it was written to files, and
- * "transient" if a holder of the secret made it for itself. The next two bytes are the count of
- * `SecretFile.revokedNames`, and the other 13 are random.
+ * "transient" if a holder of the secret made it for itself. The next two bytes hold how often the
+ * name had been revoked (`SecretFile.revokedNames`), and the other 13 are random.
  */
 const SERIAL_KINDS = { issued: 0x11, transient: 0x12 } as const;
 
@@ -47,17 +47,17 @@ export interface LeafSpec {
   readonly purposes: readonly Purpose[];
   readonly hosts?: readonly string[];
   readonly nowMs: number;
-  /** By default as long as the tolerated clock skew. */
+  /** The certificate's lifetime. The default is CLOCK_SKEW_MS_MAX. */
   readonly validForMs?: number;
 }
 
-/** What a certificate of one of these CAs says about its holder. */
+/** The identity in a certificate that was signed by a CA of the cluster secret. */
 export interface Holder {
   readonly secretId: string;
   readonly name: string;
-  /** In lower-case hex. */
+  /** The certificate's serial number, in lower-case hex. */
   readonly serial: string;
-  /** It comes from `holdfast pki client`, so it is not renewed when the secret changes. */
+  /** True if `holdfast pki client` made the certificate. A secret rotation does not renew those. */
   readonly isIssued: boolean;
   readonly expiresAtMs: number;
 }
@@ -65,7 +65,7 @@ export interface Holder {
 export class Authority {
   readonly file: SecretFile;
   readonly port: Port;
-  /** That of the current secret first. */
+  /** One CA per secret in the file, starting with the CA of the current secret. */
   readonly #cas: readonly [Ca, ...Ca[]];
 
   constructor(file: SecretFile, port: Port) {
@@ -94,10 +94,12 @@ export class Authority {
   }
 
   /**
-   * A new key with a chain that the ca.pem of any secret in the file verifies, and that of the last
-   * dropped ones: a certificate from the newest CA, then each CA's certificate signed by the CA
-   * before it. A CA must never sign an older one. Anyone could keep that certificate, and the older
-   * secret would stay trusted after it has been dropped.
+   * Issues a key with a chain that clients can verify with the ca.pem of any secret in the file, or
+   * of a recently dropped secret. The chain is a certificate from the newest CA, followed by each
+   * CA's certificate signed by the next older CA.
+   *
+   * A CA must never sign an older CA. Anyone could keep that certificate, and the older secret
+   * would stay trusted after it has been dropped.
    */
   issueChain(spec: LeafSpec): KeyPair {
     const { next, current, previous } = this.file;
@@ -114,9 +116,11 @@ export class Authority {
   }
 
   /**
-   * The file without its previous secret. Call it on the client port's authority. Programs such as
-   * kube-apiserver read ca.pem only when they start, so that secret first signs the current CA.
-   * Hosts present that certificate, and do not trust its signer.
+   * Returns the secret file without its previous secret. Call it on the client port's authority.
+   *
+   * Programs such as kube-apiserver read ca.pem only at startup, and may trust only the previous
+   * CA. So the previous CA cross-signs the current CA before it is dropped. Hosts present the
+   * cross-signed certificate, but no longer trust the previous CA themselves.
    */
   withoutPrevious(): SecretFile {
     const previous = this.#cas.find(({ secretId }) => secretId === this.file.previous?.id);
@@ -128,7 +132,10 @@ export class Authority {
     return { ...this.file, previous: undefined, crossSigned };
   }
 
-  /** The stored certificates, unless the secret that they lead to was replaced by hand. */
+  /**
+   * The file's cross-signed certificates, if the newest of them certifies the given CA. It does not
+   * if the secret was replaced by hand, and the result is then empty.
+   */
   #crossSignedOf({ publicKey }: Ca): X509Certificate[] {
     const stored = (this.file.crossSigned ?? []).map(
       (base64) => new X509Certificate(Buffer.from(base64, "base64")),
@@ -154,7 +161,7 @@ export class Authority {
     return { cert, key: keyPem(subject.key) };
   }
 
-  /** Undefined unless one of these CAs signed the certificate. Checks neither dates nor purpose. */
+  /** Identifies the holder, if one of our CAs signed `leaf`. Does not check dates or purpose. */
   holderOf(leaf: X509Certificate): Holder | undefined {
     const secretId = claimedIssuerOf(leaf)?.secretId;
     const ca = this.#cas.find((one) => one.secretId === secretId);
@@ -180,11 +187,11 @@ export class Authority {
     return isRevoked ? `certificate ${serial} of "${name}" is revoked` : undefined;
   }
 
-  /** Why the host that made this certificate and this one may refuse each other, if it shows. */
+  /** Detects from a peer's certificate that its clock or its current secret differs from ours. */
   peerMismatchOf(leaf: X509Certificate, nowMs: number): PeerMismatch | undefined {
     const { port, secretId: theirs = "" } = claimedIssuerOf(leaf) ?? {};
     if (port !== this.port) return undefined;
-    // A host renews its certificate every hour, so the dates in it tell its clock.
+    // A host renews its certificate every hour, so the start date approximates that host's clock.
     const skewMs = Math.abs(leaf.validFromDate.getTime() + CLOCK_SKEW_MS_MAX - nowMs);
     if (skewMs > CLOCK_SKEW_MS_MAX && this.holderOf(leaf)?.isIssued === false) {
       return { kind: "clock", seconds: skewMs / 1000 };
@@ -193,7 +200,7 @@ export class Authority {
     return theirs === ours ? undefined : { kind: "secret", theirs, ours };
   }
 
-  /** Explains a certificate of the other port or of another secret. Undefined for all others. */
+  /** An error message if the certificate is for the other port or from an unknown secret. */
   mismatchOf(leaf: X509Certificate): string | undefined {
     const claimed = claimedIssuerOf(leaf);
     if (claimed === undefined) return undefined;
@@ -206,11 +213,14 @@ export class Authority {
       this.port === "peer"
         ? "give every host the same --cluster-secret-file"
         : 'issue a new certificate with "holdfast pki client"';
-    return `it uses cluster secret ${claimed.secretId}, but this host has ${own.join(" and ")}; ${remedy}`;
+    return (
+      `it uses cluster secret ${claimed.secretId}, ` +
+      `but this host has ${own.join(" and ")}; ${remedy}`
+    );
   }
 }
 
-/** The CA that a certificate names as its issuer, if that is one of a cluster secret. */
+/** Parses the issuer's name, without verifying it. Undefined unless it is a cluster secret's CA. */
 function claimedIssuerOf(leaf: X509Certificate): { port: string; secretId: string } | undefined {
   const [, port, secretId] = CA_NAME.exec(leaf.issuer) ?? [];
   return port === undefined || secretId === undefined ? undefined : { port, secretId };

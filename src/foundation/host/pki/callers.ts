@@ -1,16 +1,16 @@
-/** Which certificates the open connections of a port were made with, and recent ones too. */
+/** Tracks the certificates used by a port's open and recent connections. */
 import type { Socket } from "node:net";
 import type { Holder } from "./authority.ts";
 
-/** Issued certificates remembered beyond their connections. The least recent is dropped first. */
+/** How many issued certificates are remembered after disconnecting. The oldest is dropped first. */
 export const RECENT_MAX = 1_000;
 
-/** The use of one certificate. */
+/** A certificate's holder, with statistics about its connections. */
 export interface Caller extends Holder {
-  /** Where it last connected from. */
+  /** The address that the holder last connected from. */
   readonly address: string;
   readonly connections: number;
-  /** The time since it last connected. */
+  /** The time since the holder last connected. */
   readonly idleMs: number;
 }
 
@@ -21,9 +21,9 @@ interface Use {
 }
 
 export class Callers {
-  /** As large as the port's connection limit allows. */
+  /** One entry per open connection, so the port's connection limit bounds the size. */
   readonly #open = new Map<Socket, Use>();
-  /** By serial number, the oldest first. */
+  /** The last use of each issued certificate, by serial number, oldest first. */
   readonly #recent = new Map<string, Use>();
 
   add(socket: Socket, holder: Holder, atMs: number): void {
@@ -39,7 +39,7 @@ export class Callers {
     }
   }
 
-  /** Disconnects and forgets those that are refused. Returns the connections ended, by reason. */
+  /** Disconnects and forgets refused holders. Returns the count of closed connections by reason. */
   end(refusalOf: (holder: Holder) => string | undefined): Map<string, number> {
     const ended = new Map<string, number>();
     for (const [socket, { holder }] of this.#open) {

@@ -13,9 +13,12 @@ type SecretLogger = Pick<Logger, "info" | "warn" | "error">;
 
 export class ClusterSecret {
   readonly path: string;
-  /** Kept here, because an agent binds its client ports again whenever its role changes. */
+  /**
+   * The certificates in use on each port. They are tracked here so that they outlive the listeners,
+   * which an agent recreates whenever its role changes.
+   */
   readonly callers = { client: new Callers(), peer: new Callers() };
-  /** Enforced beside the file's own revocations. Replace the list to change it. */
+  /** Revocations learned from other hosts. To change them, assign a new array. */
   learned: readonly LearnedRevocations[] = [];
   readonly #logger: SecretLogger;
   #file: SecretFile;
@@ -30,18 +33,18 @@ export class ClusterSecret {
     this.#check = new FileCheck(`the cluster secret ${path}`, (failure) => this.#reload(failure));
   }
 
-  /** Throws HostError. */
+  /** Reads the secret file. Throws HostError if it cannot be used. */
   static async open(path: string, logger: SecretLogger): Promise<ClusterSecret> {
     const stamp = await secretFileStamp(path);
     return new ClusterSecret(path, logger, stamp, await readSecretFile(path));
   }
 
-  /** The last valid contents. It stays the same object until they change. */
+  /** The file's last valid contents. The same object is returned until they change. */
   get file(): SecretFile {
     return this.#file;
   }
 
-  /** Why the file cannot be used at present, if so. */
+  /** Why the secret file is currently unusable, or undefined if it is usable. */
   get failure(): string | undefined {
     return this.#check.failure;
   }
@@ -68,10 +71,12 @@ export class ClusterSecret {
       });
       return undefined;
     } catch (error) {
-      // This cluster has a secret, so a new one, as advised at a start, would cut the host off.
+      // The usual message for a missing file suggests creating a secret. Omit that advice here: the
+      // cluster already has a secret, and a new one would cut this host off.
       const message =
         codeOf((error as Error).cause) === "ENOENT"
-          ? `cluster secret file ${this.path} cannot be read: it does not exist; copy it from another host`
+          ? `cluster secret file ${this.path} cannot be read: it does not exist; ` +
+            `copy it from another host`
           : errorText(error);
       if (message === lastFailure) return message;
       this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {
@@ -90,7 +95,8 @@ export class ClusterSecret {
     if (count === 0) return;
     this.#logger.warn(
       "the new cluster secret file lacks revocations that this host had, so they apply only " +
-        "while another host's file has them; if an older file was copied here, copy the latest one to every host",
+        "while another host's file has them; if an older file was copied here, " +
+        "copy the latest one to every host",
       {
         path: this.path,
         count,

@@ -7,7 +7,7 @@ const INTERFACE_ADDRESSES_MAX = 64;
 const DNS_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
 const WILDCARD_ADDRESSES = ["0.0.0.0", "::"];
 
-/** The host as a certificate spells it, or undefined if no certificate can name it. */
+/** Normalizes a host for use in a certificate. Undefined if a certificate cannot contain it. */
 export function certificateHostOf(given: string): string | undefined {
   const host = given
     .toLowerCase()

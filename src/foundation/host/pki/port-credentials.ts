@@ -11,11 +11,11 @@ import type { ClusterSecret } from "./cluster-secret.ts";
 import type { Port } from "./derivation.ts";
 import type { KeyPair } from "./x509.ts";
 
-/** How often the secret file is checked, besides before each handshake. */
+/** How often the secret file is checked for changes. It is also checked before each handshake. */
 const CHECK_PERIOD_MS = 1_000;
 /** Listing the interfaces is slow on a host that has many, so handshakes share the result. */
 const HOSTS_AGE_MS_MAX = 5_000;
-/** Refusals that are remembered as logged. Beyond this, the oldest may be logged again. */
+/** How many refusals are remembered to avoid duplicate log lines. The oldest is dropped first. */
 const LOGGED_REFUSALS_MAX = 1_000;
 
 export interface Credentials extends KeyPair {
@@ -54,12 +54,12 @@ export class PortCredentials {
     this.#timer = options.timers.every(CHECK_PERIOD_MS, () => void this.refresh());
   }
 
-  /** It stays the same object until the certificate is renewed. */
+  /** The port's certificate, key and CAs. The same object is returned until they are renewed. */
   get credentials(): Credentials {
     const { port, name, clock } = this.#options;
     const nowMs = clock.wallMs();
     this.#checkHosts(nowMs);
-    // The clock may also have been set back.
+    // Use the absolute age, so that the certificate is also renewed if the clock was set back.
     if (this.#issued !== undefined && Math.abs(nowMs - this.#issued.atMs) < RENEWAL_PERIOD_MS) {
       return this.#issued.credentials;
     }
@@ -73,7 +73,9 @@ export class PortCredentials {
     return this.#issued.credentials;
   }
 
-  /** Follows the secret file and the learned revocations, and ends refused connections. */
+  /**
+   * Applies changes to the secret file and revocations, and closes connections that they forbid.
+   */
   async refresh(): Promise<void> {
     const { secret, port, logger } = this.#options;
     await secret.refresh();
@@ -126,7 +128,7 @@ export class PortCredentials {
     return !isIssuedSerial(leaf.serialNumber.toLowerCase());
   }
 
-  /** Explains a certificate of the other port or of another secret. Undefined for all others. */
+  /** An error message if the certificate is for the other port or from an unknown secret. */
   mismatchOf(leaf: X509Certificate): string | undefined {
     return this.#authority.mismatchOf(leaf);
   }

@@ -1,4 +1,4 @@
-/** Reads and writes the cluster secret file, and checks who else can. */
+/** Reads and writes the cluster secret file, and checks its permissions. */
 import { lstat, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { shellLine, userText } from "#base";
@@ -16,13 +16,15 @@ const SECRET_DIGITS = /[0-9a-f]{64}/i;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   ENOENT:
-    'it does not exist; copy it from another host or, for a new cluster, create it with "holdfast pki init"',
+    "it does not exist; copy it from another host or, for a new cluster, " +
+    'create it with "holdfast pki init"',
   EACCES: "permission denied; give the file to the user that runs Holdfast, or use sudo",
 };
 
 function unreadable(path: string): (error: unknown) => never {
   return (error) => {
-    // The message and the cause would both show the secret.
+    // The user may have passed the secret itself as the path. Omit the path and the original error,
+    // which would both reveal it.
     if (failureOf(error) === "ENOENT" && SECRET_DIGITS.test(path)) {
       throw new HostError(
         "the cluster secret file does not exist, and its path looks like a secret; " +
@@ -34,13 +36,16 @@ function unreadable(path: string): (error: unknown) => never {
   };
 }
 
-/** Changes whenever the file is modified or replaced, also behind a link. Throws HostError. */
+/** A string that changes when the file or its link target is changed. Throws HostError. */
 export async function secretFileStamp(path: string): Promise<string> {
   const file = await stat(path, { bigint: true }).catch(unreadable(path));
   return `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`;
 }
 
-/** The file's group may read it, as with Kubernetes' fsGroup. Throws HostError. */
+/**
+ * Reads and parses the secret file. Throws HostError if it is invalid or open to all users. Group
+ * access is allowed, because Kubernetes' fsGroup needs it.
+ */
 export async function readSecretFile(path: string): Promise<SecretFile> {
   const what = `cluster secret file ${path}`;
   const found = await stat(path).catch(unreadable(path));
@@ -50,7 +55,8 @@ export async function readSecretFile(path: string): Promise<SecretFile> {
   if ((found.mode & forbidden) !== 0) {
     const mode = (found.mode & 0o777).toString(8).padStart(4, "0");
     throw new HostError(
-      `${what} is open to every user of this host (mode ${mode}); run "${shellLine("chmod", "600", path)}", ` +
+      `${what} is open to every user of this host (mode ${mode}); ` +
+        `run "${shellLine("chmod", "600", path)}", ` +
         "or set defaultMode: 0440 on a Kubernetes Secret volume",
     );
   }
@@ -67,7 +73,9 @@ export async function createSecretFile(path: string, file: SecretFile): Promise<
       () => true,
       (error: unknown) => (failureOf(error) === "ENOENT" ? false : unwritable(path, error)),
     );
-  const refusal = `${path} already exists and is left unchanged; to replace a secret, run "holdfast pki rotate"`;
+  const refusal =
+    `${path} already exists and is left unchanged; ` +
+    `to replace a secret, run "holdfast pki rotate"`;
   if (await isTaken()) throw new HostError(refusal);
   await writeLocked(path, file, async () => !(await isTaken()));
 }
@@ -93,14 +101,16 @@ function unwritable(path: string, error: unknown): never {
   const reasons: Readonly<Record<string, string>> = {
     ENOENT: `the directory ${dirname(path)} does not exist`,
     EACCES: `permission denied in ${dirname(path)}`,
-    EEXIST: `another command is changing it; if none is running, remove ${(error as NodeJS.ErrnoException).path}`,
+    EEXIST:
+      `another command is changing it; ` +
+      `if none is running, remove ${(error as NodeJS.ErrnoException).path}`,
     EROFS: "it is mounted read-only; change the file that it was made from",
   };
   const reason = reasons[failureOf(error)] ?? (error as Error).message;
   throw new HostError(`cluster secret file ${path} cannot be written: ${reason}`, error);
 }
 
-/** `isAsExpected` is asked while other commands are locked out. */
+/** Writes the file under a lock. Fails if `isAsExpected`, called with the lock held, is false. */
 async function writeLocked(
   path: string,
   file: SecretFile,

@@ -9,7 +9,7 @@ export interface Secret {
 }
 
 export interface SecretFile {
-  /** Signs new certificates. Those of the next and the previous secret are accepted too. */
+  /** The secret that signs new certificates. Certificates of `next` and `previous` stay valid. */
   readonly current: Secret;
   readonly next?: Secret | undefined;
   readonly previous?: Secret | undefined;
@@ -27,7 +27,7 @@ export interface SecretFile {
   readonly crossSigned?: readonly string[];
 }
 
-/** What another host's secret file revokes, among the certificates of the secrets in that file. */
+/** The revocations in another host's secret file. They apply to certificates of `secretIds`. */
 export interface LearnedRevocations extends Pick<SecretFile, "revokedSerials" | "revokedNames"> {
   readonly secretIds: readonly string[];
 }
@@ -36,7 +36,9 @@ export const REVOCATIONS_PER_NAME_MAX = 0xffff;
 const SECRET_DIGITS = 2 * SECRET_BYTES;
 const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;
 const SERIAL = /^[\da-f]{32}$/;
-/** A comment to release 0.3.0, which refuses a file with a line that it does not know. */
+/**
+ * This prefix looks like a comment because release 0.3.0 rejects any line that it does not know.
+ */
 const CROSS_SIGNED = "#cross-signed-ca ";
 const HEADER = `# Holdfast cluster secret. Whoever has this file has the cluster.
 # Keep the same file on every host. Change it with "holdfast pki".`;
@@ -50,12 +52,12 @@ export function newSecretFile(): SecretFile {
   return { current: newSecret(), revokedSerials: new Set(), revokedNames: new Map() };
 }
 
-/** The current secret first. */
+/** All secrets in the file, starting with the current secret. */
 export function secretsIn({ current, previous, next }: SecretFile): Secret[] {
   return [current, previous, next].filter((secret) => secret !== undefined);
 }
 
-/** The current secret comes last, so that a file that was cut off is never valid. */
+/** Formats the file. The current secret comes last, so that a truncated file is never valid. */
 export function formatSecretFile(file: SecretFile): string {
   const secrets = (["previous", "next", "current"] as const).flatMap((role) => {
     const secret = file[role];
@@ -66,7 +68,7 @@ export function formatSecretFile(file: SecretFile): string {
 }
 
 function revocationLines({ revokedSerials, revokedNames }: SecretFile): string[] {
-  // The file stays ASCII, so that a change of its encoding cannot lift a revocation.
+  // Escape names to ASCII, so that re-encoding the file cannot alter a name and undo a revocation.
   const escaped = (name: string): string => name.replaceAll(/[^!-~]|[%#]/gu, encodeURIComponent);
   return [
     ...[...revokedSerials].map((serial) => `revoked-serial ${serial}`),
@@ -74,19 +76,19 @@ function revocationLines({ revokedSerials, revokedNames }: SecretFile): string[]
   ].sort();
 }
 
-/** Equal for two files exactly if they revoke the same certificates. */
+/** A digest that is equal for two files if and only if they list the same revocations. */
 export function revocationDigestOf(file: SecretFile): string {
   return createHash("sha256").update(revocationLines(file).join("\n")).digest("hex").slice(0, 16);
 }
 
-/** Throws HostError, which never quotes the text, since any part of it may be a secret. */
+/** Parses the file. Throws HostError, without quoting the text: any part of it may be a secret. */
 export function parseSecretFile(text: string, path: string): SecretFile {
   const secrets = new Map<string, Secret>();
   const revokedSerials = new Set<string>();
   const revokedNames = new Map<string, number>();
   const crossSigned: string[] = [];
   const readLine = (words: readonly string[]): void => {
-    // A line with nothing but a secret, as `openssl rand -hex 32` prints, is the current one.
+    // A line with only a secret, as `openssl rand -hex 32` prints it, sets the current secret.
     const [first = "", value = "", count = ""] = words.length === 1 ? ["current", ...words] : words;
     const keyword = first.toLowerCase();
     if (["current", "next", "previous"].includes(keyword) && words.length <= 2) {
@@ -104,7 +106,8 @@ export function parseSecretFile(text: string, path: string): SecretFile {
       revokedNames.set(name, Math.max(countOf(count), revokedNames.get(name) ?? 0));
     } else {
       throw new Error(
-        'expected "current", "next" or "previous" and a secret, "revoked-serial SERIAL" or "revoked-name NAME COUNT"',
+        'expected "current", "next" or "previous" and a secret, ' +
+          '"revoked-serial SERIAL" or "revoked-name NAME COUNT"',
       );
     }
   };

@@ -5,7 +5,9 @@ import type { ClusterSecret } from "./cluster-secret.ts";
 import { revocationDigestOf, type SecretFile } from "./secret-format.ts";
 
 export const SECRET_REPORT_PATH = "/pki/status";
-/** Clients in one report. Those of an old secret come first. */
+/**
+ * The most clients that one report lists. Clients that do not use the current secret come first.
+ */
 const CLIENTS_MAX = 2_000;
 
 /** A secret file without its secrets: their IDs, and a digest of the revocations. */
@@ -19,7 +21,7 @@ export interface FileSummary {
 export interface SecretReport extends FileSummary {
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Why the file on disk cannot be used. The rest describes its last valid contents. */
+  /** Why the file on disk is unusable. The other fields then describe its last valid contents. */
   readonly failure?: string | undefined;
   /** The names of the hosts that are connected on the peer port. */
   readonly peers: readonly string[];

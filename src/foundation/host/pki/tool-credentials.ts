@@ -13,8 +13,8 @@ export function toolCredentials(file: SecretFile, port: Port, name: string): Cre
 }
 
 /**
- * Returns a function that gives credentials for the client port, following the file and the clock.
- * It returns the same object until they are renewed. Throws HostError.
+ * Returns a function that supplies credentials for the client port. They are renewed hourly and
+ * when the secret file changes; until then the function returns the same object. Throws HostError.
  */
 export async function followSecret(
   path: string,

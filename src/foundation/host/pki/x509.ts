@@ -33,7 +33,9 @@ export interface Party {
 export interface CertificateSpec {
   readonly subject: Party;
   readonly issuer: Party;
-  /** The first byte must be from 1 to 127. */
+  /**
+   * The serial number. Its first byte must be from 1 to 127, to be a valid positive DER integer.
+   */
   readonly serial: Buffer;
   readonly notBefore: Date;
   readonly notAfter: Date;
@@ -57,7 +59,9 @@ export function keyPem(key: KeyObject): string {
   return key.export({ type: "pkcs8", format: "pem" }) as string;
 }
 
-/** Returns PEM. It has the key identifiers and critical extensions that strict verifiers demand. */
+/**
+ * Returns a PEM certificate with the key IDs and critical extensions that strict verifiers need.
+ */
 export function writeCertificate(spec: CertificateSpec): string {
   const { subject, issuer, notBefore, notAfter } = spec;
   const algorithm = new asn.AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 });
@@ -123,7 +127,7 @@ function publicKeyInfoOf({ key }: Party): asn.SubjectPublicKeyInfo {
   return AsnConvert.parse(der, asn.SubjectPublicKeyInfo);
 }
 
-/** Method 1 of RFC 7093. */
+/** The key identifier: a truncated SHA-256 of the public key (RFC 7093, method 1). */
 function keyIdOf(party: Party): Buffer {
   const point = Buffer.from(publicKeyInfoOf(party).subjectPublicKey);
   return createHash("sha256").update(point).digest().subarray(0, KEY_ID_BYTES);

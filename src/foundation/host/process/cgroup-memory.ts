@@ -20,13 +20,13 @@ export function cgroupMemoryLimit(
   const limits = (read("/proc/self/cgroup") ?? "")
     .split("\n")
     .flatMap((line) => limitsOf(line, read))
-    // No limit is "max" in v2, and a huge number in v1.
+    // An unlimited group shows "max" in cgroup v2 and a huge number in v1. Both are filtered out.
     .map(Number)
     .filter((bytes) => bytes > 0 && bytes < hostBytes);
   return limits.length === 0 ? undefined : Math.min(...limits);
 }
 
-/** Takes a line of /proc/self/cgroup. */
+/** The unparsed memory limits of the group in one line of /proc/self/cgroup, and its ancestors. */
 function limitsOf(line: string, read: Read): (string | undefined)[] {
   const [, controllers, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
   // A group outside the cgroup namespace is not below the mount point.
@@ -45,9 +45,13 @@ function limitsOf(line: string, read: Read): (string | undefined)[] {
   ]);
 }
 
-/** Those of the group and its ancestors. A container may have its own group at the mount point. */
+/**
+ * The directories of a cgroup and its ancestors. In a container, the mount point may be the
+ * container's own group instead of the root group.
+ */
 function directoriesOf(mount: string, group: string, read: Read): string[] {
-  // The fourth field is the group that is mounted, and the fifth is where. The last mount counts.
+  // In mountinfo, the fourth field is the mounted group and the fifth is the mount point. A later
+  // mount hides earlier mounts at the same point.
   const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").map((line) => line.split(" "));
   const root = mounts.findLast((fields) => fields[4] === mount)?.[3] ?? "/";
   const below = group.startsWith(`${root}/`) ? group.slice(root.length) : group;

@@ -67,7 +67,7 @@ export function openPipe(flags = 0): [read: number, write: number] {
   return [...ends] as [number, number];
 }
 
-/** Whether the descriptor stays open in a program that this process starts or becomes. */
+/** Sets whether the descriptor stays open across an exec. */
 export function setInherited(descriptor: number, isInherited: boolean): void {
   call("fcntl", descriptor, F_SETFD, isInherited ? 0 : 1);
 }
@@ -83,7 +83,7 @@ export function keepOutputBlocking(): void {
   }
 }
 
-/** Whether a short write to a blocking descriptor would return, waiting up to `waitMs` for that. */
+/** Waits up to `waitMs` until a short write would not block. Returns false on timeout. */
 export function isWritable(descriptor: number, waitMs: number): boolean {
   try {
     // A struct pollfd: the descriptor, then two shorts in little-endian order.

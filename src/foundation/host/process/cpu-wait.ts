@@ -5,7 +5,7 @@ import { orNaN } from "./process-stats.ts";
 
 const TASKS = "/proc/self/task";
 
-/** libuv starts all threads of its pool at the first use, and keeps them. */
+/** The IDs of libuv's pool threads. They can be cached: libuv starts all at once and keeps them. */
 let pool: readonly string[] = [];
 
 function isOfPool(thread: string): boolean {
@@ -19,13 +19,15 @@ function waitedMs(thread: string): number {
 }
 
 /**
- * Implements `Clock.measureCpuWait`. A file operation waits for one thread of the pool, taken to be
- * the one that waited longest, and then for the main thread.
+ * Implements `Clock.measureCpuWait`. A file operation runs on a pool thread and completes on the
+ * main thread. The pool thread is unknown, so the estimate is the longest wait of any pool thread
+ * plus the wait of the main thread.
  */
 export function measureCpuWait(): () => number | undefined {
   if (!IS_LINUX) return () => undefined;
   if (pool.length === 0) orNaN(() => (pool = readdirSync(TASKS).filter(isOfPool)).length);
-  // The main thread comes last, because it may lose its CPU while it reads the others.
+  // Read the main thread's counter last, since it may be preempted while reading the other
+  // counters.
   const threads = [...pool, String(process.pid)];
   const before = threads.map(waitedMs);
   return () => {

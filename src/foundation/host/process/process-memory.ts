@@ -9,13 +9,13 @@ import { call } from "../system/libc.ts";
 import type { TrimmableMemory } from "./trim-memory.ts";
 
 const STATUS = "/proc/self/status";
-/** Page tables count too: those of a mapped store take 2 MB for each GB that has been read. */
+/** Matches anonymous memory and page tables. A mapped store needs 2 MB of tables per GB read. */
 const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
 
 /** Kept open for the life of the process, so that measuring needs no free descriptor. */
 let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined;
 type Collector = (options?: typeof SHRINKING) => void;
-/** Also frees the empty heap pages that V8 keeps for reuse. It takes several times as long. */
+/** Options for a much slower garbage collection that also frees V8's empty heap pages. */
 const SHRINKING = { type: "major", execution: "sync", flavor: "last-resort" };
 let collectGarbage: Collector | undefined;
 
@@ -26,7 +26,7 @@ export function openProcessMemory(logger: Logger): ProcessMemory & TrimmableMemo
   let canTrim = true;
   const trim = (): void => {
     try {
-      // Freed buffers otherwise stay in the allocator's heap, where they still count.
+      // Without a trim, malloc keeps freed buffers, and they still count against the memory limit.
       if (canTrim) call("malloc_trim", 0);
     } catch (error) {
       canTrim = false;
@@ -58,7 +58,7 @@ function usedBytes(): number {
     for (const [, kiB] of text.matchAll(USED)) bytes += Number(kiB) * 1024;
   }
   if (bytes > 0) return bytes;
-  // Without Linux's figures. RSS would include the mapped store.
+  // Fall back to V8's figures if /proc is unavailable. RSS would include the mapped store.
   const { heapTotal, external } = process.memoryUsage();
   return heapTotal + external;
 }

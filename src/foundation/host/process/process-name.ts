@@ -3,12 +3,15 @@ import { writeFileSync } from "node:fs";
 import { isSea } from "node:sea";
 import { IS_LINUX } from "#native";
 
-/** Takes the name that the launcher was called by. Pass `serverArguments` if it runs the server. */
+/**
+ * Names the process after the launcher's command name. Only the server passes `serverArguments`.
+ */
 export function nameProcess(serverArguments?: readonly string[]): void {
   const name = process.env["HOLDFAST_PROCESS_NAME"] || "holdfast";
   delete process.env["HOLDFAST_PROCESS_NAME"];
-  // Scripts find etcd by the start of its command line, which a POSIX shell cannot set. The title
-  // joins the arguments into one, so the other programs keep theirs.
+  // Scripts find etcd by the start of its command line, which the launcher, a POSIX shell script,
+  // cannot set. Setting the title merges all arguments into one, so it is done only for a server
+  // that was started as etcd.
   if (name === "etcd" && serverArguments !== undefined && !isSea()) {
     process.title = [name, ...serverArguments].join(" ");
   }

@@ -1,4 +1,4 @@
-/** Figures about this process that Node.js does not report. NaN where the system does not tell. */
+/** Process statistics that Node.js does not report. A value is NaN if it is unavailable. */
 import { readdirSync, readFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { IS_LINUX } from "#native";

@@ -9,7 +9,7 @@ const SUN_PATH_BYTES = 108;
 type Environment = Readonly<Record<string, string | undefined>>;
 
 export class SystemdNotifier {
-  /** The time that systemd allows between two WATCHDOG=1, if it expects them from this process. */
+  /** The longest interval allowed between WATCHDOG=1 messages. Undefined without a watchdog. */
   readonly watchdogMs: number | undefined;
   readonly #address: string;
   readonly #onError: (message: string) => void;
@@ -41,7 +41,10 @@ export class SystemdNotifier {
   }
 }
 
-/** Node has no Unix datagrams. Never blocks. `address` is a path, or an abstract "@name". */
+/**
+ * Sends a datagram through libc, because Node has no Unix datagram sockets. Never blocks. `address`
+ * is a path, or an abstract "@name".
+ */
 function sendUnixDatagram(address: string, message: string): void {
   const path = Buffer.from(address.replace(/^@/, "\0"));
   if (path.length >= SUN_PATH_BYTES) throw new Error("the socket address is too long");

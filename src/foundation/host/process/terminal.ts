@@ -16,7 +16,7 @@ export function leadProcessGroup(): void {
   call("setpgid", 0, 0);
 }
 
-/** Undefined without a controlling terminal. */
+/** The terminal's foreground process group, or undefined without a controlling terminal. */
 export function foregroundGroup(): number | undefined {
   return withTerminal((terminal) => call("tcgetpgrp", terminal));
 }

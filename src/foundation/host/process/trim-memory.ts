@@ -1,15 +1,15 @@
 /**
- * Gives freed memory back to the system. V8's compilers and bursts of messages use much for a
- * moment, and glibc would keep that for good, because it lies between allocations that stay.
+ * Returns freed memory to the system. V8's compilers and bursts of messages briefly use a lot of
+ * memory. glibc would keep it indefinitely, because it lies between long-lived allocations.
  */
 import type { Timer, Timers } from "#io";
 
 const CHECK_MS = 5_000;
-/** Freeing does not change the measured use, so a trim is also due after this many checks. */
+/** Trim at least once in this many checks, because the measured use does not show freed memory. */
 const CHECKS_PER_TRIM_MAX = 12;
-/** Growth since the last trim that is worth an early one. */
+/** Trim early if memory use has grown by this much since the last trim. */
 const GROWTH_BYTES_MIN = 2 * 1024 * 1024;
-/** A larger process gets no early trims, since each holds up its event loop for longer. */
+/** A process that uses more than this is not trimmed early: each trim would block it too long. */
 const USED_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface TrimmableMemory {

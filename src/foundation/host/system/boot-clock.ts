@@ -7,7 +7,7 @@ let offsetMs = Number.NEGATIVE_INFINITY;
 /**
  * A clock whose monotonic time is the time since boot, suspend included, and so the same in every
  * process of a host. The kernel's uptime has steps of 10 ms; `performance.now`, which stands still
- * during suspend, fills them in.
+ * during suspend, interpolates between the steps.
  */
 export const bootClock: Clock = {
   wallMs: () => Date.now(),

@@ -10,7 +10,10 @@ const PACKAGED = isSea() ? getAsset("etcd-version", "utf8") : undefined;
 export const MINOR_VERSIONS: readonly number[] = Object.keys(PATCH_OF).map(Number);
 export const MINOR_VERSION_DEFAULT: number = Number(PACKAGED?.split(".")[1] ?? 7);
 
-/** As with etcd, the installed executable decides the version, and not the origin of its data. */
+/**
+ * The default compatibility version of a single executable; empty for other builds. As with etcd,
+ * the installed executable decides the version, whichever version wrote the data.
+ */
 export const COMPAT_DEFAULT: string = PACKAGED === undefined ? "" : `3.${MINOR_VERSION_DEFAULT}`;
 
 /** The full etcd version for a minor version, such as "3.7.1" for 7. */

@@ -7,7 +7,7 @@ import type { Timer } from "#io";
 
 /** Timers fire only at multiples of this interval, so that they share wake-ups. */
 export const GRID_MS = 50;
-/** Timers whose period allows it use every second point, as all of a member's do by default. */
+/** Timers whose period is a multiple of this use a coarser grid. A member's default timers do. */
 const COARSE_GRID_MS = 2 * GRID_MS;
 
 interface Periodic {

@@ -12,14 +12,16 @@ export function keepChain(peer: PeerInfo, chain: readonly X509Certificate[]): vo
   );
 }
 
-/** A verified client's certificates in base64, leaf first, if its port's material keeps them. */
+/** A verified client's chain in base64, leaf first. Empty unless the port sets `keepsChains`. */
 export function keptChainOf(peer: PeerInfo): readonly string[] {
   return chains.get(peer) ?? [];
 }
 
 /**
- * Why a port with `material`, and in transition to `next`, would refuse this chain. Dates, purposes
- * and the possession of the key are left to the other host's handshake. Throws if it is malformed.
+ * Returns the reason why a port that uses `material` would refuse a relayed chain, or undefined.
+ * `next` is set if the port is in transition to other TLS material. The relaying host has already
+ * checked dates, purposes and possession of the key in its handshake. Throws if the chain is
+ * malformed.
  */
 export function refusalOfChain(
   kept: readonly string[],
@@ -38,7 +40,8 @@ export function refusalOfChain(
 
 function leadsToAnchor(chain: readonly X509Certificate[], material: TlsMaterial): boolean {
   const { anchors } = material;
-  // Only a handshake can consult the system's trust store.
+  // Without anchors the system's trust store applies, which can be checked only in a handshake.
+  // Rely on the handshake of the relaying host.
   if (anchors.length === 0) return true;
   const path = new Set(chain.slice(0, 1));
   for (const one of path) {

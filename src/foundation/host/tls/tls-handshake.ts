@@ -88,7 +88,7 @@ export async function acceptTls(
   clearTimeout(timer);
   socket.off("close", onEnd);
   if (refusal === undefined) return socket.destroyed ? undefined : socket;
-  // Port probes, and clients that abandon a connection before using it, send nothing at all.
+  // Do not warn about connections that sent nothing, such as port probes and abandoned dials.
   const fields = { "remote-addr": remoteAddress, error: refusal };
   const isWarning =
     raw.bytesRead > 0 &&
@@ -123,7 +123,8 @@ async function verifyClient(
     }
     return refusal;
   };
-  // The secret's checks, such as revocation, apply to exactly the certificates that it signed.
+  // A certificate signed by the cluster secret gets the secret's checks, such as revocation. Any
+  // other certificate gets the checks that the port had before the transition.
   if (transition !== undefined && chain[0] !== undefined && transition.secret.hasSigned(chain[0])) {
     return await check(transition.secret);
   }

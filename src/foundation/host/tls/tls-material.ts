@@ -5,7 +5,7 @@
  * Before each handshake the files are checked with one asynchronous stat each, shared by concurrent
  * handshakes, and reloaded if one has changed (TL-01, TL-02). Files that do not match, as in the
  * middle of a rotation, are reported once and leave the last good ones in use. With a cluster
- * secret, they come from its `PortCredentials` instead of files.
+ * secret, the certificates come from `PortCredentials` instead of files.
  */
 import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
@@ -32,9 +32,11 @@ const NO_SERIALS: ReadonlySet<string> = new Set();
 export interface TlsOptions extends TlsProtocol {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Every certificate in it is a trust anchor. If set, clients must present a certificate. */
+  /**
+   * A file whose certificates are all trust anchors. If set, clients must present a certificate.
+   */
   readonly trustedCaFile?: string;
-  /** Require client certificates; without `trustedCaFile`, from the system's trust store. */
+  /** Require client certificates. Without `trustedCaFile`, the system's CAs verify them. */
   readonly clientCertAuth?: boolean;
   readonly crlFile?: string;
   /** The other side's certificate must match one of these. At most one list may be set. */
@@ -45,7 +47,7 @@ export interface TlsOptions extends TlsProtocol {
 }
 
 interface Loaded {
-  /** Changes when the files do, or the credentials of the cluster secret. */
+  /** Identifies what was loaded. It changes with the files or the cluster secret's credentials. */
   readonly stamp: string | Credentials;
   /** TLS options without the trusted CAs. */
   readonly identity: SecureContextOptions;
@@ -71,13 +73,13 @@ export class TlsMaterial {
   readonly #options: TlsOptions;
   readonly #logger: Logger;
   readonly #protocol: SecureContextOptions;
-  /** Its certificate is presented to clients instead of the cluster secret's. */
+  /** If set, supplies the server certificate, and the cluster secret only verifies clients. */
   #presented: TlsMaterial | undefined;
   #loaded: Loaded;
   readonly #check: FileCheck;
   /** The last reload failure that was logged, so that it is not logged at every handshake. */
   #loggedFailure = "";
-  /** Serial numbers that other hosts' lists revoke. */
+  /** Serial numbers from the revocation lists of other hosts. */
   #alsoRevoked: ReadonlySet<string> = new Set();
 
   private constructor(
@@ -110,8 +112,9 @@ export class TlsMaterial {
   }
 
   /**
-   * Mutual TLS from the cluster secret. With `presented`, which must ask for no certificate, the
-   * secret only verifies clients. Throws HostError if `options` are invalid.
+   * Creates material for mutual TLS from the cluster secret. If `presented` is given, it supplies
+   * the server certificate, and the secret only verifies clients. `presented` must not itself
+   * require client certificates. Throws HostError if `options` are invalid.
    */
   static ofSecret(
     secret: PortCredentials,
@@ -187,13 +190,13 @@ export class TlsMaterial {
     return this.#loaded.anchors;
   }
 
-  /** Only certificates with one of the allowed common names or hostnames pass. */
+  /** Whether certificates must match a list of allowed common names or hostnames. */
   get restrictsNames(): boolean {
     const { allowedCommonNames = [], allowedHostnames = [] } = this.#options;
     return allowedCommonNames.length + allowedHostnames.length > 0;
   }
 
-  /** A revocation list can refuse a certificate that the CA has signed. */
+  /** Whether a certificate revocation list is configured. */
   get hasRevocationList(): boolean {
     return Boolean(this.#options.crlFile);
   }
@@ -203,9 +206,10 @@ export class TlsMaterial {
     return this.#loaded.revokedSerials;
   }
 
-  /** Refuses these serial numbers too, in place of those of the last call. */
+  /** Sets additional serial numbers to refuse. Each call replaces the previous set. */
   alsoRevoke(serials: ReadonlySet<string>): void {
-    // The new context issues no session tickets, and accepts none of the old one's.
+    // Rebuild the context without session tickets, so that a revoked client cannot resume a
+    // session.
     if (this.#alsoRevoked.size === 0 && serials.size > 0) delete this.#loaded.serverContext;
     this.#alsoRevoked = serials;
   }
@@ -215,7 +219,7 @@ export class TlsMaterial {
     await (this.secret === undefined ? this : this.#presented)?.refresh();
   }
 
-  /** Why the files cannot be used at present, if so. */
+  /** Why the TLS files are currently unusable, or undefined if they are usable. */
   get failure(): string | undefined {
     return this.secret === undefined ? this.#check.failure : this.#presented?.failure;
   }
@@ -324,7 +328,10 @@ function unreadable(path: string): (error: unknown) => never {
   };
 }
 
-/** One file at a time, since each request to a hung mount keeps a thread that the WAL may need. */
+/**
+ * Calls `read` for one file at a time. Each request to a hung mount blocks a pool thread, and the
+ * WAL needs those threads too.
+ */
 async function ofEachFile<T>(
   options: TlsOptions,
   read: (path: string) => Promise<T>,
@@ -336,7 +343,7 @@ async function ofEachFile<T>(
   return results;
 }
 
-/** Changes whenever one of the files is modified or replaced, also behind a symbolic link. */
+/** A string that changes when any TLS file is modified or replaced, even behind a symbolic link. */
 async function stampOf(options: TlsOptions): Promise<string> {
   const files = await ofEachFile(options, (path) => stat(path, { bigint: true }));
   return files
@@ -377,7 +384,7 @@ function loadedFrom(credentials: Credentials, protocol: SecureContextOptions): L
   };
 }
 
-/** Returns at least one certificate. */
+/** Parses the certificates in a PEM or DER file. Throws if there is none. */
 function certificatesIn(pem: Buffer): X509Certificate[] {
   if (pem.length === 0) throw new Error("the file is empty");
   const blocks = readPem(pem.toString("latin1"), "CERTIFICATE");

@@ -1,4 +1,4 @@
-/** Go's names of cipher suites and protocol versions, which etcd's flags use, for OpenSSL. */
+/** Translates Go's names of cipher suites and TLS versions, used in etcd's flags, for OpenSSL. */
 import type { SecureContextOptions, SecureVersion } from "node:tls";
 import { nodeTls } from "./node-tls.ts";
 import type { Logger } from "#io";

@@ -1,12 +1,13 @@
 /**
- * A port that accepts the cluster secret beside what it used before: plain text, or a certificate
- * of its own. In the second case it must present the certificate that the caller trusts. Members
- * with the secret say so in their ClientHello, and every other caller gets the old certificate.
+ * During a transition, a port accepts both the cluster secret and its previous setup: plain text,
+ * or a separate certificate. A port with two certificates must present the one that the caller
+ * trusts. Members that have the secret announce it in their ClientHello, and every other caller
+ * gets the old certificate.
  */
 import type { Socket } from "node:net";
 import type { TlsMaterial } from "./tls-material.ts";
 
-/** Offered by ALPN, and never selected. */
+/** A client offers this ALPN protocol to announce that it has the secret. It is never selected. */
 export const SECRET_PROTOCOL = "holdfast-cluster-secret";
 
 export interface PortTransition {
@@ -15,7 +16,10 @@ export interface PortTransition {
   readonly onWithoutSecret?: (socket: Socket) => void;
 }
 
-/** `hello` is a connection's first TLS record. A false match only changes the certificate sent. */
+/**
+ * Whether `hello`, a connection's first TLS record, offers SECRET_PROTOCOL. A substring search is
+ * enough, because a false match only changes which certificate the server presents.
+ */
 export function asksForSecret(hello: Buffer): boolean {
   return hello.includes(SECRET_PROTOCOL);
 }
