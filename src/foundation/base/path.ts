@@ -20,7 +20,7 @@ function problemOf(text: string): string | undefined {
   if (text.startsWith("--")) return "its value is missing, and the next flag was taken for it";
   if (/^[\s\p{Cf}]/u.test(text)) return "it begins with a space or an invisible character";
   if (/^\\?["'`\p{Pi}\p{Pf}„]/u.test(text)) return "it begins with a quote; remove the quotes";
-  if (/^(\$|~\/)/.test(text)) return `it begins with a ${text[0]} that nothing has expanded`;
+  if (/^(\$|~\/)/.test(text)) return `it begins with a ${text[0]} that was not expanded`;
   const isUrl = /^([^/]*[:;][/\\]|(s3|gs|https?)\/\/|(arn|s3|gs):|[^/]*\.amazonaws\.com\b)/i;
   return isUrl.test(text) ? "it looks like a URL or a path on another host" : undefined;
 }

@@ -59,7 +59,7 @@ export class ClientCall {
    * (RFC 9113 8.7).
    */
   isUnprocessed = false;
-  /** Set it if the call can be repeated on another server. `endMovableCalls` then ends it. */
+  /** Set this if the call can be retried on another server, so that `endMovableCalls` ends it. */
   isMovable = false;
 
   readonly #host: ClientHost;
@@ -101,7 +101,7 @@ export class ClientCall {
     return this.#stream?.queuedBytes ?? 0;
   }
 
-  /** Opens the stream with what was sent so far. */
+  /** Opens the stream, and sends the messages that were queued while the call waited. */
   start(): void {
     this.#open();
     const unsent = this.#unsent;
@@ -137,7 +137,7 @@ export class ClientCall {
     buffer.set(message, at + MESSAGE_PREFIX_BYTES);
   }
 
-  /** Keeps the call until a stream can be opened. */
+  /** Marks the call as waiting for a stream, and buffers the request of a unary call. */
   wait(message: Uint8Array | undefined): void {
     this.#unsent = message === undefined ? [] : [frame(message)];
     this.#unsentEnd = message !== undefined;

@@ -37,7 +37,7 @@ export interface ClientOptions {
     readonly timeoutMs: number;
     readonly permitWithoutStream: boolean;
   };
-  /** If absent, `isLate` stays false. */
+  /** Enables probes for an unresponsive server (silence.ts). If absent, `isLate` stays false. */
   readonly silence?: {
     /** What the open calls wait for. Undefined if the server need not be probed. */
     readonly awaited: () => "call" | "stream" | undefined;

@@ -19,7 +19,7 @@ export interface DriverOptions {
   readonly counts: ByteCounts;
   /** Bytes waiting at the socket at which reading stops; Infinity = never. */
   readonly pauseBytes: number;
-  /** Given on a server, where a connection yields to the others after each share of bytes. */
+  /** Set on a server, where a connection yields to other connections after a quota of bytes. */
   readonly timers?: Timers;
   /** Called once, when the socket has closed. */
   readonly onGone: () => void;
@@ -60,7 +60,7 @@ export class Driver implements ConnectionEvents, Flushable {
     if (this.#readBytes >= TURN_READ_BYTES && this.#yield()) this.#connection.pause();
   }
 
-  /** Renews the shares of bytes in the next iteration. Returns false if there are no shares. */
+  /** Resets the byte quotas in the next event-loop iteration. False if no quotas apply. */
   #yield(): boolean {
     const { timers } = this.#options;
     if (timers === undefined || this.#isGone) return false;

@@ -9,6 +9,6 @@ export interface Exchange {
   /** The deadline has passed. */
   expire(): void;
   readonly deadlineMs: number;
-  /** No handler knows of it yet, because the client has not finished its request. */
+  /** True until the client has sent its whole request. No handler has seen the exchange yet. */
   readonly awaitsRequest: boolean;
 }

@@ -41,22 +41,30 @@ export const MESSAGE_START_BYTES = 64 * 1024;
 export const KEPT_CHUNK_RATIO = 4;
 /** Overhead counted against `bufferedBytesMax` for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;
-/** The memory of a stream whose request has not arrived, without the bytes received. */
+/**
+ * The memory charged for a stream with an incomplete request, in addition to the bytes received.
+ */
 export const AWAITED_REQUEST_BYTES = 1024;
 /** Longest `grpc-message` sent; the rest is cut. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
-/** What a server reads from one connection, and writes to it, before it turns to the others. */
+/**
+ * Bytes that a server reads from or writes to one connection before it serves other connections.
+ */
 export const TURN_READ_BYTES = 128 * 1024;
 export const TURN_WRITE_BYTES = 128 * 1024;
-/** How often deadlines, keepalive and flood counters are looked at. */
+/** How often a client checks deadlines, keepalive and flood counters. */
 export const TICK_MS = 50;
-/** The same on a server, where it shares the heartbeat's wake-up. Clients keep deadlines too. */
+/**
+ * How often a server checks deadlines, keepalive and flood counters. The period matches the Raft
+ * heartbeat, so that both share a wake-up. It can be coarse, because clients enforce their own
+ * deadlines too.
+ */
 export const SERVER_TICK_MS = 100;
-/** A server's connection that sends nothing is checked this often. A kube-apiserver has dozens. */
+/** How often a server checks an idle connection. A single kube-apiserver keeps dozens open. */
 export const IDLE_TICK_MS = 500;
 /** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;
 /** Calls of a client that wait for the server's stream limit. If exceeded: RESOURCE_EXHAUSTED. */
 export const CLIENT_WAITING_CALLS_MAX = 100_000;
-/** A client that wants a new connection after a GOAWAY has dialed within this time. */
+/** A client that reconnects after a GOAWAY is expected to do so within this time. */
 export const RECONNECT_MS = 500;

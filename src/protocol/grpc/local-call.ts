@@ -15,7 +15,10 @@ export interface CallOrigin {
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
   /** The call's deadline. The handler can read it, but the caller must enforce it. */
   readonly deadlineMs: number;
-  /** Whether the client has left, if that does not cancel the call. Its write is then dropped. */
+  /**
+   * Whether the client has disconnected, for transports that do not cancel the call in that case. A
+   * write whose client has disconnected is dropped.
+   */
   readonly hasLeft?: (() => boolean) | undefined;
 }
 
@@ -83,7 +86,7 @@ export class LocalCall implements ServerStream {
 
   // ---- the caller's side ----
 
-  /** Opens the call. A bidirectional handler runs now, any other with the first request. */
+  /** Opens the call. A bidirectional handler runs now; other handlers run on the first request. */
   start(): void {
     if (this.#stats !== undefined) this.#stats.started += 1;
     if (this.#method.kind === "stream") this.#method.handle(this);
@@ -205,7 +208,10 @@ export class LocalCall implements ServerStream {
   }
 }
 
-/** A receiver that assembles whole messages. `onMessage` owns its buffer; false means wait. */
+/**
+ * A receiver that assembles whole messages. `onMessage` owns its buffer; it returns false to make
+ * the handler wait.
+ */
 export function wholeMessages(
   onMessage: (message: Buffer) => boolean,
   onStatus: LocalReceiver["onStatus"],

@@ -41,7 +41,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #connection: Connection;
   /** A lower bound on the deadlines of all calls. */
   #deadlineNextMs = Number.POSITIVE_INFINITY;
-  /** Until then, ticks are skipped unless a deadline is due. Output resets it. */
+  /** Ticks are skipped until this time, unless a deadline is due. Any output resets it to 0. */
   #idleUntilMs = 0;
   /** The queued bytes of each stream at the last `resetUnread`. */
   #unread: Map<number, number> | undefined = undefined;

@@ -9,7 +9,7 @@ import type { MethodStats, ServerStats } from "./method-stats.ts";
 import type { MethodRegistry } from "./request-head.ts";
 import type { MethodTable, ServerCall } from "./types.ts";
 
-/** `tookMs` is the time since the call's headers arrived. */
+/** Called when a call ends. `tookMs` is the time since the call's headers arrived. */
 export type CallEnded = (call: ServerCall, method: MethodStats, code: Code, tookMs: number) => void;
 
 export interface GrpcServerOptions {

@@ -77,7 +77,7 @@ export class GrpcServer {
 
   /**
    * Closes the connections that hold the most memory, until `wantedBytes` are freed or the rest
-   * hold at most `keptBytes`. Returns those that it closed.
+   * hold at most `keptBytes`. Returns the closed connections.
    */
   shed(
     wantedBytes: number,
@@ -90,7 +90,7 @@ export class GrpcServer {
     for (const { one, bytes } of held.sort((a, b) => b.bytes - a.bytes)) {
       if (total <= bytesMax) break;
       total -= bytes;
-      // A GOAWAY would wait behind the unread bytes, and keep them in memory.
+      // Close without a GOAWAY, which would queue behind the unread bytes and keep them in memory.
       one.destroy();
       closed.push({ address: one.peer.address, bytes });
     }
@@ -98,8 +98,9 @@ export class GrpcServer {
   }
 
   /**
-   * For connections that many clients share. Where responses wait for capacity, resets the largest
-   * ones of which nothing has been read since the last call.
+   * Keeps one stalled reader from blocking a connection that many clients share. On each connection
+   * with too much queued data, this resets the streams that have made no progress since the
+   * previous `resetUnread`, largest first.
    */
   resetUnread(): void {
     for (const connection of this.#connections) connection.resetUnread();

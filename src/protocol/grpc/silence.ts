@@ -5,15 +5,24 @@
  */
 import { TICK_MS } from "./limits.ts";
 
-/** A server is probed after this long without a byte: while a response is due, or else. */
+/**
+ * How long a server may be quiet before it is probed: `call` applies while a response is due, and
+ * `stream` while only streams are open.
+ */
 const QUIET_MS = { call: 100, stream: 600 } as const;
-/** A server is late, and then silent, when a probe takes this much longer than the last one. */
+/**
+ * A server is late when a probe takes LATE_MS longer than the previous probe, and silent when it
+ * takes SILENT_MS longer.
+ */
 const LATE_MS = 150;
 const SILENT_MS = 500;
 
 export class Silence {
   #probedMs: number | undefined = undefined;
-  /** Counted in ticks, so that a pause of this process is not taken for one of the server. */
+  /**
+   * How long the current probe has been unanswered. It is counted in ticks, so that a pause of this
+   * process is not mistaken for a silent server.
+   */
   #waitedMs = 0;
   #lastProbeMs = 0;
 

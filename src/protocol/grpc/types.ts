@@ -13,13 +13,14 @@ export interface CallConnection {
   /** Monotonic time at which the server's side of the handshake was sent, or will be. */
   readonly readyMs: number;
   /**
-   * Sends GOAWAY. Open calls go on. For a moment, new connections then wait `delayMs` for their
-   * handshake, so that a client with other servers prefers those.
+   * Sends GOAWAY, and lets open calls continue. For the next RECONNECT_MS, the handshake of new
+   * connections is delayed by `delayMs`, so that a reconnecting client prefers another server.
    */
   goAway(delayMs: number): void;
   /**
-   * After `goAway`: ends those of `calls` that are newer than all other open calls, with a GOAWAY
-   * which promises that they have had no effect. False: it is too early, so ask again.
+   * Call after `goAway`. Refuses the given calls with a GOAWAY, which tells the client that they
+   * had no effect. A GOAWAY can only refuse all streams above an ID, so a call stays open if a
+   * newer call must stay open. Returns false if the client may still open streams; try again later.
    */
   refuseNewest(calls: { has(call: ServerCall): boolean }): boolean;
 }
@@ -36,17 +37,17 @@ export interface ServerCall {
   readonly deadlineMs: number;
   /** The call completed, failed, was canceled, timed out or lost its connection. */
   readonly isOver: boolean;
-  /** See `CallOrigin`. */
+  /** Whether the client has disconnected. See `CallOrigin.hasLeft`. */
   readonly hasLeft?: (() => boolean) | undefined;
   /** The response has begun. */
   readonly hasResponded: boolean;
   /** Undefined for a call that did not come over HTTP/2. */
   readonly connection: CallConnection | undefined;
-  /** The handler may keep the request here, to start the call over. */
+  /** The handler may store the request here, so that it can retry the call. */
   keptRequest: Buffer | undefined;
-  /** If set, it is told of the bytes that the call sends, and of its end. */
+  /** If set, records the bytes that the call sends and how the call ends. */
   meter: CallMeter | undefined;
-  /** Set only if the call is sampled for tracing. It is told of the call's end. */
+  /** Set only if the call is sampled for tracing. The trace is ended when the call ends. */
   trace?: CallTrace | undefined;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;

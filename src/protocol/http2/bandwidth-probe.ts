@@ -1,13 +1,16 @@
 /**
- * grpc-go follows each response with a PING, to size its receive window, unless its last one is
- * still unacknowledged. At ordinary load that doubles a server's reads and writes. The window only
- * grows if much data arrives before the acknowledgement, so while little is sent, it is withheld.
+ * Delays the acknowledgement of grpc-go's bandwidth probes.
+ *
+ * To size its receive window, grpc-go sends a PING after each response, unless its previous PING is
+ * still unacknowledged. At ordinary load that doubles a server's reads and writes. The window grows
+ * only if a lot of data arrives before the acknowledgement, so the acknowledgement can be withheld
+ * while little data is being sent.
  *
  * Source: grpc-go, internal/transport/bdp_estimator.go.
  */
 import { PROBE_HELD_BYTES_MAX, PROBE_HELD_MS } from "./limits.ts";
 
-/** The payload of those PINGs. Keepalive PINGs have another, and are acknowledged at once. */
+/** The payload of a bandwidth probe. PINGs with any other payload are acknowledged at once. */
 export const BANDWIDTH_PROBE = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 
 export class BandwidthProbe {
@@ -31,7 +34,7 @@ export class BandwidthProbe {
 
   /** Call it before a DATA frame is written. */
   sending(bytes: number): void {
-    // Capped, so that it stays a small integer on connections that never probe.
+    // Cap the counter, so that it stays a small integer for V8 on connections that never probe.
     if (this.#sentBytes < PROBE_HELD_BYTES_MAX) this.#sentBytes += bytes;
     if (this.#sentBytes >= PROBE_HELD_BYTES_MAX) this.release();
   }

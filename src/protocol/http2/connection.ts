@@ -693,7 +693,7 @@ export class Http2Connection<C> {
     stream.isPaused = true;
   }
 
-  /** Lets one stream use the connection's whole receive window, to fill a long link. */
+  /** Lets one stream use the connection's whole receive window, to saturate a high-latency link. */
   widenWindow(stream: Stream<C>): void {
     const { streamWindowBytes, connectionWindowBytes } = this.#limits;
     stream.receiveWindowMax = Math.max(streamWindowBytes, connectionWindowBytes);
@@ -712,7 +712,7 @@ export class Http2Connection<C> {
     writeUint32(this.output.buffer, at + 4, value);
   }
 
-  /** Changes nothing, but the peer must acknowledge it. */
+  /** Sends an empty SETTINGS frame as a probe. It has no effect, but must be acknowledged. */
   sendEmptySettings(): void {
     if (!this.isClosed) this.output.frame(0, FrameType.SETTINGS << 8, 0);
   }
@@ -737,9 +737,10 @@ export class Http2Connection<C> {
   }
 
   /**
-   * After `drain`: sends a GOAWAY which says that the newest open streams were not processed, and
-   * ends them with `onReset`. It goes back until one is not `isChosen`. Returns false, and does
-   * nothing, while the peer may still open streams.
+   * Call after `drain`. Sends a GOAWAY which says that the newest open streams were not processed,
+   * and ends them with `onReset`. Streams are refused from the newest backward, stopping at the
+   * first that fails `isChosen` or has begun its response. Returns false, and does nothing, while
+   * the peer may still open streams.
    */
   refuseNewest(isChosen: (stream: Stream<C>) => boolean): boolean {
     if (!this.#isDrained) return false;

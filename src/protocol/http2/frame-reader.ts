@@ -16,7 +16,7 @@ import { FRAME_BYTES_MAX, type Http2Limits } from "./limits.ts";
 
 /** `S` is the handler's object for a stream. Only the bytes of `onData` may be kept. */
 export interface FrameHandler<S> {
-  /** A DATA frame of `length` bytes, with its padding, begins. Undefined discards its payload. */
+  /** A DATA frame of `length` bytes (with padding) begins. Return undefined to discard it. */
   onDataBegin(id: number, length: number): S | undefined;
   /** The payload, or as much of it as has arrived. */
   onData(stream: S, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
@@ -105,7 +105,7 @@ export class FrameReader<S> {
     return at;
   }
 
-  /** Takes from `chunk` until `wantedBytes` are held. Returns the offset of what it left. */
+  /** Buffers bytes of `chunk` until `wantedBytes` are held. Returns the next offset to read. */
   #holdUpTo(wantedBytes: number, chunk: Buffer, at: number): number {
     if (this.#heldLength >= wantedBytes) return at;
     if (this.#held.length < wantedBytes) {

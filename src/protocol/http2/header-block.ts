@@ -2,8 +2,8 @@
  * Header fields and lists as they come out of HPACK.
  *
  * Fields live in the decoder's tables and are shared by every block that refers to them, and whole
- * blocks are shared by every stream whose block had the same bytes. So all of it is immutable, but
- * for `HeaderBlock.context`, in which the layer above keeps what it derived.
+ * blocks are shared by every stream whose block had the same bytes. So fields and blocks are
+ * immutable, except for `HeaderBlock.context`, in which the layer above keeps what it derived.
  */
 
 /** What a field's name means to HTTP/2. Pseudo-header fields come before all others. */
@@ -93,7 +93,7 @@ export class HeaderBlock {
     return undefined;
   }
 
-  /** Why this cannot open a request (RFC 9113 8.3.1). */
+  /** Why this block is not a valid request header, or undefined (RFC 9113 8.3.1). */
   requestFault(): string | undefined {
     if (this.fault !== undefined) return this.fault;
     if (this.status !== 0) return ":status in a request";
@@ -142,8 +142,7 @@ const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
 
 // RFC 9110 5.6.2 "token", without upper case.
 const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: exactly these are refused by RFC 9113
-// 8.2.1.
+// biome-ignore lint/suspicious/noControlCharactersInRegex: RFC 9113 8.2.1 forbids exactly these.
 const BAD_VALUE = /[\0\r\n]|^[\t ]|[\t ]$/;
 
 function kindOf(name: string, value: string): number {

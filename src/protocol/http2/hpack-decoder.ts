@@ -96,7 +96,7 @@ export class HpackDecoder {
         field = this.#literal(bytes, hi, 4);
       }
       listBytes += field.sizeBytes;
-      // The rest is still decoded, because the dynamic table must follow the peer's.
+      // Drop fields beyond the limit, but keep decoding, so that the dynamic table stays in sync.
       if (listBytes <= this.#headerListBytesMax) fields.push(field);
     }
     return new HeaderBlock(fields, listBytes > this.#headerListBytesMax);

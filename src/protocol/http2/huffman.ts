@@ -108,10 +108,8 @@ export function huffmanEncode(text: string, into: Uint8Array, offset: number): n
 }
 
 /**
- * Decodes `bytes[lo, hi)` to a string of one-byte characters.
- *
- * Errors: a ConnectionError on EOS, on padding of more than 7 bits or other than ones
- * (RFC 7541 5.2).
+ * Decodes `bytes[lo, hi)` to a string of one-byte characters. Throws ConnectionError on an EOS
+ * symbol, and on padding that is longer than 7 bits or is not all ones (RFC 7541 5.2).
  */
 export function huffmanDecode(bytes: Uint8Array, lo: number, hi: number): string {
   // The shortest code has 5 bits.

@@ -1,12 +1,9 @@
 /**
  * The limits of the HTTP/2 layer, each with what happens when it is reached. A connection takes
- * `Http2Limits`, so that tests can make them small; the defaults stand here.
+ * `Http2Limits`, so that tests can make them small; the defaults are defined here.
  */
 export interface Http2Limits {
-  /**
-   * Streams of the peer open at once (SETTINGS_MAX_CONCURRENT_STREAMS). If exceeded:
-   * REFUSED_STREAM.
-   */
+  /** Streams that the peer may have open at once. If exceeded: REFUSED_STREAM. */
   readonly concurrentStreamsMax: number;
   /**
    * Streams that a client opens on one connection. If exceeded: the next `tick` acts as if a GOAWAY
@@ -18,7 +15,7 @@ export interface Http2Limits {
   /** Receive window of the connection. If exceeded: FLOW_CONTROL_ERROR on the connection. */
   readonly connectionWindowBytes: number;
   /**
-   * Decoded header list, by RFC 9113 6.5.2's measure. If exceeded: ENHANCE_YOUR_CALM on the stream.
+   * Size of a decoded header list (RFC 9113 6.5.2). If exceeded: ENHANCE_YOUR_CALM on the stream.
    */
   readonly headerListBytesMax: number;
   /** One header block on the wire. If exceeded: ENHANCE_YOUR_CALM on the connection. */
@@ -35,14 +32,15 @@ export interface Http2Limits {
   /** Bytes waiting on all streams at which new streams of the peer get REFUSED_STREAM. */
   readonly queuedBytesRefuse: number;
   /**
-   * Frames that carry no request and no data (PING, SETTINGS, empty DATA ...) in excess of useful
-   * ones.
+   * Frames with neither a request nor data (PING, SETTINGS, empty DATA ...), after credit for
+   * useful frames. If exceeded: ENHANCE_YOUR_CALM on the connection.
    */
   readonly overheadFramesMax: number;
   /** How much the count that `overheadFramesMax` limits decays each second. */
   readonly overheadFramesPerSecond: number;
   /**
-   * Streams opened and at once reset by the peer, or broken by it. If exceeded: ENHANCE_YOUR_CALM.
+   * Streams that the peer resets right after opening them, or ends with a protocol error. If
+   * exceeded: ENHANCE_YOUR_CALM on the connection.
    */
   readonly rapidResetsMax: number;
   /** How much the count that `rapidResetsMax` limits decays each second. */
@@ -79,17 +77,15 @@ export const RAPID_RESET_MS = 50;
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
 /**
- * grpc-go's bandwidth probe is acknowledged once this much has been sent since the last one, or
- * after this time. It widens its window only for two thirds of the window, at first 64 KiB.
+ * grpc-go's bandwidth probe is acknowledged once this many bytes have been sent since the last
+ * acknowledgement, or after PROBE_HELD_MS. The limit is too low to affect grpc-go's window, which
+ * starts at 64 KiB and grows only if two thirds of it arrive during one probe.
  */
 export const PROBE_HELD_BYTES_MAX = 32 * 1024;
 export const PROBE_HELD_MS = 1_000;
 /** A peer that has not sent its SETTINGS within this time is disconnected. */
 export const HANDSHAKE_MS = 120_000;
-/**
- * Largest frame payload accepted: the minimum SETTINGS_MAX_FRAME_SIZE. If exceeded:
- * FRAME_SIZE_ERROR.
- */
+/** Largest frame payload accepted, the protocol's default. If exceeded: FRAME_SIZE_ERROR. */
 export const FRAME_BYTES_MAX = 16_384;
 /** HPACK dynamic table size (RFC 7541's default), even if the peer allows a larger one. */
 export const HEADER_TABLE_BYTES = 4_096;

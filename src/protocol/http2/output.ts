@@ -15,7 +15,7 @@ const FREE_CHUNKS_MAX = 32;
 /** A pool of maximum-size chunks for all connections. New ones would cause frequent major GCs. */
 const freeChunks: Buffer[] = [];
 
-/** The chunks of the pool that hold queued stream data, by the view that is queued. */
+/** Maps each queued view to the pooled chunk behind it, so that the chunk can be reused. */
 const queuedChunks = new WeakMap<Buffer, Buffer>();
 
 function newChunk(): Buffer {
@@ -39,7 +39,9 @@ export function queueCopy(queue: Buffer[], bytes: Buffer): void {
   if (at < bytes.length) queue.push(Buffer.from(bytes.subarray(at)));
 }
 
-/** Call when an item of a queue has been sent in full. If `queueCopy` made it, it is reused. */
+/**
+ * Call when a queued buffer has been sent. Returns its chunk to the pool, if it came from there.
+ */
 export function releaseQueued(item: Buffer): void {
   const chunk = queuedChunks.get(item);
   if (chunk !== undefined && queuedChunks.delete(item)) freeChunk(chunk);

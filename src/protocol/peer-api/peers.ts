@@ -19,7 +19,7 @@ export interface SnapshotSource {
   readonly isCold?: boolean;
   /** Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
-  /** Only a member with --value-compression may receive it. */
+  /** If true, only a member with --value-compression may receive the snapshot. */
   readonly hasCompressedValues?: boolean;
   readonly sizeBytes: number;
   /**
@@ -71,8 +71,9 @@ export function releaseText({ version }: PeerRelease): string {
 }
 
 /**
- * Whether a cluster started empty or from a snapshot. Equal flags give both the same IDs and log
- * positions, so only this tells them apart until each commits its random incarnation ID.
+ * Whether a cluster started empty or from a snapshot. Two clusters that are started with the same
+ * flags have the same IDs and log positions, so only the origin tells them apart until each commits
+ * its random incarnation ID.
  */
 export type ClusterOrigin = "empty" | "restored";
 
@@ -106,11 +107,11 @@ export interface PeerReport {
   readonly keptMinorVersion?: number | undefined;
   /** The incarnation that the cluster was recovered or restored from. Since 0.5.0. */
   readonly parent?: string | undefined;
-  /** As JSON, the end of the member's lineage (#lineage). Since 0.6.0. */
+  /** The most recent part of the member's lineage (#lineage), as JSON. Since 0.6.0. */
   readonly lineage?: string | undefined;
 }
 
-/** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */
+/** Queries all URLs in parallel. Never rejects: a URL that does not respond is left out. */
 export type PeerQuery = (urls: readonly string[]) => Promise<PeerReport[]>;
 
 /** The sender of a peer request, as its headers describe it. */
@@ -119,7 +120,7 @@ export interface PeerCaller {
   readonly peerUrls: readonly string[];
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** As in `PeerReport`. */
+  /** The most recent part of the caller's lineage, as JSON. See `PeerReport.lineage`. */
   readonly lineage?: string | undefined;
 }
 
@@ -191,9 +192,9 @@ export interface PeerNetwork {
   releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic time since which the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
-  /** Whether that member has a working connection to this one's peer port. */
+  /** Whether member `id` has a working connection to this member's peer port. */
   isDialledBy?(id: bigint): boolean;
-  /** See `PeerMetrics.baseRoundTripMs`. If absent, all members count as near. */
+  /** See `PeerMetrics.baseRoundTripMs`. If absent, all members are treated as nearby. */
   roundTripMs?(id: bigint): number | undefined;
   /** Whether the member is connected and runs Holdfast, or the first dial to it is under way. */
   mayRespond?(id: bigint): boolean;
@@ -202,7 +203,7 @@ export interface PeerNetwork {
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
   promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
-  /** The `history` of member `id`. Undefined for etcd, and before Holdfast 0.6. */
+  /** Fetches `PeerHandler.timeline` from member `id`. Undefined for etcd and before 0.6. */
   timeline?(id: bigint): Promise<string | undefined>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
@@ -242,14 +243,14 @@ export interface PeerHandler {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** As in `PeerReport`. */
+  /** The most recent part of this member's lineage, as JSON. See `PeerReport.lineage`. */
   readonly lineage?: string | undefined;
-  /** As JSON, the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
+  /** JSON with the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
   timeline?(): string;
-  /** False if the caller must be refused, because its data is of another history. */
+  /** False if the caller must be refused, because its data belongs to another timeline. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
-  /** Takes over the message and its buffers. */
+  /** Delivers a Raft message. The handler takes ownership of the message and its buffers. */
   receive(message: Message): Receipt;
   /** Whether nobody awaits this proposed entry any more, so that it should not be sent. */
   isAbandoned?(data: Buffer): boolean;

@@ -1,16 +1,17 @@
 /**
- * The rules for restarting and removing members. The fleet's planner follows them, and so do
- * `ctl rolling-restart` and `ctl member replace`. Each decides for itself who counts as healthy.
+ * The rules for restarting and removing members. The fleet's planner follows them, and so do `ctl
+ * rolling-restart` and `ctl member replace`. Each caller decides which members it considers
+ * healthy.
  */
 import { PRIORITY_DEFAULT } from "#base";
 import { quorumSize } from "./quorum-size.ts";
 
-/** The leader sends every write to each replica. */
+/** The most replicas in a cluster. It is limited because the leader sends every write to each. */
 export const REPLICAS_MAX = 9;
 
 /**
- * How many of the other voters must be healthy before one of `voters` goes. A stopped voter still
- * counts toward the size of the quorum, and a removed one does not.
+ * How many of the other voters must be healthy before a voter is stopped or removed. A stopped
+ * voter still counts toward the size of the quorum, and a removed one does not.
  */
 export function othersNeeded(voters: number, change: "stop" | "remove"): number {
   return quorumSize(change === "stop" ? voters : voters - 1);
@@ -24,15 +25,15 @@ export function restartRank(role: { isVoter: boolean; isLeader: boolean }): numb
 /** What is known about a healthy voter that could take over from the leader. */
 export interface SuccessorFacts {
   readonly priority: number | undefined;
-  /** It is about to be removed, and would have to hand over again. */
+  /** The voter is about to be removed, so it would have to transfer leadership again. */
   readonly isLeaving?: boolean;
-  /** It has yet to restart, and would have to hand over again. */
+  /** The voter has yet to restart, so it would have to transfer leadership again. */
   readonly isRestartDue?: boolean;
-  /** Committed entries that it has not applied. */
+  /** The number of committed entries that the voter has not applied. */
   readonly lag?: number;
 }
 
-/** The candidate that should lead when the leader restarts or leaves; the first among equals. */
+/** Picks the next leader for when the leader restarts or leaves. Ties go to the first candidate. */
 export function chooseSuccessor<T>(
   candidates: readonly T[],
   factsOf: (candidate: T) => SuccessorFacts,

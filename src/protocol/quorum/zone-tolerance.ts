@@ -8,7 +8,7 @@ export interface ZonedVoter {
   readonly isAvailable: boolean;
 }
 
-/** What the loss of one zone would mean, on top of the failures that there are already. */
+/** The effect of losing one zone, in addition to the voters that are already unavailable. */
 export interface ZoneTolerance {
   readonly zone: string;
   /** The names of the zone's voters. */
@@ -18,7 +18,10 @@ export interface ZoneTolerance {
   readonly survivesLoss: boolean;
 }
 
-/** One row per zone, by name. None if an available voter has no zone: it could be in any. */
+/**
+ * Returns one row per zone, sorted by name. Returns no rows if an available voter has no zone,
+ * because that voter could be in any of them.
+ */
 export function zoneTolerance(voters: readonly ZonedVoter[]): ZoneTolerance[] {
   const available = voters.filter(({ isAvailable }) => isAvailable);
   if (available.some(({ zone }) => zone === "")) return [];

@@ -32,7 +32,7 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** Changes the limit on messages. Those in flight stay, even if they exceed it. */
+  /** Changes the message limit. Messages already in flight are kept, even beyond the new limit. */
   resize(messagesMax: number): void {
     assert(messagesMax > 0, "inflights: at least one message must be allowed");
     this.#messagesMax = messagesMax;

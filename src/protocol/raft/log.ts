@@ -109,7 +109,7 @@ export class RaftLog {
     return lastNewIndex;
   }
 
-  /** Position in `entries` of the first one that the log lacks; their count if it has all. */
+  /** The position of the first of `entries` that the log lacks, or `entries.length` if none. */
   #firstNew(entries: readonly Entry[]): number {
     let at = 0;
     while (at < entries.length) {
@@ -171,7 +171,7 @@ export class RaftLog {
 
   /**
    * Entries of [lo, hi), at least one if the range is not empty, and beyond the first no more than
-   * `bytesMax` encoded bytes. Owns: a new array.
+   * `bytesMax` encoded bytes. The caller owns the returned array.
    */
   slice(lo: number, hi: number, bytesMax: number): LogEntries {
     if (lo < this.firstIndex()) return "compacted";
@@ -235,7 +235,8 @@ export class RaftLog {
     assert(index <= this.committed, "raft log: only committed entries may be applied");
     this.applying = index;
     this.#applyingBytes += bytes;
-    // If the byte limit cut this batch short, pause until some is applied, to avoid tiny batches.
+    // If the byte limit cut this batch short, pause until entries are applied, to avoid tiny
+    // batches.
     this.#isApplyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || index < this.#maxAppliable(allowUnstable);
   }

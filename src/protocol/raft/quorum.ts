@@ -17,7 +17,7 @@ export interface JointVoters {
   readonly outgoing: ReadonlySet<bigint>;
 }
 
-/** Reused for each count: voters are few and this runs for each acknowledgement. */
+/** A sort buffer, reused because `majorityCommitted` runs for every acknowledgement. */
 const scratch: number[] = [];
 
 /** The highest index that a majority has acknowledged; Infinity when there are no voters. */

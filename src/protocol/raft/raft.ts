@@ -62,7 +62,10 @@ export class Raft {
   readonly log: RaftLog;
   readonly tracker: Tracker;
 
-  /** Invariant: never decreases; durable before any answer of this term goes out (thesis 3.8). */
+  /**
+   * The current term. It never decreases, and is made durable before any response of this term is
+   * sent (thesis 3.8).
+   */
   term = 0;
   /** Whom this member voted for in `term`. Durable like the term. */
   vote: bigint = NONE;
@@ -191,7 +194,10 @@ export class Raft {
     else this.#tickElection(mayCampaign);
   }
 
-  /** Only a member that cannot campaign, such as a learner, keeps its leader for that long. */
+  /**
+   * Whether the leader has been silent for a whole election timeout. This can be true only on a
+   * member that cannot campaign, such as a learner: a voter forgets its leader at that point.
+   */
   get isLeaderOverdue(): boolean {
     const isFollowing = this.role === "follower" && this.lead !== NONE;
     return isFollowing && this.#electionElapsed >= this.#randomizedTimeout;
@@ -334,8 +340,8 @@ export class Raft {
   }
 
   /**
-   * Adopts the commit index of a vote message. If this log holds the entry that the message names,
-   * the two logs are equal up to that entry.
+   * Adopts the commit index of a vote message. If this log holds the entry that the message refers
+   * to, the two logs are equal up to that entry.
    */
   #learnCommit({ commit, index, logTerm }: Message): void {
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
@@ -754,7 +760,7 @@ export class Raft {
     return true;
   }
 
-  /** Only voters confirm a read, so learners are left out of a round that is made for one. */
+  /** Sends heartbeats. With `isForRead`, learners are skipped, since only voters confirm reads. */
   #broadcastHeartbeat(context: Buffer, isForRead = false): void {
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
@@ -895,9 +901,10 @@ export class Raft {
   }
 
   /**
-   * Whether a follower's read request itself shows that this member still leads. It proves what a
-   * heartbeat response would: after the read began, its sender had voted in no later term. If the
-   * two are a quorum, no later term had a leader then.
+   * Whether a follower's read request is enough to confirm leadership, without a heartbeat round.
+   * Like a heartbeat response, the request proves that its sender had not voted in a later term
+   * when the read began. If the sender and this leader form a quorum, no later term can have had a
+   * leader at that time.
    */
   isConfirmedBy({ from, readTerm }: Message): boolean {
     const { tracker } = this;
@@ -950,7 +957,10 @@ export class Raft {
     return "ok";
   }
 
-  /** A member vouches only for its own term, so a relayed request carries none. */
+  /**
+   * Forwards a read to the leader. A voter adds its term to its own reads (see `isConfirmedBy`). It
+   * cannot vouch for another member's term, so a relayed request carries no term.
+   */
   #forwardRead(message: Message): StepResult {
     const confirms = message.from === this.id && this.tracker.isVoter(this.id);
     return this.#forward({ ...message, readTerm: confirms ? this.term : undefined });
@@ -981,8 +991,9 @@ export class Raft {
     const { committed } = log;
     const lastNew = log.tryAppend(message.index, message.logTerm, message.entries, message.commit);
     if (lastNew !== undefined) {
-      // The entries were acknowledged when they came. If that was lost, the leader asks again after
-      // the next heartbeat, with an append that commits nothing new.
+      // An append that only raises the commit index needs no response, because the entries were
+      // acknowledged when they arrived. If that acknowledgement was lost, the leader sends another
+      // append after the next heartbeat. That append commits nothing new, so it gets a response.
       const isCommitOnly = message.entries.length === 0 && log.committed > committed;
       if (isCommitOnly && this.#options.gatherCommits === true) return "ok";
       response.index = lastNew;
@@ -1170,7 +1181,8 @@ export class Raft {
       case MessageType.PROP:
       case MessageType.BOUND_PROP:
       case MessageType.READ_INDEX:
-        // Forwarded requests carry no term: unless bound, they are valid in any.
+        // Forwarded requests are valid in any term, so `term` stays 0. A BOUND_PROP is the
+        // exception, and carries its term in `logTerm`.
         this.messages.push(message);
         return;
       default:

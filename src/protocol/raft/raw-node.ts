@@ -112,7 +112,10 @@ export class RawNode {
     return this.proposeBatch([data]);
   }
 
-  /** Proposes entries in order: all are taken or none. `isBound`: for this term only. */
+  /**
+   * Proposes entries in order; all are accepted or none. With `isBound`, they may enter the log
+   * only in the current term.
+   */
   proposeBatch(data: readonly Buffer[], isBound = false): StepResult {
     const entries = new Array<Entry>(data.length);
     for (let at = 0; at < data.length; at += 1) {
@@ -132,13 +135,16 @@ export class RawNode {
     return this.proposeEntries([{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data }]);
   }
 
-  /** Proposes with this node as sender, since a leader rejects messages that bear its own ID. */
+  /**
+   * Proposes prepared entries. The message has this node as its sender, so that the leader accepts
+   * it when a follower forwards it.
+   */
   proposeEntries(entries: Entry[], isBound = false): StepResult {
     const message = emptyRaftMessage();
     message.type = MessageType.PROP;
     message.from = this.raft.id;
     message.entries = entries;
-    // A leader appends at once, which needs no binding.
+    // Only a follower binds the proposal to its term. A leader appends it at once, in that term.
     if (isBound && this.raft.role === "follower") {
       message.type = MessageType.BOUND_PROP;
       message.logTerm = this.raft.term;
@@ -327,7 +333,7 @@ export class RawNode {
     this.#isReadyOut = true;
   }
 
-  /** The Ready is done: written, sent, applied. Not for asynchronous storage writes. */
+  /** Reports the last Ready as written, sent and applied. Not used with `asyncStorageWrites`. */
   advance(): void {
     assert(!this.#isAsync, "raw node: advance has no meaning with asynchronous storage writes");
     this.#isReadyOut = false;

@@ -9,7 +9,7 @@ import type { ConfState, Entry, HardState, Snapshot } from "#wire";
  * `pending` for entries that it must load from disk.
  *
  * Invariant: what was appended stays readable by `entries` without `pending` until it is applied.
- * Errors: none thrown; a storage that cannot read must stop the member, not the step.
+ * Errors: none thrown; a storage that cannot read must stop the member instead.
  */
 export interface Storage {
   /** What was saved when the node last ran; read once, at the start. */
@@ -23,7 +23,7 @@ export interface Storage {
   entries(lo: number, hi: number, bytesMax: number): Entry[] | "compacted" | "pending";
   /** Term of an entry of [firstIndex - 1, lastIndex]; undefined outside of it. */
   term(index: number): number | undefined;
-  /** Index of the first entry that `entries` may return; one past the snapshot's. */
+  /** Index of the first entry that `entries` may return: the snapshot's index plus one. */
   firstIndex(): number;
   lastIndex(): number;
   /**

@@ -72,7 +72,7 @@ export type Evidence =
   /** `from` acts as leader of the term that this node leads. */
   | { readonly kind: "secondLeader"; readonly from: bigint; readonly term: number };
 
-/** A read that is safe at any applied index >= `index`; `context` is the caller's own. */
+/** A confirmed read, safe to serve once `index` is applied. `context` identifies the request. */
 export interface ReadState {
   readonly index: number;
   readonly context: Buffer;
@@ -88,7 +88,7 @@ export function isStorageMessage(message: Message): message is StorageMessage {
 }
 
 export interface RaftOptions {
-  /** This member. Never 0n and none of the thread ids. */
+  /** This member's ID. Must not be NONE, APPEND_THREAD or APPLY_THREAD. */
   readonly id: bigint;
   readonly storage: Storage;
   /** The source of random election timeouts. */
@@ -130,7 +130,8 @@ export interface RaftOptions {
   readonly gatherCommits?: boolean;
   /**
    * Vote requests and responses carry the commit index, so that a configuration change which one
-   * member knows to be committed reaches the others without a leader. etcd ignores it there.
+   * member knows to be committed reaches the others without a leader. etcd ignores the commit index
+   * in vote messages.
    */
   readonly commitInVotes?: boolean;
   /** Followers drop proposals instead of passing them to the leader. */

@@ -24,7 +24,7 @@ export class Unstable {
     this.inProgressTo = offset;
   }
 
-  /** Index of the last entry here, or the snapshot's; undefined when there is nothing. */
+  /** Index of the last unstable entry, or else of the snapshot. Undefined if there is neither. */
   lastIndex(): number | undefined {
     if (this.entries.length > 0) return this.offset + this.entries.length - 1;
     return this.snapshot?.metadata.index;

@@ -51,7 +51,7 @@ export function hideFromEtcd(writer: ByteWriter): void {
 export function entryForEtcd(entry: Entry): Entry {
   const { type, data } = entry;
   if (type !== EntryType.NORMAL || data[0] !== ALARM_FIELD * 8 + 2) return entry;
-  // Applying the entry reports it if it is malformed.
+  // Leave a malformed entry unchanged. The error is reported when the entry is applied.
   const seen = unlessMalformed(() => decodeAlarmRequest(new ByteReader(data, 1).bytes()));
   if (seen === undefined || !raisesHiddenAlarm(seen)) return entry;
   const { memberId, alarm } = seen;

@@ -37,7 +37,7 @@ export interface MemberAttributesSet extends Partial<Record<RecordName, string>>
   kind: "memberAttributesSet";
   memberId: bigint;
   attributes: MemberAttributes;
-  /** As JSON, the spans of another history that an operator has given up (#lineage). */
+  /** The spans of another timeline that an operator has discarded, as JSON (#lineage). */
   waived?: string;
 }
 

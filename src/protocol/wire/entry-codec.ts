@@ -2,7 +2,7 @@ import type { ByteReader, ByteWriter } from "#base";
 
 /** The codec of a kind of log entry: the message inside a field of InternalRaftRequest. */
 export interface EntryCodec<Operation> {
-  /** Its field numbers. Holdfast's own begin at 2000. */
+  /** The InternalRaftRequest fields that this codec handles. Holdfast's own start at 2000. */
   readonly fields: readonly number[];
   fieldOf(operation: Operation): number;
   write(writer: ByteWriter, operation: Operation): void;
@@ -10,7 +10,10 @@ export interface EntryCodec<Operation> {
   read(reader: ByteReader, field: number, before: Operation | undefined): Operation;
 }
 
-/** A kind with one field. If that occurs twice, the messages are merged, as protobuf requires. */
+/**
+ * Builds the codec for an operation with one field number. If the field occurs twice in an entry,
+ * the messages are merged, as protobuf requires.
+ */
 export function entryCodec<Operation>(
   field: number,
   empty: () => Operation,

@@ -39,7 +39,7 @@ export function valueBytesOf(recordBytes: number, kv: Omit<KeyValue, "value">): 
   const numbers =
     sizeFieldInt(kv.createRevision) + sizeFieldInt(kv.modRevision) + sizeFieldInt(kv.version);
   const lease = sizeFieldBig(kv.lease);
-  // What is left after the other fields and the value's tag: its length, as a varint, and itself.
+  // Subtract the other fields and the value's tag. That leaves the value and its length prefix.
   const rest = recordBytes - (1 + sizeOfBytes(kv.key.length)) - numbers - lease - 1;
   if (rest <= 0) return 0;
   const atLeast = rest - sizeOfUint(rest);

@@ -1,6 +1,6 @@
 /**
  * The Lease service's messages, the stored lease (leasepb) and the log entries of leases. A
- * keep-alive has the request of a revoke and the response of a grant.
+ * keep-alive request is encoded like a revoke request, and its response like a grant response.
  */
 import { ByteReader, type ByteWriter } from "#base";
 import { entryCodec } from "./entry-codec.ts";
@@ -113,7 +113,10 @@ export function decodeLeaseRecord(bytes: Buffer, lo = 0, hi = bytes.length): Lea
 const HIDDEN_TTL_TAG = 100 * 8;
 const HIDDEN_INDEX_TAG = 101 * 8;
 
-/** A lease for a snapshot at the log index `index`, with its checkpoint where etcd skips it. */
+/**
+ * Encodes a lease for a snapshot at log index `index`. The checkpointed TTL goes into extension
+ * fields, which etcd skips (see `hideCheckpoints` for why).
+ */
 export function encodeHiddenLease(
   writer: ByteWriter,
   lease: LeaseRecord & { index: number },
@@ -125,7 +128,7 @@ export function encodeHiddenLease(
   writer.uint(lease.index);
 }
 
-/** Undefined if the record hides no checkpoint. */
+/** Decodes a record from `encodeHiddenLease`. Undefined if it has no hidden checkpoint. */
 export function decodeHiddenLease(bytes: Buffer): (LeaseRecord & { index: number }) | undefined {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const hidden = { remainingTtlSeconds: 0, index: 0 };
@@ -177,7 +180,7 @@ export const LEASE_GRANT_CODEC = entryCodec(
   (writer, { leaseGrant }) => encodeLeaseGrantRequest(writer, leaseGrant),
 );
 
-/** Tells a leader's expiry from a client's request. etcd and releases before 0.6.0 skip it. */
+/** Marks a revoke as an expiry, not a client's request. etcd and releases before 0.6.0 skip it. */
 const EXPIRY_TAG = 100 * 8;
 
 export const LEASE_REVOKE_CODEC = entryCodec<{
@@ -206,9 +209,10 @@ export const LEASE_REVOKE_CODEC = entryCodec<{
 export const CHECKPOINT_FIELD = 11;
 
 /**
- * Without its feature gate, etcd applies a checkpoint but never clears it, and from then on renews
- * the lease only to that remainder. So an empty transaction comes first, which etcd applies
- * instead. etcd does see an entry that only clears checkpoints.
+ * Hides lease checkpoints from etcd. Without its feature gate, etcd applies a checkpoint but never
+ * clears it, and from then on renews the lease only to the checkpointed TTL. So this writes an
+ * empty transaction first, which etcd applies instead. An entry that only clears checkpoints is not
+ * hidden.
  */
 export function hideCheckpoints(writer: ByteWriter, checkpoints: readonly LeaseCheckpoint[]): void {
   if (checkpoints.every(({ remainingTtlSeconds }) => remainingTtlSeconds === 0)) return;

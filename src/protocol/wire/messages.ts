@@ -148,7 +148,10 @@ export interface LeaseRevokeRequest {
   id: bigint;
 }
 
-/** Also of a keep-alive, where `ttlSeconds` 0 = the lease is unknown or expired (LE-04). */
+/**
+ * The response to a grant or a keep-alive. For a keep-alive, `ttlSeconds` 0 means that the lease is
+ * unknown or expired (LE-04).
+ */
 export interface LeaseGrantResponse {
   id: bigint;
   ttlSeconds: number;
@@ -209,10 +212,10 @@ export interface RaftRequestHeader {
   authRevision: number;
 }
 
-/** "count": count the next of the keys that a prefix had before its quota was set. */
+/** "count" adds the next batch of a prefix's existing keys to the usage of a new quota. */
 export type QuotaAction = "set" | "delete" | "count";
 
-/** A quota for `user` if that is not empty, and otherwise for `prefix`. A limit of 0 is none. */
+/** A quota for `user`, or for `prefix` if `user` is empty. A limit of 0 means unlimited. */
 export interface QuotaSpec {
   readonly prefix: Key;
   readonly user: string;
@@ -229,7 +232,7 @@ export interface V2Request {
   method: "PUT" | "POST" | "DELETE" | "SYNC";
   /** The path that the client sees, without etcd's "/1". */
   key: Key;
-  /** A one-byte string, like `prevValue`. */
+  /** The value as a latin1 string, one character per byte. `prevValue` uses the same encoding. */
   value: Key;
   dir: boolean;
   prevValue: Key;
@@ -358,11 +361,11 @@ export interface Message {
   digest: StateDigest | undefined;
   /** Restart counters and log positions that reveal disk rollbacks, encoded by peer-note.ts. */
   note: Buffer | undefined;
-  /** The members that the sending follower has no connection to, while priorities differ. */
+  /** The members that the sending follower cannot reach. Sent only if leader priorities differ. */
   disconnected: readonly bigint[] | undefined;
   /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
-  /** As JSON, which writes the sender holds (integrity/fork-filter.ts). */
+  /** JSON that describes which writes the sender has stored (integrity/fork-filter.ts). */
   timeline: string | undefined;
   /** The sender, which leads in `term`, understands BOUND_PROP. */
   takesBound: true | undefined;

@@ -1,4 +1,4 @@
-/** The kinds of log entry. A new kind is entered in `CodecOperation` and in `CODECS`. */
+/** The kinds of log entry. To add a kind, extend both `CodecOperation` and `CODECS`. */
 import { ALARM_CODEC } from "./alarm-entry.ts";
 import { AUTH_CODEC, type AuthOperation } from "./auth-operations.ts";
 import {

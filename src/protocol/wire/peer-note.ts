@@ -16,7 +16,7 @@ export interface BootEpoch {
   readonly epoch: number;
   /** Random. Tells apart two starts with the same counter, as after a disk was rolled back. */
   readonly nonce: number;
-  /** Log positions from starts before this one are ignored: an operator accepted their loss. */
+  /** Log positions from boot epochs below `base` are ignored: an operator accepted their loss. */
   readonly base: number;
 }
 

@@ -8,7 +8,7 @@ import type { MessageShape } from "./schema.ts";
 
 export type QuotaMessage = MessageShape<typeof QuotaSetRequestSchema.fields>;
 
-/** A quota with no limits. It names a quota to delete or to count. */
+/** A quota with no limits, from which "delete" and "count" operations are built. */
 export const EMPTY_QUOTA: QuotaSpec = {
   prefix: "",
   user: "",

@@ -103,7 +103,8 @@ export function emptyConfState(): ConfState {
 export function readConfState(reader: ByteReader, state: ConfState): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    // etcd writes the IDs one by one, and the second tag of each list is the packed form.
+    // Each list has two tags: one for a single ID, as etcd writes them, and one for the packed
+    // form.
     if (tag === 8 || tag === 10) readIds(reader, tag, state.voters);
     else if (tag === 16 || tag === 18) readIds(reader, tag, state.learners);
     else if (tag === 24 || tag === 26) readIds(reader, tag, state.votersOutgoing);
@@ -351,7 +352,7 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   }
 }
 
-/** Entries' data, the snapshot's and the context are views into `bytes`. */
+/** The entries' data, the snapshot's data and the context are views into `bytes`. */
 export function decodeRaftMessage(bytes: Buffer, lo = 0, hi = bytes.length): Message {
   const reader = new ByteReader(bytes, lo, hi);
   const message = emptyRaftMessage();

@@ -44,7 +44,7 @@ export function readRangeResponse(reader: ByteReader, response: RangeResponse): 
   }
 }
 
-/* In chunks */
+/** Encoding a response in chunks */
 
 export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): void {
   encodeHeaderField(writer, header); // Field 1
@@ -111,8 +111,9 @@ export function sizeInnerRangeResponse(response: RangeResponse): number {
 /* RangeStream */
 
 /**
- * What precedes a RangeResponse of `responseBytes` in a RangeStreamResponse { range_response = 1 }.
- * Only the last one has `header`, `more` and `count`; earlier ones hold only key-values (RS-04).
+ * Writes the tag and length that wrap a RangeResponse of `responseBytes` in a RangeStreamResponse.
+ * Only the last message of a stream has `header`, `more` and `count`; earlier messages hold only
+ * key-values (RS-04).
  */
 export function encodeRangeStreamHead(writer: ByteWriter, responseBytes: number): void {
   writer.byte(10); // Field 1

@@ -7,19 +7,19 @@
 import { parseJsonObject } from "#base";
 
 export interface ReplicatedRecord {
-  /** Its field number in ClusterMemberAttrSetRequest. */
+  /** The record's field number in ClusterMemberAttrSetRequest. */
   readonly field: number;
   readonly key: Buffer;
   /** The text to store when an entry carries `sent`, or undefined to leave the row as it is. */
   readonly write: (sent: string, stored: string | undefined) => string | undefined;
-  /** Whether a cluster that is restored from a snapshot keeps it. */
+  /** Whether the record is kept when a cluster is restored from a snapshot. */
   readonly isRestored: boolean;
 }
 
 /** How many cluster tokens are kept. Beyond that, the least recently published is dropped. */
 const TOKENS_MAX = 16;
 
-/** In the order of their field numbers. */
+/** All replicated records, in the order of their field numbers. */
 export const RECORDS = {
   /** The JSON that `holdfast agent` processes share. */
   fleet: { field: 101, key: Buffer.from("fleet"), write: replace, isRestored: false },
@@ -27,7 +27,9 @@ export const RECORDS = {
   features: { field: 102, key: Buffer.from("features"), write: replace, isRestored: false },
   /** The JSON record of leader priorities. */
   priorities: { field: 103, key: Buffer.from("priorities"), write: keepNewer, isRestored: false },
-  /** An entry carries the ID of one --initial-cluster-token. The row lists them, with commas. */
+  /**
+   * Each entry carries the ID of one --initial-cluster-token. The row is a comma-separated list.
+   */
   tokenId: { field: 110, key: Buffer.from("tokens"), write: addToken, isRestored: false },
 } satisfies Record<string, ReplicatedRecord>;
 
@@ -38,7 +40,7 @@ function replace(sent: string): string {
   return sent;
 }
 
-/** Ignores a record whose writer had not seen the stored one. */
+/** Accepts only a higher revision, so that a writer with a stale copy cannot overwrite the row. */
 function keepNewer(sent: string, stored: string | undefined): string | undefined {
   return revisionOfRecord(sent) > revisionOfRecord(stored) ? sent : undefined;
 }

@@ -42,7 +42,7 @@ function digestAt(bytes: Buffer, at: number): StateDigest | undefined {
 
 /** Field 2003 of raftpb.Message and of InternalRaftRequest, length-delimited. */
 export const STATE_DIGEST_TAG = (2003 << 3) | 2;
-/** The tag's two bytes, and the length. */
+/** The bytes that precede a digest in an entry: the two-byte field tag and the length. */
 const ENTRY_DIGEST_HEAD = Buffer.from([
   (STATE_DIGEST_TAG & 0x7f) | 0x80,
   STATE_DIGEST_TAG >>> 7,

@@ -61,7 +61,7 @@ export function emptyTxnRequest(): TxnRequest {
   return { compare: [], success: [], failure: [] };
 }
 
-/** The transaction of a log entry. */
+/** Reads the transaction of a log entry, to which TXN_ITEMS_MAX does not apply. */
 export function readTxnRequest(reader: ByteReader, request: TxnRequest): void {
   readTxnLevel(reader, request, { items: reader.end - reader.pos }, 1);
 }

@@ -73,6 +73,6 @@ export function refuseEncryptedKey(key: Buffer | string, what: string): void {
   if (!/^(-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED)/m.test(String(key))) return;
   throw new HostError(
     `${what} is encrypted, which is not supported; ` +
-      `decrypt it with "openssl pkey -in KEY -out NEWKEY"`,
+      'decrypt it with "openssl pkey -in KEY -out NEWKEY"',
   );
 }

@@ -77,7 +77,10 @@ test(
   () => {
     const { directory, path, link } = setUp();
     lchownSync(link, NOBODY, NOBODY);
-    assert.throws(() => replaceFile(link, "new", PRIVATE), /is a link of user 65534/);
+    assert.throws(
+      () => replaceFile(link, "new", PRIVATE),
+      /is a symbolic link owned by user 65534/,
+    );
     chownSync(path, NOBODY, NOBODY);
     replaceFile(link, "own", PRIVATE);
     assert.equal(stateOf(path), "own 640 65534:65534");

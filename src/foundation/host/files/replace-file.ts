@@ -123,8 +123,8 @@ function followLinks(path: string): string {
     const { uid } = lstatSync(next, { throwIfNoEntry: false }) ?? statSync(dirname(next));
     if (!isTrusted(link.uid) && link.uid !== uid) {
       throw new HostError(
-        `${at} is a link of user ${link.uid} to ${next}, which is not that user's; ` +
-          "name the file itself, or remove the link",
+        `${at} is a symbolic link owned by user ${link.uid}, who does not own its target ` +
+          `${next}; use the target's path directly, or remove the link`,
       );
     }
     at = next;

@@ -73,7 +73,7 @@ export async function listen(options: ListenOptions): Promise<Listener[]> {
       if (binding.isTls && options.tls === undefined) {
         throw new HostError(
           `${binding.urls.join(", ")}: ` +
-            `a TLS listener needs --cert-file and --key-file, or --auto-tls`,
+            "a TLS listener needs --cert-file and --key-file, or --auto-tls",
         );
       }
       listeners.push(...(await acceptor.bind(binding)));

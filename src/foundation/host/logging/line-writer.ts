@@ -67,7 +67,7 @@ export class LineWriter implements LineSink {
   /** Why lines are not being written; undefined if they are. */
   get failure(): string | undefined {
     const isStalled = this.pendingBytes > 0 && performance.now() - this.#progressMs > STALL_MS;
-    const stall = `it has taken no line for over ${STALL_MS / 1000} s`;
+    const stall = `writes have been blocked for over ${STALL_MS / 1000} s`;
     return this.error?.message ?? (isStalled ? stall : undefined);
   }
 

@@ -76,7 +76,7 @@ export class ClusterSecret {
       const message =
         codeOf((error as Error).cause) === "ENOENT"
           ? `cluster secret file ${this.path} cannot be read: it does not exist; ` +
-            `copy it from another host`
+            "copy it from another host"
           : errorText(error);
       if (message === lastFailure) return message;
       this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {

@@ -75,7 +75,7 @@ export async function createSecretFile(path: string, file: SecretFile): Promise<
     );
   const refusal =
     `${path} already exists and is left unchanged; ` +
-    `to replace a secret, run "holdfast pki rotate"`;
+    'to replace a secret, run "holdfast pki rotate"';
   if (await isTaken()) throw new HostError(refusal);
   await writeLocked(path, file, async () => !(await isTaken()));
 }
@@ -102,9 +102,9 @@ function unwritable(path: string, error: unknown): never {
     ENOENT: `the directory ${dirname(path)} does not exist`,
     EACCES: `permission denied in ${dirname(path)}`,
     EEXIST:
-      `another command is changing it; ` +
+      "another command is changing it; " +
       `if none is running, remove ${(error as NodeJS.ErrnoException).path}`,
-    EROFS: "it is mounted read-only; change the file that it was made from",
+    EROFS: "it is mounted read-only; change the source of the mount instead",
   };
   const reason = reasons[failureOf(error)] ?? (error as Error).message;
   throw new HostError(`cluster secret file ${path} cannot be written: ${reason}`, error);
