@@ -1,4 +1,4 @@
-/** The worker thread for what would hold up the main thread while it writes a store. */
+/** The store's worker thread. It checks, rewrites and compresses off the main thread. */
 import { serveCalls } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
 import { Compressor } from "./compressor.ts";
@@ -26,7 +26,7 @@ const NOTHING = Buffer.alloc(0);
 
 let decompressor: Decompressor | undefined;
 let compressor: Compressor | undefined;
-/** Puts of the dictionaries that the compressor has learned during this call. */
+/** Put operations for the dictionaries that the compressor has built during this call. */
 const learned: Buffer[] = [];
 
 function readLocal({ descriptor }: InFile, key: Buffer): Buffer | undefined {

@@ -60,7 +60,10 @@ export async function snapshotOfView(
   }
 }
 
-/** What a snapshot at `index` has in place of the first `length` stored bytes, if it differs. */
+/**
+ * Returns the value that a snapshot at `index` writes in place of the first `length` stored bytes,
+ * or undefined to write them unchanged. Only lease checkpoints are changed.
+ */
 export function changedValue(
   content: SnapshotContent,
   index: number,

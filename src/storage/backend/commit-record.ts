@@ -25,7 +25,7 @@ export function writeCommitRecord(environment: Environment): void {
   databaseOf(environment, "local").putSync(KEY, commitRecord(environment));
 }
 
-/** As `writeCommitRecord`, but returns the put instead of making it. */
+/** Like `writeCommitRecord`, but returns the put operation instead of executing it. */
 export function commitRecordOperation(environment: Environment): Buffer {
   return putOperation("local", KEY, commitRecord(environment));
 }
@@ -83,7 +83,7 @@ export function verifyEnvironment(environment: Environment): void {
   }
 }
 
-/** Throws DamagedTable unless the commit that `read` sees left `found` rows in the table. */
+/** Throws DamagedTable if `found` differs from the table's row count in the commit record. */
 export function checkRowCount(
   read: (table: Table, key: Buffer) => Buffer | undefined,
   table: Table,

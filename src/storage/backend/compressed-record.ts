@@ -18,9 +18,9 @@ export const DICTIONARIES_MAX = 64;
 
 const DICTIONARY_PREFIX = "dictionary-";
 /**
- * Row of table `local` in a store of format 2 that has records which were written without
- * compression. It has the dictionaries' prefix, so that in every release it stays with the records
- * and a defragmentation removes it.
+ * This key in table `local` marks a store of format 2 in which some records were written without
+ * compression. It shares the dictionaries' prefix, so every release treats it like a dictionary: it
+ * is kept with the records, and removed by defragmentation.
  */
 export const PARTLY_COMPRESSED_KEY = Buffer.from(`${DICTIONARY_PREFIX}not-applied`, "latin1");
 const SCRATCH_BYTES = 256 * 1024;
@@ -29,12 +29,12 @@ export function dictionaryKey(id: number): Buffer {
   return Buffer.from(`${DICTIONARY_PREFIX}${id}`, "latin1");
 }
 
-/** Whether a key of table `local` is a dictionary's, which must stay with the store's records. */
+/** Whether a key of table `local` holds a dictionary. Such rows must be kept with the records. */
 export function isDictionaryKey(key: Buffer): boolean {
   return key.latin1Slice().startsWith(DICTIONARY_PREFIX);
 }
 
-/** In format 2: whether a row is compressed. `storedBytes` has the checksum. */
+/** Whether a row of a format 2 store is compressed. `storedBytes` includes the checksum. */
 export function isCompressed(stored: Uint8Array, storedBytes: number): boolean {
   return stored[0] === 0 && storedBytes > HEADER_BYTES + CHECKSUM_BYTES;
 }
@@ -47,7 +47,10 @@ export function writeHeader(row: Buffer, dictionary: number, size: number): void
   row[6] = parityOf(size);
 }
 
-/** Throws DamagedTable: quotas use the size without reading the value. */
+/**
+ * Reads the value's size from the header, or throws DamagedTable. The size has its own parity check
+ * because quotas use it without verifying the value.
+ */
 export function uncompressedBytes(key: Buffer, stored: Uint8Array): number {
   const byte = (at: number): number => stored[at] as number;
   const size = (byte(2) | (byte(3) << 8) | (byte(4) << 16) | (byte(5) << 24)) >>> 0;
@@ -97,7 +100,7 @@ export class Decompressor {
     return value;
   }
 
-  /** As a borrowed `value`, followed by its checksum: the row as stored without compression. */
+  /** Returns the decompressed value followed by its checksum. The next call may overwrite it. */
   uncompressedRow(key: Buffer, row: Buffer): Buffer {
     const { buffer, byteOffset, length } = this.value(key, row, row.length, true);
     return Buffer.from(buffer, byteOffset, length + CHECKSUM_BYTES);

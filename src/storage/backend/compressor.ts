@@ -14,7 +14,7 @@ import {
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
 import { openZstd, type Zstd } from "./zstd.ts";
 
-/** Dictionary 0, with no useful content. Every other one begins with the same byte. */
+/** Dictionary 0, which has no useful content. All later dictionaries also begin with this byte. */
 const FIRST_DICTIONARY = Buffer.of(0);
 const DICTIONARY_BYTES = 112 * 1024;
 const VALUE_BYTES_MIN = 64;
@@ -88,7 +88,8 @@ export class Compressor {
   }
 
   #adoptIfBetter(samples: readonly Buffer[]): void {
-    // Halves by position would follow a periodic load, and miss every second kind of value.
+    // Split the samples by a hash of their position. If two kinds of values alternate, an odd/even
+    // split would leave one kind out of the dictionary.
     const isTest = (at: number): boolean => Math.imul(at, 0x9e3779b1) < 0;
     const tests = samples.filter((_, at) => isTest(at));
     const dictionary = dictionaryOf(samples.filter((_, at) => !isTest(at)));

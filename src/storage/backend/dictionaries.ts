@@ -33,7 +33,7 @@ export function decompressorOf(environment: Environment): Decompressor | undefin
   return environment.tables.get("key")?.decompressor;
 }
 
-/** Call it in a write transaction. That makes a store of format 1 one of format 2. */
+/** Must be called in a write transaction. Upgrades a store of format 1 to format 2. */
 export function openCompressor(environment: Environment): Compressor {
   requireZstd();
   const local = environment.tables.get("local") as BinaryDatabase;

@@ -92,13 +92,16 @@ export function errorCodeName(code: unknown): string {
   return code > 0 ? getSystemErrorName(-code) : `LMDB ${code}`;
 }
 
-/** The error of the class that fits `code`. */
+/** Creates a DamagedFile if `code` indicates corruption, and otherwise a BackendFailed. */
 export function backendError(message: string, code: string): BackendFailed {
   const isDamage = DAMAGE_CODES.has(code);
   return isDamage ? new DamagedFile(message, code) : new BackendFailed(message, code);
 }
 
-/** Restores an error from another thread, which has lost its class but has its properties. */
+/**
+ * Rebuilds a corruption error that lost its class when it was passed between threads. Returns
+ * undefined for any other error.
+ */
 export function corruptionOf(error: unknown, file: string): Error | undefined {
   const { name, message, table, key, found, wanted } = error as CorruptRecord;
   if (name === "DamagedPages") return new DamagedTable("key", message);

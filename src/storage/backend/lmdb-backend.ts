@@ -46,7 +46,7 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
-  /** The overlay's budget. After a batch far beyond it, LMDB's buffers are freed. */
+  /** The memory budget for uncommitted writes. A far larger batch makes LMDB free its buffers. */
   readonly overlayBytes?: number | undefined;
   /**
    * For a store that is discarded after a crash: commits do not wait for the disk, and the store is
@@ -258,7 +258,8 @@ class LmdbBackend implements Backend {
     while (this.#defragmenting !== undefined) await this.#defragmenting;
     assert(this.#state !== "closed", "snapshot of a closed backend");
     const file = this.#file;
-    // The thread opens the file by its path. Without one, this may be the last copy of the data.
+    // The snapshot thread opens the file by path. If the file was moved or deleted, read it on this
+    // thread instead: the open file may be the last copy of the data.
     if (!file.isAtPath) return await snapshotOfView(this.openReadView(), yieldNow, content);
     const started = startSnapshot(file, content);
     file.hold();
@@ -293,7 +294,7 @@ class LmdbBackend implements Backend {
 
   async defragment(): Promise<void> {
     if (this.#defragmenting !== undefined) return;
-    // A snapshot's thread finds the file by its path, which must stay until it has.
+    // Snapshot threads open the file by path, so keep it in place until they have opened it.
     const viewed = Promise.allSettled(Array.from(this.#snapshots, (snapshot) => snapshot.viewed));
     const target = storeFileOf(this.#directory, this.#sequence + 1);
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -11,7 +11,7 @@ export interface CursorRange {
   /** Forward: the rows with key >= start. Reverse: key < start. Empty means the whole table. */
   readonly start: Buffer;
   readonly isReverse?: boolean;
-  /** May name a read transaction. */
+  /** Options for lmdb-js, which may specify a read transaction. */
   readonly options?: object | undefined;
 }
 
@@ -78,7 +78,7 @@ export class CheckedCursor {
     const far = outermostKey(this.#database, !isReverse, options)?.latin1Slice();
     if (this.text !== undefined) return far === this.text;
     if (far !== undefined) return !this.#isInRange(far);
-    // The table is empty, unless the key at the far end is.
+    // A corrupt, empty key at the far end looks like an empty table, so check the near end too.
     return outermostKey(this.#database, isReverse, options) === undefined;
   }
 }

@@ -32,7 +32,10 @@ const keyEncoder = {
   },
 };
 
-/** A row as `getRange` yields it. The value includes the checksum, and is valid until the next. */
+/**
+ * A row as `getRange` yields it. The value includes the checksum, and is valid until the next row
+ * is read.
+ */
 export interface RawRow {
   readonly key: Buffer;
   readonly value: { readonly bytes: Uint8Array; readonly size: number };
@@ -144,9 +147,9 @@ export interface FastDatabase {
   getBinaryFast(key: Buffer, options?: object): Uint8Array | undefined;
 }
 
-/** Where table `key` begins in a read transaction. Throws DamagedPages. */
+/** The root of table `key` as a read transaction sees it. Throws DamagedPages. */
 export function keyTableRoot({ root }: Environment, transaction: object): TableRoot {
-  // LMDB's main table maps the names of the others, which lmdb-js ends with NUL, to their trees.
+  // LMDB's main table maps each table's name to its tree. lmdb-js ends the names with NUL.
   const found = (root as FastDatabase).getBinaryFast(Buffer.from("key\0"), { transaction });
   if (found?.length !== TREE_BYTES) fail('table "key" is missing');
   const tree = checkedTree(readTree(copyOf(found, TREE_BYTES), 0));
@@ -163,7 +166,7 @@ export function lastPage(environment: Environment): number {
   return (environment.root.getStats() as EnvironmentStats).lastPageNumber;
 }
 
-/** In bytes. */
+/** The bytes in use, and the size of the memory map in bytes. */
 export function mapUse({ root }: Environment): { used: number; mapped: number } {
   const { lastPageNumber, pageSize, mapSize } = root.getStats() as EnvironmentStats;
   return { used: (lastPageNumber + 1) * pageSize, mapped: mapSize };

@@ -12,7 +12,7 @@ const NO_KEY = Buffer.alloc(0);
 export const META_INDEX_KEY = Buffer.from(META_CONSISTENT_INDEX, "latin1");
 export const META_TERM_KEY = Buffer.from(META_TERM, "latin1");
 
-/** Verifies a stored row, and returns its value: a view of the row, unless that is compressed. */
+/** Verifies a stored row and returns its value. An uncompressed value is a view of the row. */
 export function verifiedValue(
   decompressor: Decompressor | undefined,
   table: Table,
@@ -25,7 +25,7 @@ export function verifiedValue(
     : checkedValue(table, key, stored);
 }
 
-/** `options` may name a read transaction. Throws CorruptRecord. */
+/** `options` may specify a read transaction. Throws CorruptRecord. */
 export function readRecord(
   database: BinaryDatabase,
   table: Table,
@@ -37,7 +37,7 @@ export function readRecord(
   return verifiedValue(database.decompressor, table, key, copyOf(found, found.length));
 }
 
-/** As `readRecord`, but a view of memory that the next read overwrites. */
+/** Like `readRecord`, but returns a view of memory that the next read overwrites. */
 export function borrowRecord(
   database: BinaryDatabase,
   table: Table,
@@ -50,7 +50,7 @@ export function borrowRecord(
   return verifiedValue(database.decompressor, table, key, stored, true);
 }
 
-/** Returns the value's size, without decompressing it. In format 1 it is not checked either. */
+/** Returns the value's size without decompressing it. In format 1, the row is not verified. */
 export function recordSize(database: BinaryDatabase, key: Buffer): number | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
   if (found === undefined) return undefined;
@@ -62,7 +62,7 @@ export function recordSize(database: BinaryDatabase, key: Buffer): number | unde
   return Math.max(0, found.length - CHECKSUM_BYTES);
 }
 
-/** A verified value in `memory`. */
+/** Verifies a row and copies its value into `memory`. */
 function valueIn(
   memory: ScanMemory,
   decompressor: Decompressor | undefined,
@@ -113,7 +113,7 @@ export function rowsOf(
   };
 }
 
-/** Also checks that row. */
+/** Whether a row precedes `start`. If so, that row is checked for corruption. */
 function hasRowBefore(
   database: BinaryDatabase,
   table: Table,
@@ -132,8 +132,8 @@ function hasRowBefore(
 }
 
 /**
- * Checks the nearest row outside a range, since it may stand in the place of a row of the range.
- * If so, its checksum is wrong, or it is out of order with the row beyond it.
+ * Checks the nearest row outside a range, because corruption can make a row of the range appear to
+ * lie outside it. Such a row has a wrong checksum, or is out of order with the next row.
  */
 function checkNeighbor(
   database: BinaryDatabase,

@@ -27,7 +27,10 @@ export type SnapshotPlan = BboltPlan & Pick<BboltSnapshot, "applied" | "revision
 
 const SLICE_ROWS = 256;
 
-/** Its generators also yield `undefined` after each slice of rows, so that the caller can pause. */
+/**
+ * Builds one snapshot. The generator methods yield `undefined` after each slice of rows, so that
+ * the caller can pause.
+ */
 export class SnapshotBuilder {
   readonly #environment: Environment;
   readonly #descriptor: number;
@@ -116,7 +119,7 @@ export class SnapshotBuilder {
     yield* writer.finish();
   }
 
-  /** Its generators must have ended. */
+  /** Call only after the generators of `plan` and `chunks` have ended. */
   close(): void {
     this.#transaction.done();
   }

@@ -19,7 +19,7 @@ const builder = new SnapshotBuilder(environment, descriptor, content);
 let plan: SnapshotPlan;
 
 const methods = {
-  /** Any answer shows that the transaction is open. */
+  /** Does nothing. The reply tells the main thread that the read transaction is open. */
   open: (): void => {},
   plan() {
     const steps = builder.plan();

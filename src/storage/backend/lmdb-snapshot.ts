@@ -11,7 +11,7 @@ import type { SnapshotMethods } from "./lmdb-snapshot-thread.ts";
 import type { OpenFile } from "./open-file.ts";
 import type { BboltSnapshot, SnapshotContent } from "./types.ts";
 
-/** Up to this size of the store's file, its snapshot is built in memory, on the main thread. */
+/** If the store file is at most this large, the main thread builds the snapshot in memory. */
 const SMALL_BYTES = 512 * 1024;
 
 export interface StartedSnapshot {
@@ -24,7 +24,7 @@ export interface StartedSnapshot {
   close(): void;
 }
 
-/** A SnapshotBuilder on some thread. */
+/** A SnapshotBuilder that runs on either the main thread or a worker thread. */
 interface Source {
   readonly viewed: Promise<void>;
   plan(): Promise<Pick<BboltSnapshot, "applied" | "sizeBytes" | "revision">>;
@@ -35,7 +35,7 @@ interface Source {
 /** The caller holds `file` until the snapshot has ended. */
 export function startSnapshot(file: OpenFile, content: SnapshotContent): StartedSnapshot {
   const ended = Promise.withResolvers<void>();
-  // Compressed rows can be of any size.
+  // A compressed store never counts as small, because its rows can expand to any size.
   const isSmall = !file.isCompressed && fstatSync(file.descriptor).size <= SMALL_BYTES;
   const source = isSmall ? inMemory(file, content) : onThread(file.path, content);
   let closed: BackendFailed | undefined;

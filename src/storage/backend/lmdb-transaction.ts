@@ -23,17 +23,18 @@ const [BEGIN_BLOCK, END_BLOCK, JUMP, DELETE, PUT] = [1, 2, 3, 13, 15];
 const APPEND = 0x20000;
 /** Flags that the thread sets. */
 const [IS_WAITING, HAS_FAILED] = [0x2000000, 0x4000000];
-/** An instruction's size without its key, at most. */
+/** The maximum size of an instruction, excluding its key. */
 const INSTRUCTION_BYTES = 36;
 const JUMP_BYTES = 16;
 /** Holds over 10 000 revisions, and takes the main thread about a millisecond to fill. */
 const SLICE_BYTES = 512 * 1024;
 const POLL_MS_MAX = 100;
-/** Flags of `transactionSync`: none, so it joins the thread's transaction and commits nothing. */
+/** With no flags, `transactionSync` joins the writer thread's transaction and does not commit. */
 const JOIN = 0;
 /**
- * LMDB refuses an empty key, and the thread aborts a transaction in which anything was refused. It
- * reports only the last error, so after another one the code is MDB_BAD_TXN.
+ * An operation that aborts the transaction: LMDB rejects its empty key, and the writer thread
+ * aborts after any error. Only the last error is reported, so if an earlier operation has already
+ * failed, the code is MDB_BAD_TXN.
  */
 const ABORT = putOperation("local", Buffer.alloc(0), Buffer.alloc(4));
 /** What LMDB adds to the text of its next error after a failed system call. */
@@ -45,7 +46,7 @@ interface Native {
     getBufferAddress(bytes: ArrayBufferView): number;
     /** Throws the error with this code. */
     lmdbError(code: number): never;
-    /** With 0, wakes the environment's thread. */
+    /** Instruction 0 wakes the environment's writer thread. */
     write(environment: number, instruction: 0): void;
   };
   readonly env: {
@@ -57,7 +58,10 @@ interface Native {
 }
 const { nativeAddon } = lmdb as unknown as Native;
 
-/** Instructions, and the memory that they point to. Keep it until the thread has left it. */
+/**
+ * A run of instructions, and the buffers that they point to. A slice must stay referenced until the
+ * writer thread has moved on, or its memory could be garbage collected.
+ */
 class Slice {
   readonly address: number;
   readonly #bytes: Buffer;
@@ -95,7 +99,7 @@ class Slice {
     while (at < operations.length) {
       const { table, isDelete, isAppended, keyAt, valueAt, end } = readOperation(operations, at);
       const keyBytes = valueAt - keyAt;
-      // The thread would read other memory, or write to LMDB's free list.
+      // A malformed operation would make the thread read out of bounds, or write to the free list.
       assert(end <= operations.length && table < tables.length, "lmdb: malformed operation");
       if (this.#end + INSTRUCTION_BYTES + keyBytes + JUMP_BYTES > bytes.length) break;
       const word = this.#end / 4;
@@ -123,7 +127,7 @@ class Slice {
     return Atomics.load(this.#words, this.#end / 4) === IS_WAITING;
   }
 
-  /** The thread itself ignores an append that is out of order. */
+  /** Whether a put failed. The thread only flags an out-of-order append, and does not abort. */
   get hasLostPut(): boolean {
     return this.#puts.some((word) => ((this.#words[word] as number) & HAS_FAILED) !== 0);
   }
@@ -140,7 +144,7 @@ class Slice {
 }
 
 const running = new Map<Environment, Transaction>();
-/** An exit waits for the thread pool, which must therefore not wait for the main thread. */
+/** Process exit waits for the thread pool, so no writer thread may be left waiting for a slice. */
 const abortAll = (): void => running.forEach((transaction) => transaction.abort());
 
 class Transaction {
@@ -150,7 +154,7 @@ class Transaction {
   readonly #env: Native["env"];
   readonly #tables: readonly number[];
   readonly #aborting: Slice;
-  /** The slice that the thread works on or waits at, after the one that it may just be leaving. */
+  /** Keeps the writer thread's slices alive. It may still be reading the previous slice's jump. */
   #slices: readonly [previous: Slice | undefined, current: Slice];
   readonly #ended = Promise.withResolvers<number>();
   #state: "writing" | "ending" | "ended" = "writing";
@@ -220,7 +224,8 @@ class Transaction {
       await sleep(Math.min(ms, POLL_MS_MAX));
     }
     if (this.#state !== "writing" || current.hasLostPut) return false;
-    // This holds the thread's lock, which is free while it waits, and wakes it afterwards.
+    // `transactionSync` takes the lock that the waiting writer thread has released, and wakes the
+    // thread afterwards.
     this.#environment.root.transactionSync(() => {
       assert(current.isDone, "lmdb: the thread must wait while its transaction is joined");
       const next = nextSlice();
@@ -234,9 +239,9 @@ class Transaction {
 }
 
 /**
- * Writes the operations (operation.ts) in one transaction, and resolves when that is durable.
- * `lastOperation` is called when all others are written, and its reads see them. No other write
- * transaction may begin on this thread meanwhile. Rejects with LMDB's error.
+ * Writes the operations (operation.ts) in one transaction, and resolves when the transaction is
+ * durable. `lastOperation` is called when all others are written, and its reads see them. No other
+ * write transaction may begin on this thread meanwhile. Rejects with LMDB's error.
  */
 export async function writeTransaction(
   environment: Environment,
@@ -273,7 +278,8 @@ function throwError(code: number): never {
     if (detail === undefined) throw error;
     // LMDB has printed the cause without a newline, which would spoil the next line of the log.
     process.stderr.write("\n");
-    // A transaction of over 1 GiB writes pages early, and later operations then replace the code.
+    // A transaction of over 1 GiB writes pages before it commits. If such a write fails, later
+    // operations overwrite the system's error code, so report EIO.
     throw code > 0 ? error : new BackendFailed(`disk error: ${detail}`, "EIO", error);
   }
 }

@@ -18,7 +18,7 @@ function installedVersion(): string {
   return (JSON.parse(manifest) as { version: string }).version;
 }
 
-/** Throws BackendFailed. */
+/** Throws BackendFailed unless exactly the supported version of lmdb-js is installed. */
 export function checkLmdbVersion(found: string = (installed ??= installedVersion())): void {
   if (found === VERSION) return;
   throw new BackendFailed(

@@ -1,6 +1,7 @@
 /**
- * When a store outgrows its memory map, lmdb-js makes one of twice the size and keeps the old one.
- * It ignores a failure of that, and crashes. So a writer first asks the kernel for the same space.
+ * When a store outgrows its memory map, lmdb-js creates a map of twice the size and keeps the old
+ * one. It does not check whether the mapping succeeded, and crashes if it did not. So before each
+ * write, this module tests that the kernel will grant the address space.
  */
 import { bindNative, IS_LINUX, type NativeLibrary } from "#native";
 import { BackendFailed } from "./errors.ts";

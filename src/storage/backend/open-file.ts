@@ -1,6 +1,6 @@
 /** A store file that the main thread reads. Once replaced, it closes with its last reader. */
 import { closeSync, fstatSync, openSync, read, statSync } from "node:fs";
-// The global of this name is a getter, which costs as much as reading the clock.
+// The global `performance` is a getter that costs as much as reading the clock, so import it.
 import { performance } from "node:perf_hooks";
 import { promisify } from "node:util";
 import type { LogFields } from "#io";
@@ -80,7 +80,7 @@ export class OpenFile {
     return size;
   }
 
-  /** Has the thread pool read a small file, so that the main thread then waits for no disk. */
+  /** Loads a small file into the page cache, so that main-thread reads do not wait for the disk. */
   async cache(): Promise<void> {
     const into = Buffer.allocUnsafeSlow(CACHED_CHUNK_BYTES);
     for (let at = 0; at < this.size.total; at += into.length) {
@@ -107,12 +107,12 @@ export class OpenFile {
       const named = statSync(this.path);
       return named.ino === opened.ino && named.dev === opened.dev;
     } catch {
-      // Whatever hides the path, the open file still works.
+      // The path cannot be examined. Whatever the reason, the open descriptor still works.
       return false;
     }
   }
 
-  /** No read can come in between: with no transaction running, it closes synchronously. */
+  /** With no transaction running, LMDB closes synchronously, so no read can see it closed. */
   reopen(): void {
     void closeStoreEnvironment(this.environment);
     this.environment = openStoreEnvironment(this.path, this.#mode);

@@ -13,7 +13,7 @@ export const DELETE_MARK = 0xffffffff;
 export const FLAG_APPEND = 1;
 
 export interface Operation {
-  /** Its position in TABLE_NAMES. */
+  /** The table's position in TABLE_NAMES. */
   readonly table: number;
   readonly isDelete: boolean;
   readonly isAppended: boolean;

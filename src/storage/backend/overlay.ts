@@ -142,7 +142,7 @@ export class Batch {
     return low;
   }
 
-  /** The operations in order, each whole in one part. */
+  /** Buffers that hold the operations in order. No operation spans two buffers. */
   get parts(): Buffer[] {
     return this.segments.map(({ bytes, used }) => bytes.subarray(0, used));
   }

@@ -7,7 +7,7 @@ import type { TableRoot } from "./page-tree.ts";
 
 /** The main thread handles a slice in one step. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };
-/** With more passes at once, each begins again for every slice, which only costs time. */
+/** The most passes whose scans are kept open. With more, scans restart, which only costs time. */
 const PASSES_MAX = 4;
 
 /** Asks for the next records with lo <= key < hi. Keys are latin1 strings. */
@@ -22,7 +22,7 @@ export interface PackJob {
   readonly memory: ArrayBuffer | undefined;
 }
 
-/** As PackedRows. */
+/** PackedRows in a form that can be transferred between threads. */
 export interface PackedSlice {
   readonly memory: ArrayBuffer;
   readonly ends: Uint32Array;
@@ -32,7 +32,7 @@ export class RowPacker {
   readonly #descriptor: number;
   readonly #decompressor: Decompressor | undefined;
   readonly #ends = new Uint32Array(2 * SLICE.rows);
-  /** Each has read ahead, and stands on the first row of its next slice. */
+  /** The open scan of each pass, positioned on the first row of the pass's next slice. */
   readonly #passes = new Map<number, PageScan>();
 
   constructor(descriptor: number, decompressor: Decompressor | undefined) {

@@ -1,4 +1,4 @@
-/** Reads a file with control over waiting for the disk, where Linux allows that. */
+/** Reads a file and detects page cache misses. On Linux, a read can avoid waiting for the disk. */
 import { readSync } from "node:fs";
 import { constants } from "node:os";
 import { bindNative, type NativeLibrary } from "#native";
@@ -8,7 +8,7 @@ import type { PageFile } from "./page-file.ts";
 import type { Run } from "./page-layout.ts";
 
 const SIGNATURES = {
-  // As a system call, because older C libraries lack the function.
+  // Used to call preadv2, for which older C libraries have no wrapper.
   syscall: "long syscall(long, long, const void *, long, long, long, long)",
   fadvise: "int posix_fadvise(int, long, long, int)",
 } as const;
@@ -17,14 +17,17 @@ const RWF_NOWAIT = 8;
 const { ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 const UNSUPPORTED: ReadonlySet<number> = new Set([ENOSYS, EOPNOTSUPP, EPERM]);
 const POSIX_FADV_WILLNEED = 3;
-/** Linux reads no more than its read-ahead size for one request, which can be this small. */
+/** One fadvise call loads at most the device's read-ahead size, which can be this small. */
 const ADVICE_BYTES_MAX = 128 * 1024;
 export const READ_BYTES_MAX = 2 * 1024 * 1024;
 /** Reads are joined up to this size, which stays in the processor's cache. */
 export const JOINED_BYTES_MAX = 256 * 1024;
-/** They are joined across this many pages, since leaves lie between the rows' overflow pages. */
+/** Reads are joined across gaps of this many pages, since leaves lie between overflow pages. */
 const GAP_PAGES_MAX = 2;
-/** Where the kernel cannot tell, a read is a miss if it takes this long, and again per size. */
+/**
+ * If the kernel cannot report cache misses, a read counts as a miss when it takes longer than this
+ * time, plus the same time for every SLOW_READ_BYTES read.
+ */
 const SLOW_READ_MS = 0.1;
 const SLOW_READ_BYTES = 64 * 1024;
 
@@ -64,7 +67,10 @@ export function requestRuns(descriptor: number, pageBytes: number, runs: readonl
   }
 }
 
-/** For readers that hold no transaction: a page that makes no sense may just have been reused. */
+/**
+ * Runs `read` and ignores DamagedPages. This is for readers that hold no transaction, where an
+ * invalid page may simply have been reused by a commit.
+ */
 export function unlessDamaged(read: () => void): void {
   try {
     read();
@@ -90,7 +96,10 @@ export class CachedFile implements PageFile {
   /** A `struct iovec`. */
   readonly #vector = new Uint32Array(4);
 
-  /** Without `mayWait`, what is not cached is only counted. The caller keeps the descriptor. */
+  /**
+   * Without `mayWait`, uncached pages are counted as misses but not read. The caller still owns the
+   * descriptor.
+   */
   constructor(descriptor: number, pageBytes: number, mayWait: boolean) {
     this.#descriptor = descriptor;
     this.pageBytes = pageBytes;
@@ -108,7 +117,7 @@ export class CachedFile implements PageFile {
     requestRuns(this.#descriptor, this.pageBytes, runs);
   }
 
-  /** As ReadAll of page-tree.ts. No run may be longer than READ_BYTES_MAX. */
+  /** Implements ReadAll of page-tree.ts. No run may be longer than READ_BYTES_MAX. */
   readAll<R extends Run>(runs: readonly R[], use: (bytes: Buffer, run: R) => void): void {
     const useRead = (run: R): void =>
       unlessDamaged(() => use(this.#buffer.subarray(0, run.bytes), run));
@@ -132,7 +141,7 @@ export class CachedFile implements PageFile {
     }
   }
 
-  /** Only brings runs of any length into the page cache. */
+  /** Loads runs of any length into the page cache, without returning their content. */
   load(runs: readonly Run[]): void {
     const parts = runs.flatMap(({ page, bytes }) =>
       Array.from({ length: Math.ceil(bytes / READ_BYTES_MAX) }, (_, part) => ({
@@ -143,7 +152,10 @@ export class CachedFile implements PageFile {
     this.readAll(parts, () => {});
   }
 
-  /** Never waits. False unless all bytes are in the page cache, or if that cannot be known. */
+  /**
+   * Reads a run without waiting for the disk. Returns false if any of it is not in the page cache,
+   * or if the system does not support such reads.
+   */
   #readCached({ page, bytes }: Run): boolean {
     if (!this.#knowsCache || this.#library === undefined) return false;
     this.#vector[2] = Math.min(bytes, this.#buffer.length);

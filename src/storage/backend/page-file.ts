@@ -39,7 +39,10 @@ export function checkHeader(path: string): number | undefined {
   }
 }
 
-/** The current meta page, and the bytes of both. Checks only the format. Throws DamagedHeader. */
+/**
+ * Returns the current meta page's fields, and the raw bytes of both meta pages. Checks only their
+ * format. Throws DamagedHeader.
+ */
 export function readHead(descriptor: number): Meta & { readonly head: Buffer } {
   const readStart = (bytes: number): Buffer => {
     noteProgress();

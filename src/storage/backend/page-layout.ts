@@ -58,8 +58,8 @@ export interface PageKey {
 }
 
 /**
- * A branch page's child or a leaf's row. As a run, it is the child or the value's overflow pages.
- * The run is empty if the value follows the key.
+ * A child pointer in a branch page, or a row in a leaf. Its Run fields locate the child page or the
+ * value's overflow pages. `bytes` is 0 if the value is stored inline, after the key.
  */
 export interface PageNode extends PageKey, Run {
   readonly flags: number;
@@ -228,7 +228,7 @@ export function overflowPagesOf({ memory, keyEnd, size, bytes }: PageNode, newes
   return count;
 }
 
-/** Checks the header of a big row's overflow pages, with which `run` begins. */
+/** Checks the page header at the start of `run`, which holds a big row's overflow pages. */
 export function checkOverflow(run: Buffer, row: PageNode, newest: number): void {
   checkPageHeader(run, row.page, OVERFLOW, newest);
   const count = overflowPagesOf(row, newest);

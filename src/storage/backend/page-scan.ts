@@ -14,7 +14,7 @@ import type { PageFile } from "./page-file.ts";
 import { checkOverflow, fail, keyOf, type PageNode, type Run, valueOf } from "./page-layout.ts";
 import { type TableRoot, TreeWalk } from "./page-tree.ts";
 
-/** A window ends with this many branch and leaf pages, or this much in overflow pages. */
+/** A read-ahead window ends after this many branch and leaf pages, or this many overflow bytes. */
 const WINDOW = { pages: 64, overflowBytes: 16 * 1024 * 1024 };
 const NOTHING: Buffer = Buffer.alloc(0);
 
@@ -25,11 +25,11 @@ export interface PageScanOptions {
   readonly lo?: Buffer;
   /** Few or no calls of `stored` will follow, so overflow pages are not read ahead. */
   readonly skipsValues?: boolean;
-  /** The caller will stop soon, so a window is one leaf and the kernel is asked for nothing. */
+  /** The caller will stop soon, so read one leaf at a time and request no kernel read-ahead. */
   readonly isShort?: boolean;
 }
 
-/** Its methods throw DamagedPages, and the system's errors. */
+/** A cursor over a table's rows. Its methods throw DamagedPages or a system error. */
 export class PageScan {
   /** The current row's key, valid until the next row. */
   key = NOTHING;
@@ -60,7 +60,8 @@ export class PageScan {
       request: isShort ? undefined : (runs) => requestRuns(descriptor, pageBytes, runs),
     };
     this.#windowPages = isShort ? 1 : WINDOW.pages;
-    // A window can begin in the last leaf of the one before, and descend the tree for its last row.
+    // Each of the two windows needs spare pages: it can begin in the previous window's last leaf,
+    // and may have to descend the whole tree to reach its last row.
     this.#ring = Buffer.allocUnsafeSlow(2 * (1 + this.#windowPages + tree.depth) * pageBytes);
     this.#rows = new TreeWalk(this.#file, root).rows(lo);
     this.#ahead = this.#readWindow();
@@ -95,7 +96,7 @@ export class PageScan {
     return valueOf(row, run);
   }
 
-  /** Reads the current row's overflow pages, and those of the next rows that lie behind them. */
+  /** Reads the current row's overflow pages, together with adjacent pages of the following rows. */
   #readJoined(row: PageNode): void {
     const { descriptor, root, skipsValues } = this.#options;
     const [run = row] = skipsValues ? [] : joinRuns(this.#current, root.pageBytes, this.#position);

@@ -17,7 +17,7 @@ import {
 } from "./page-layout.ts";
 import type { Table } from "./types.ts";
 
-/** Leaves that a walk requests at once, doubling from the first group on. */
+/** How many leaves a walk prefetches at once. The number doubles with each group. */
 const LEAF_GROUP = { first: 2, max: 256 };
 
 /** A tree as one transaction sees it, with upper bounds of its transaction IDs and page numbers. */
@@ -41,7 +41,7 @@ interface Place extends Run {
 /** Reads runs in parallel. Leaves out those that it cannot read, or that `use` finds damaged. */
 export type ReadAll = <R extends Run>(runs: R[], use: (bytes: Buffer, run: R) => void) => void;
 
-/** A row points into the buffer that the file returned for its leaf. */
+/** Walks one tree. The rows that it returns point into the buffers of `PageFile.read`. */
 export class TreeWalk {
   readonly #file: PageFile;
   readonly #root: TableRoot;
@@ -55,7 +55,10 @@ export class TreeWalk {
     this.#options = options;
   }
 
-  /** Walks the whole tree, as this object's only use. Without `visit`, leaves are only counted. */
+  /**
+   * Validates the whole tree. Call it on a new TreeWalk, since page counts accumulate. Without
+   * `visit`, leaves are counted but not read.
+   */
   check(name: string, visit: ((row: PageNode) => void) | undefined): void {
     const { tree } = this.#root;
     if (tree.root < 0) return;
@@ -141,7 +144,9 @@ export class TreeWalk {
     }
   }
 
-  /** The leaves under `places` and the children that `choose` returns, grouped by their parent. */
+  /**
+   * Yields the leaves under `places`, grouped by parent. `choose` selects the children to visit.
+   */
   *#leaves(
     choose: (children: Place[]) => Place[],
     height = this.#root.tree.depth,
@@ -157,7 +162,7 @@ export class TreeWalk {
 
   #childrenOf({ page, lo, hi }: Place): Place[] {
     this.#branchPages += 1;
-    // The children's bounds point into the page, and outlive the file's buffer.
+    // Copy the page: the children's bounds point into it, and the file may reuse its buffer.
     const nodes = layout.readNodes(Buffer.from(this.#read(page, layout.BRANCH)), page);
     return nodes.map((node, index) => {
       const from = index === 0 ? lo : node;
@@ -202,7 +207,7 @@ export class TreeWalk {
     return bytes;
   }
 
-  /** Undefined is below every key as `a`, and above every key as `b`. */
+  /** Whether a < b. An undefined key is an open bound, for which the result is always true. */
   #isBelow(a: PageKey | undefined, b: PageKey | undefined): boolean {
     if (a === undefined || b === undefined) return true;
     if ((this.#root.tree.flags & layout.INTEGER_KEYS) === 0) {

@@ -37,7 +37,7 @@ export class PrefetchLane {
   readonly #options: PrefetchLaneOptions;
   /** Where records are in the thread's memory, oldest first. */
   readonly #records = new Map<string, { readonly start: number; readonly end: number }>();
-  /** The first one is being served. */
+  /** The thread is working on the first job in the queue. */
   readonly #queue: Queued[] = [];
   readonly #thread: SupervisedThread<PrefetchMethods>;
   /** Shared with the running thread. A ring: each request overwrites the oldest records. */
@@ -163,7 +163,7 @@ export class PrefetchLane {
     this.#send();
   }
 
-  /** Each thread gets its own memory, since one that was given up may still write. */
+  /** Each new thread gets fresh memory, since an abandoned thread may still write to the old. */
   #prepare(): PrefetchThreadOptions {
     const { descriptor, pageBytes, isCompressed, memoryBytes } = this.#options;
     const memory = new SharedArrayBuffer(memoryBytes);

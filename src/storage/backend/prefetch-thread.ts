@@ -97,7 +97,7 @@ function read({ job, start, end, ...request }: PrefetchRequest, call: ServedCall
     else if (job.kind === "pack") slice = packer.pack(job);
     else pages.readScan(Buffer.from(job.lo, "latin1"), job.limit, job.bytesMax);
   } catch (error) {
-    // The main thread's own read meets a disk error or corruption too, and then it is reported.
+    // Ignore disk errors and corruption: the main thread repeats the read and reports them.
     const isDamage = isStoreDamage(error) || error instanceof DamagedPages;
     if (!isDamage && (error as { syscall?: string }).syscall !== "read") throw error;
   }

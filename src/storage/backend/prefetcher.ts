@@ -16,11 +16,14 @@ import type { PackedRows } from "./types.ts";
 /** A larger store starts cold, and its scans are always prefetched. */
 const LARGE_BYTES = 64 * 1024 * 1024;
 const WARM_AFTER_HITS = 10_000;
-/** A faster read cannot have waited for a disk. */
+/** A read that takes less time than this cannot have waited for the disk. */
 const SLOW_READ_MS = 0.05;
 /** Up to this many rows are first looked for in the page cache, which saves a thread switch. */
 const FEW_ROWS = 8;
-/** Requests for up to this many rows have a thread of their own, and never wait behind a list. */
+/**
+ * Requests for up to this many rows have a thread of their own, and never wait behind a large range
+ * read.
+ */
 const SHORT_ROWS = 64;
 const MEMORY_BYTES = { short: 4 * 1024 * 1024, long: 24 * 1024 * 1024 };
 const SCRATCH_BYTES = 64 * 1024;

@@ -47,8 +47,8 @@ export async function prepareStore({ path, mode, check, compresses }: Preparatio
 }
 
 /**
- * A copy that an earlier release compacted has no free list, and LMDB crashes if it must create one
- * in a transaction that frees many pages. Commit a small transaction first to create the list.
+ * A copy that an earlier release defragmented has no free list, and LMDB crashes if it must create
+ * one in a transaction that frees many pages. Commit a small transaction first to create the list.
  */
 function beginFreelist(environment: Environment): void {
   if (!hasCommitRecord(environment)) return;

@@ -46,8 +46,8 @@ export function storeFileOf(directory: string, sequence: number): string {
 
 /**
  * Opens the existing store in `directory`. Rejects with BackendFailed if it cannot be opened, and
- * with CorruptRecord or DamagedTable if its rows are corrupt. A caller that reads no key may
- * ask for the quick `check`.
+ * with CorruptRecord or DamagedTable if its rows are corrupt. A caller that will not read table
+ * `key` may pass the quicker "structure" check.
  */
 export async function openStoreReadOnly(
   directory: string,

@@ -1,11 +1,11 @@
 /**
  * Finds and reads the pages of rows without LMDB, to bring them into the page cache. LMDB reads
- * through a memory map, 4 KiB at a time, and each miss stops its thread. This has the disk work on
- * many rows in parallel.
+ * through a memory map, 4 KiB at a time, and each miss stops its thread. This module lets the disk
+ * work on many rows in parallel.
  *
- * It holds no transaction, so a commit may reuse a page meanwhile. What lies under a page that
- * makes no sense is skipped, and a row counts only with its checksum. Callers fall back to LMDB for
- * what is not found, which also is what reports corruption.
+ * It holds no transaction, so a commit may reuse a page during a read. The subtree of an invalid
+ * page is therefore skipped, and callers must verify each row's checksum. For rows that are not
+ * found, callers fall back to LMDB, and that read reports any real corruption.
  */
 import { CachedFile, joinRuns, READ_BYTES_MAX, unlessDamaged } from "./page-cache.ts";
 import { type PageNode, type Run, valueOf } from "./page-layout.ts";
@@ -34,7 +34,10 @@ export class RecordPages {
     this.#walks.clear();
   }
 
-  /** Reads the rows with these keys, and visits them in any order. Huge ones are only cached. */
+  /**
+   * Visits the rows with these keys, in any order. Rows larger than READ_BYTES_MAX are loaded into
+   * the page cache but not visited.
+   */
   readRows(table: Table, keys: readonly Buffer[], visit: RowVisitor): void {
     const { file } = this;
     const big: (Run & { key: Buffer; row: PageNode })[] = [];
@@ -47,7 +50,7 @@ export class RecordPages {
     file.load(big.filter(({ bytes }) => bytes > READ_BYTES_MAX));
   }
 
-  /** Reads the pages of table `key` for a scan from `lo` with these limits, and maybe many more. */
+  /** Caches the pages that a scan of table `key` will need. After a miss, it also reads ahead. */
   readScan(lo: Buffer, limit: number, bytesMax: number): void {
     const { file } = this;
     const walk = this.#walkOf("key");

@@ -31,9 +31,12 @@ import { PageScan } from "./page-scan.ts";
 import { checkedValue, withChecksum } from "./record-checksum.ts";
 import { type Row, type Table, TABLE_NAMES } from "./types.ts";
 
-/** Each is synced while the next is written. One large sync would stall the WAL's writes. */
+/**
+ * Each transaction of the copy is synced while the next is written. One large sync would stall the
+ * WAL's writes.
+ */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
-/** The copy gives up with this much free space left, which the WAL may need. */
+/** The copy fails if it would leave less free space than this, because the WAL may need it. */
 const FREE_BYTES_MIN = 4 * 1024 * 1024;
 const APPEND = { append: true };
 const NOTHING = Buffer.alloc(0);
@@ -73,7 +76,7 @@ export async function rewriteStore(options: RewriteOptions): Promise<void> {
       await writeTable(table, rows, { target, targetPath, descriptor: to, sync });
     }
     if (!hasCommitRecord(source)) copy.root.transactionSync(() => writeCommitRecord(copy));
-    // The source's commit record was copied too, so this finds any row that was not.
+    // The source's commit record was copied too, so its row counts reveal any missing row.
     copy.root.resetReadTxn();
     verifyEnvironment(target);
     await sync.finished();
@@ -87,7 +90,7 @@ export async function rewriteStore(options: RewriteOptions): Promise<void> {
   }
 }
 
-/** Rows in the form in which they are stored. Each is valid until the next. */
+/** Rows in their stored form. Each row is valid until the next is yielded. */
 type StoredRows = Generator<Row, undefined, void>;
 
 function* recordsIn(source: Environment, descriptor: number, compressor?: Compressor): StoredRows {
@@ -127,7 +130,7 @@ function* rowsIn(source: Environment, table: Table): StoredRows {
 async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<void> {
   const { target, targetPath, descriptor, sync } = copy;
   const into = target.tables.get(table) as BinaryDatabase;
-  // The new dictionaries are in `local` already.
+  // Rows cannot be appended to `local`, which already holds the new dictionaries.
   const options = table === "local" ? {} : APPEND;
   // Even the first row is taken in a transaction, because compressing it may write a dictionary.
   const writeSome = (): boolean => {
@@ -153,7 +156,7 @@ async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<v
   }
 }
 
-/** Overflow pages can take twice the size of their rows. */
+/** Throws if the disk lacks space for the rows, whose overflow pages can take twice their size. */
 function requireSpace(path: string, rowBytes: number): void {
   const { bavail, bsize } = statfsSync(dirname(path));
   if (bavail * bsize >= 2 * rowBytes + FREE_BYTES_MIN) return;

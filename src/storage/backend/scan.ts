@@ -1,9 +1,9 @@
 /** Reads a table of any size, one slice at a time. */
 import type { Backend, ReadView, Row, Table } from "./types.ts";
 
-/** Rows that a scan reads at a time, and so before it yields to the event loop. */
+/** The most rows that a scan reads before it yields to the event loop. */
 export const SLICE_ROWS = 512;
-/** The same for the bytes of their values, unless the caller asks for more. */
+/** The default limit on the total size of the values in one slice. */
 const SLICE_BYTES = 256 * 1024;
 const FIRST_KEY: Buffer = Buffer.alloc(0);
 const ZERO = Buffer.alloc(1);

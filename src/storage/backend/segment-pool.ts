@@ -1,6 +1,6 @@
-/** Reuses the memory of batches, which lives long enough to need a major GC otherwise. */
+/** Reuses the buffers of batches. They live so long that only a major GC would free them. */
 export const SEGMENT_BYTES = 1024 * 1024;
-/** An ordinary batch needs no more. */
+/** The most free segments to keep, which is enough for an ordinary batch. */
 const FREE_MAX = 10;
 
 export interface Segment {

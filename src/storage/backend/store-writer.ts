@@ -1,6 +1,6 @@
 /**
- * Does, one after the other, everything that writes a store's file or needs it unchanged. None of
- * it waits for the disk on the main thread, except the opening of a small file.
+ * Serializes all work that writes a store's file or needs it to stay unchanged. Except when opening
+ * a small file, the main thread never waits for the disk.
  */
 import { fdatasync, rmSync, statSync } from "node:fs";
 import { open, rename, rm, statfs } from "node:fs/promises";
@@ -34,11 +34,14 @@ type Activity = "committing" | "verifying" | "holding" | "defragmenting" | "reop
 const SMALL_BYTES = 8 * 1024 * 1024;
 /** The main thread verifies this much in a few milliseconds, even if the rows are tiny. */
 const SMALL_SLICE_BYTES = 64 * 1024;
-/** Segments that are compressed in one call: an ordinary batch, and little memory. */
+/** How many segments are compressed at a time. This covers an ordinary batch, and bounds memory. */
 const COMPRESSED_PARTS = 10;
 /** With less than this free, a disk counts as full. */
 const FULL_BYTES = 1024 * 1024;
-/** What LMDB reports for a short write, and for any error that other writes followed. */
+/**
+ * Codes that may hide a full disk. LMDB reports EIO for a short write, and MDB_BAD_TXN when more
+ * writes followed the one that failed.
+ */
 const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
 
 export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
@@ -66,7 +69,7 @@ export class StoreWriter {
   #queue: Promise<unknown> = Promise.resolve();
   /** Runs only during a pass of `verify` over a large file, and while records are compressed. */
   #thread: SupervisedThread<StoreMethods> | undefined;
-  /** The thread of a copy that hung may go on with its draft. */
+  /** Resolves when the last defragmentation thread has exited. A hung one may still write. */
   #copierExited: Promise<void> | undefined;
   #isReopenDue = false;
 
@@ -86,7 +89,8 @@ export class StoreWriter {
     return this.#inTurn("committing", async () => {
       const { environment, descriptor, path } = this.file;
       try {
-        // A thread needs the pool to load its code, so it must not start within the transaction.
+        // Start the compression thread first. It loads its code through the thread pool, which the
+        // transaction may occupy.
         if (this.compresses && this.#thread === undefined) await this.#compress(Buffer.alloc(0));
         const bytes = parts.reduce((sum, { length }) => sum + length, 0);
         requireMapSpace(environment, descriptor, bytes);
@@ -205,7 +209,7 @@ export class StoreWriter {
         this.failure = backendError(message, codeOf(error, path));
       }
     });
-    // It rejects only with an earlier failure, which the next commit reports.
+    // The reopening rejects only with an earlier failure, which the next commit reports.
     reopened.catch(() => undefined);
   }
 
@@ -262,7 +266,10 @@ function newThread(): SupervisedThread<StoreMethods> {
   });
 }
 
-/** This can sync the file. One that needs no check replaces the store of a running member. */
+/**
+ * Prepares a small file on the main thread at startup, and any other file on a worker. A file that
+ * needs no check is replacing a running member's store, so its sync must not block the event loop.
+ */
 async function prepare(preparation: Preparation): Promise<void> {
   const bytes = statSync(preparation.path, { throwIfNoEntry: false })?.size ?? 0;
   if (bytes <= SMALL_BYTES && preparation.check !== undefined) return prepareStore(preparation);
@@ -288,7 +295,7 @@ async function failureOf(what: string, error: unknown, path: string): Promise<Ba
   return backendError(`${what}: no space left on device (${directory})`, "ENOSPC");
 }
 
-/** A disk that cannot be asked has some other fault. */
+/** Returns false if statfs fails, since the disk then has a different problem. */
 function isFull(directory: string): Promise<boolean> {
   return statfs(directory).then(
     ({ bavail, bsize }) => bavail * bsize < FULL_BYTES,

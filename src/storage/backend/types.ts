@@ -39,11 +39,14 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
 
 /** Key in `cluster` of the cluster version, such as "3.7.0". */
 export const CLUSTER_VERSION = Buffer.from("clusterVersion");
-/** Key in `cluster` of how the cluster began. Not in the state digest: older members lack it. */
+/**
+ * Key in table `cluster` that records how the cluster was created. The state digest excludes it,
+ * because members of older releases lack it.
+ */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
-/** Key in table `cluster` of the incarnations that a restored cluster came from. */
+/** Key in table `cluster` that lists the earlier incarnations of a restored cluster. */
 export const CLUSTER_ANCESTRY = Buffer.from("ancestry");
-/** Keys in table `cluster` of the record of which writes the store holds (#lineage). */
+/** Keys in table `cluster` for the lineage, which records the writes that the store holds. */
 export const CLUSTER_LINEAGE = Buffer.from("lineage");
 export const CLUSTER_LINEAGE_HEAD = Buffer.from("lineage-head");
 
@@ -74,7 +77,7 @@ export interface PackedRows {
   readonly bytes: Buffer;
   /** Where each key and each value ends in `bytes`. Never empty. */
   readonly ends: Uint32Array;
-  /** The lowest key above the last row's. */
+  /** The lowest possible key after the last row, where the next slice begins. */
   readonly nextKey: Buffer;
 }
 
@@ -92,9 +95,10 @@ export interface ReadView {
     isBorrowed?: boolean,
   ): Row[];
   /**
-   * The first rows of table `key` in [lo, hi), read and verified on another thread, in slices that
-   * are valid until the next. It may end at any row, such as a corrupt one, and yields nothing from
-   * a small store. So the caller must go on with `scan`, which also is what reports corruption.
+   * Yields the first rows of table `key` in [lo, hi), read and verified on another thread. Each
+   * slice is valid until the next is requested. The iteration may stop early, for example at a
+   * corrupt row, and yields nothing for a small store. The caller must read the rest with `scan`,
+   * which reports any corruption.
    */
   packedRecords?(lo: Buffer, hi: Buffer): AsyncIterable<PackedRows>;
   close(): void;
@@ -118,9 +122,10 @@ export interface StoreFile {
 }
 
 /**
- * A snapshot that entries are applied to needs the checkpoints of leases, for the state digest.
- * etcd must not see them, since it would never again renew a lease beyond one. Hidden ones serve
- * both, but only an import by 0.6.0 or later puts them back.
+ * How a snapshot stores lease checkpoints. If log entries will be replayed on the snapshot, the
+ * checkpoints are needed for the state digest to match. etcd must not see them, because it would
+ * cap every later renewal at the checkpointed TTL. Hidden checkpoints meet both needs, but only
+ * Holdfast 0.6.0 or later restores them on import.
  */
 export type SnapshotContent = "exact" | "hidden checkpoints" | "without checkpoints";
 
@@ -159,7 +164,8 @@ export interface Backend {
   readonly isCold: boolean;
   /**
    * Reads rows of table `key` on another thread, so that `get` and `sizeOf` need not wait for the
-   * disk. Skipping it or not waiting for it is always correct. The rows must never be overwritten.
+   * disk. It is only an optimization: callers may skip it, or not wait for it. The rows must never
+   * be overwritten.
    */
   prefetch(keys: readonly Buffer[]): Wait;
   /** As `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
@@ -241,9 +247,9 @@ export interface Backend {
 }
 
 /**
- * When to commit a batch. etcd commits every 100 ms or 10 000 operations. The WAL already makes
- * writes durable, so a longer interval only lengthens the replay at startup, which the operation
- * limit bounds, while every commit's syncs delay the WAL's.
+ * When to commit a batch. etcd commits every 100 ms or 10 000 operations. Holdfast waits longer,
+ * because each commit's syncs delay WAL syncs. The WAL already makes writes durable, so the only
+ * cost is a longer replay at startup, which the operation limit bounds.
  */
 export interface CommitInterval {
   readonly intervalMs: number;
@@ -268,6 +274,6 @@ export function shouldCommit(
 export interface PrefetchSettings {
   /** Lowers the memory for the prefetched records of large reads. */
   readonly prefetchBytes?: number | undefined;
-  /** Learns of failed prefetch threads. Without it, they cause a process warning. */
+  /** Is told when a prefetch thread fails. By default, a failure emits a process warning. */
   readonly threads?: ThreadMonitor | undefined;
 }

@@ -14,7 +14,7 @@ import type { PageCheck } from "./page-check.ts";
 const NAME = "in-use";
 /** Size limits for checking every page of the file, after zero and after one unclean exit. */
 const WHOLE_BYTES_MAX = [64 * 1024 * 1024, 1024 * 1024 * 1024] as const;
-/** Starts further apart are no crash loop, and do not justify reading all of a large store. */
+/** Starts further apart than this are not a crash loop, so a large store is not fully checked. */
 const CRASH_LOOP_MS = 10 * 60_000;
 
 export interface UseMark {

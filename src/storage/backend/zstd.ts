@@ -47,13 +47,13 @@ export function openZstd(dictionary: Buffer): Zstd {
 }
 
 /**
- * Throws BackendFailed if only `node:zlib` is available, and that has no zstd or ignores its
+ * Throws BackendFailed if only `node:zlib` is available, and it has no zstd or ignores its
  * dictionaries. Intact records would otherwise be taken for corrupt.
  */
 export function requireZstd(): void {
   native ??= { functions: bindNative(SIGNATURES)?.functions };
   if (native.functions !== undefined) return;
-  // Without repeats, so it shrinks only with itself as the dictionary.
+  // This value has no repeated bytes, so it shrinks only if the dictionary is really used.
   const value = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
   const isUsable =
     "zstdCompressSync" in loadZlib() &&

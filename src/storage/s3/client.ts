@@ -23,7 +23,7 @@ import { type Element, rootOf, textOf } from "./xml.ts";
 const HASH_SLICE_BYTES = 256 * 1024;
 /** Services reject a signature that is 5 or 15 minutes off. */
 const SKEW_MS_MAX = 4 * 60_000;
-/** One each for region, clock and credentials. */
+/** Immediate retries of a request: one each to correct the region, clock and credentials. */
 const CORRECTIONS_MAX = 3;
 
 export interface Timing {
@@ -50,11 +50,11 @@ export interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** The IAM action that it needs, for the error when access is denied. */
+  /** The IAM action that the request needs, for the error when access is denied. */
   readonly permission: string;
   /** Part of a long transfer, which is costly to repeat: it gets twice the attempts. */
   readonly isLongTransfer?: boolean;
-  /** The service may work on it silently for minutes. */
+  /** The service may take minutes to answer, so the stall timeout is extended. */
   readonly isSlow?: boolean;
   /** Called whenever the network has taken more of the body. */
   readonly onProgress?: (() => void) | undefined;
@@ -83,7 +83,7 @@ export class S3Client {
     this.#region = parts.settings.region;
   }
 
-  /** The headers of a request that creates an object. Its parts must not have them. */
+  /** Headers for a request that creates an object. Part uploads must not include them. */
   get encryptionHeaders(): Readonly<Record<string, string>> {
     return this.#parts.settings.encryptionHeaders;
   }
@@ -139,7 +139,7 @@ export class S3Client {
       const isSuccess = response.status >= 200 && response.status < 300;
       if (isSuccess && isStreamed) return { response };
 
-      // A slow request gets its status early, so an error may come in a 200 response.
+      // The service sends the status of a slow request early, so a 200 response may hold an error.
       const root = rootOf(await readDocument(response));
       if (isSuccess && root?.name !== "Error") return { response, root };
 
@@ -238,7 +238,7 @@ function sign(
     },
     credentials,
   ).headers as Record<string, string>;
-  // Not signed, because proxies and GCS's front end rewrite them.
+  // These headers are not signed, because proxies and GCS's front end rewrite them.
   const headers = { ...signed, "accept-encoding": "identity", "user-agent": "holdfast" };
   return { path, headers, signature: signed["Authorization"]?.split("Signature=")[1] };
 }

@@ -13,9 +13,9 @@ export interface Credentials {
   readonly secretAccessKey: string;
   /** Empty for long-term keys. */
   readonly sessionToken: string;
-  /** Where they came from, for messages. */
+  /** Where the credentials came from, for messages. */
   readonly source: string;
-  /** How long they were valid when they were issued. Infinite if that is not known. */
+  /** The credentials' lifetime when they were issued, or Infinity if it is unknown. */
   readonly lifetimeMs: number;
 }
 
@@ -209,7 +209,7 @@ export async function fromInstanceMetadata(access: ServiceAccess, base: URL): Pr
     headers: { "x-aws-ec2-metadata-token-ttl-seconds": "60" },
   }).catch((error: unknown) => {
     if (!isTransient(error)) throw error;
-    // With a limit of 1, the response to this request does not reach a container's network.
+    // With a hop limit of 1, the response to this request does not reach a container's network.
     const hint = "in a container, set the instance's HttpPutResponseHopLimit to 2";
     throw new Failure(`${error.message}; ${hint}`, error.traits);
   });

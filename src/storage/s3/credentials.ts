@@ -16,7 +16,7 @@ import { type Env, readProfile, variable } from "./settings.ts";
 /** How often keys without an expiry are read again, and a failed renewal is repeated. */
 const RECHECK_MS = 10_000;
 const RENEW_BEFORE_MS = 5 * 60_000;
-/** Ignoring one of these would silently use another identity than the profile's. */
+/** Profile settings that are rejected, because ignoring them would use the wrong identity. */
 const UNSUPPORTED = ["role_arn", "credential_process", "sso_session", "sso_start_url"];
 
 export interface CredentialSources {
@@ -65,7 +65,7 @@ function variableFor(key: string): string {
   return `AWS_${key.replace(/^aws_/, "").toUpperCase()}`;
 }
 
-/** Keys or a web identity. The environment and a profile have the same settings for them. */
+/** Gets credentials from the access keys or web identity in the environment or in a profile. */
 async function fromSettings(
   { access, stsEndpoint }: CredentialSources,
   source: string,
@@ -131,7 +131,9 @@ export class CredentialCache {
     return cached.credentials;
   }
 
-  /** Call this when the service rejects `rejected`. Returns whether there are others now. */
+  /**
+   * Call when the service rejects credentials. Returns whether different ones are now available.
+   */
   async replace(rejected: Credentials): Promise<boolean> {
     if (this.#cached?.credentials === rejected) this.#cached = undefined;
     const { accessKeyId, secretAccessKey, sessionToken } = await this.get();

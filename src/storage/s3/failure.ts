@@ -11,7 +11,10 @@ export interface FailureTraits {
   readonly serviceCode?: string;
 }
 
-/** The message gives the cause and the remedy, and holds no secret. The store adds the object. */
+/**
+ * The message gives the cause and the remedy, and holds no secret. S3Store prefixes it with the
+ * object's URL.
+ */
 export class Failure extends Error {
   override readonly name = "Failure";
   readonly traits: FailureTraits;
@@ -81,7 +84,7 @@ const BAD_TOKEN = /^(ExpiredToken|InvalidToken|InvalidTokenId|TokenRefreshRequir
 const FULL = /QuotaExceeded|StorageFull|InsufficientCapacity/;
 const LOCKED = /^(ObjectLocked|RetentionPolicyNotMet|ObjectUnderActiveHold)/;
 const THROTTLED = /^(SlowDown|Throttl|RequestThrottled|TooManyRequests|RequestLimitExceeded)/;
-/** Transient, although their status is below 500. The last three mean damage in transit. */
+/** Error codes that are retried whatever the status. The last three mean corruption in transit. */
 const TRANSIENT =
   /^(InternalError|ServiceUnavailable|RequestTimeout|OperationAborted|IncompleteBody|BadDigest|XAmzContentSHA256Mismatch)$/;
 

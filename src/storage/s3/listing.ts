@@ -9,7 +9,7 @@ const PAGE_KEYS = 250;
 
 type Query = Readonly<Record<string, string>>;
 
-/** The parameters that continue a listing, or undefined after its last page, empty or not. */
+/** The parameters for the next page, or undefined after the last. An empty page is not the end. */
 function nextPage(root: Element, markers: Query, seen: Set<string>): Query | undefined {
   if (textOf(root, "IsTruncated").trim() !== "true") return undefined;
   const position = Object.values(markers).join("");
@@ -20,7 +20,7 @@ function nextPage(root: Element, markers: Query, seen: Set<string>): Query | und
   return markers;
 }
 
-/** What is left of the keys that begin with `prefix`, up to the next "/". */
+/** Lists the objects and directories directly under `prefix`, by names relative to it. */
 export async function listObjects(
   client: S3Client,
   prefix: string,
@@ -96,7 +96,7 @@ export async function listUploads(
     const query: Query = { uploads: "", prefix: filter, ...page };
     page = await client.call({ method: "GET", key: "", query, permission, signal }, (reply) => {
       const root = documentOf(reply, "ListMultipartUploadsResult");
-      // MinIO takes the prefix for a whole key, and lists other uploads only without one.
+      // MinIO treats the prefix as an exact key, so list again without it and filter here.
       if (filter !== "" && /^MinIO/.test(String(reply.headers["server"]))) {
         filter = "";
         return {};

@@ -8,7 +8,7 @@ import { type Env, variable } from "./settings.ts";
 // Importing node:https would load all of fetch.
 const https = process.getBuiltinModule("node:https");
 
-/** For the connection, the tunnel and the TLS handshake together. */
+/** The timeout for connecting, opening the tunnel and the TLS handshake, in total. */
 const OPEN_MS_MAX = 30_000;
 
 /**
@@ -31,9 +31,9 @@ export function proxyVariables(env: Env, target: URL): Record<string, string> | 
 }
 
 /**
- * Node.js leaves the connection to a proxy that refused a tunnel open and without an error
- * listener, so that a reset is an uncaught exception. It also never closes a tunnel in which the
- * handshake hangs.
+ * Works around two Node.js problems. When a proxy refuses a tunnel, Node.js leaves the connection
+ * open with no error listener, so a reset becomes an uncaught exception. It also never closes a
+ * tunnel whose TLS handshake hangs.
  */
 export class TunnelAgent extends https.Agent {
   readonly #opening = new Set<Duplex>();

@@ -1,4 +1,4 @@
-/** Shows whether a slow network still takes what was written to a socket some time ago. */
+/** Reads a socket's kernel send queue, to tell a slow upload from a stalled one. */
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { IS_LINUX } from "#host/outbound";

@@ -7,14 +7,17 @@ import { readSettingsFile, readSharedFile, type Section, unreadable } from "./sh
 export type Env = Readonly<Record<string, string | undefined>>;
 
 const ATTEMPTS_DEFAULT = 6;
-/** By the first word of a region: China and the European Sovereign Cloud. */
+/** The domains for China and the European Sovereign Cloud, keyed by the region's first word. */
 const PARTITION_DOMAINS = new Map<string | undefined, string>([
   ["cn", "amazonaws.com.cn"],
   ["eusc", "amazonaws.eu"],
 ]);
 export const REGION = /^[\w-]{1,63}$/;
 
-/** An empty variable is unset. A value from a Kubernetes secret often ends with a line break. */
+/**
+ * Returns a variable's value, or undefined if it is empty. The value is trimmed, because values
+ * from Kubernetes secrets often end with a line break.
+ */
 export function variable(env: Env, name: string): string | undefined {
   return env[name]?.trim() || undefined;
 }
@@ -68,7 +71,7 @@ export interface Settings {
   readonly stsEndpoint: URL;
   /** AWS is reached at its FIPS endpoints. */
   readonly usesFips: boolean;
-  /** Ask the service to encrypt a new object. */
+  /** Headers that ask the service to encrypt a new object. */
   readonly encryptionHeaders: Readonly<Record<string, string>>;
   readonly addressingStyle: string;
   readonly attemptsMax: number;
@@ -106,7 +109,7 @@ export function settingsOf(env: Env, profile: Profile): Settings {
     throw new Failure("AWS_S3_ADDRESSING_STYLE (addressing_style) must be auto, path or virtual");
   }
   const fips = (setting("AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint") ?? "false").toLowerCase();
-  // The AWS CLI takes "1" for false, which would silently leave the endpoints that were asked for.
+  // Reject "1": the AWS CLI reads it as false, and doing the same would silently turn FIPS off.
   if (!["true", "false", "0"].includes(fips)) {
     throw new Failure("AWS_USE_FIPS_ENDPOINT (use_fips_endpoint) must be true or false");
   }
@@ -124,7 +127,7 @@ export function settingsOf(env: Env, profile: Profile): Settings {
   };
 }
 
-/** The AWS CLI has these only as the options --sse and --sse-kms-key-id. */
+/** These variables correspond to the AWS CLI's options --sse and --sse-kms-key-id. */
 function encryptionHeadersOf(env: Env): Record<string, string> {
   const keyId = variable(env, "AWS_S3_SSE_KMS_KEY_ID");
   const method = variable(env, "AWS_S3_SSE") ?? (keyId && "aws:kms");

@@ -8,7 +8,10 @@ import { Failure } from "./failure.ts";
 /** Lowercase keys. A nested one is "parent.key", such as "s3.addressing_style". */
 export type Section = ReadonlyMap<string, string>;
 
-/** A whole line, or its end after a header or a space. A password may begin with "#". */
+/**
+ * Matches a comment: a whole line, or the rest of a line after a section header or a space. A "#"
+ * that begins a value does not start a comment, since a password may begin with one.
+ */
 const COMMENT = /^\s*[#;].*|(?<=^\s*\[[^\]]*\])\s*[#;].*|(?<=[^\s=])\s+[#;].*|\s[#;]\s.*/s;
 
 /** Sections by name. "[profile NAME]" and "[NAME]" are both "NAME". */
@@ -66,7 +69,10 @@ export interface SharedFile {
   readonly description: string;
 }
 
-/** A file may be absent. One that nobody named may also be hidden, as by systemd's ProtectHome. */
+/**
+ * A missing file reads as empty. So does an unreadable file at the default path (`isNamed` is
+ * false), which systemd's ProtectHome may have hidden.
+ */
 export async function readSharedFile(path: string, isNamed: boolean): Promise<SharedFile> {
   let bytes: Buffer;
   try {
@@ -80,12 +86,15 @@ export async function readSharedFile(path: string, isNamed: boolean): Promise<Sh
   return { sections: parseSharedFile(bytes, path), description: path };
 }
 
-/** How long the writer of a pipe may take, as a program that asks for a password does. */
+/** How long to wait for the writer of a pipe, which may be prompting for a password. */
 const PIPE_WAIT_MS_MAX = 60_000;
 const PIPE_POLL_MS = 20;
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Polls a pipe: a blocking read would hold a thread of the pool that also writes the WAL. */
+/**
+ * Reads a file or a pipe. A pipe is polled, because a blocking read would hold a thread of the pool
+ * that also writes the WAL.
+ */
 export async function readSettingsFile(path: string): Promise<Buffer> {
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const endMs = performance.now() + PIPE_WAIT_MS_MAX;

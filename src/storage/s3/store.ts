@@ -41,7 +41,7 @@ export function openS3Store(url: string, options: S3Options): ObjectStore {
 class S3Store implements ObjectStore {
   readonly #location: S3Location;
   readonly #options: S3Options;
-  /** `close` first fails the calls in progress, and then what cleans up after them. */
+  /** `#closing` aborts the calls in progress. `#closed` later aborts their cleanup requests. */
   readonly #closing = new AbortController();
   readonly #closed = new AbortController();
   readonly #writes = new Set<Promise<void>>();
@@ -158,7 +158,7 @@ class S3Store implements ObjectStore {
     }
   }
 
-  /** Adds the object to a Failure. Other errors, such as those of a write's source, pass. */
+  /** Adds the action and the object's URL to a Failure. Other errors are returned unchanged. */
   #named(action: string, name: string, error: unknown): unknown {
     if (!(error instanceof Failure)) return error;
     const message = `cannot ${action} ${this.describe(name)}: ${error.message}`;

@@ -11,8 +11,8 @@ const CLOSE_MS_MAX = 1_200;
 const HEAP_MB = 256;
 
 /**
- * As `openS3Store`. The thread starts with the first call. If it fails, so do the calls in
- * progress, and those that are made before its restart.
+ * Like `openS3Store`. The thread starts with the first call. If the thread fails, calls in progress
+ * and new calls fail until it has restarted.
  */
 export function openThreadS3Store(
   url: string,
@@ -72,7 +72,7 @@ class ThreadStore implements ObjectStore {
     try {
       await this.#use((thread) => thread.call("write", [name, expectedBytes], options));
     } finally {
-      // This releases the input, unless it hangs.
+      // Give the input's iterator one turn to close. Do not await it, since it may hang.
       await yieldToLoop(holdingTimers);
     }
   }

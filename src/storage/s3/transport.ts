@@ -1,4 +1,4 @@
-/** One HTTP exchange: pooled connections, TLS trust, proxies, and a limit on silence. */
+/** One HTTP exchange: pooled connections, TLS trust, proxies, and a stall timeout. */
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { createSecureContext } from "node:tls";
 import { errorText } from "#base";
@@ -19,7 +19,7 @@ const https = process.getBuiltinModule("node:https");
 const SLICE_BYTES = 64 * 1024;
 /** A larger body waits for "100 Continue". */
 const UNASKED_BYTES_MAX = 256 * 1024;
-/** How often the send queue is looked at within the limit on silence, if no write completes. */
+/** How many times the send queue is checked per stall timeout, while no write completes. */
 const QUEUE_CHECKS = 4;
 /** Above the largest page of a listing: 1 000 keys of 1 024 percent-encoded bytes. */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
@@ -157,7 +157,7 @@ class Exchange {
     if (!this.#isOver) this.#call.end(body.length === 0 ? undefined : body.subarray(at));
   }
 
-  /** The kernel buffers megabytes, which a slow network may need minutes for. */
+  /** Counts a shrinking send queue as progress: a slow network can take minutes to drain it. */
   async #checkQueue(): Promise<void> {
     const { socket } = this.#call;
     const before = this.#queuedBytes ?? 0;

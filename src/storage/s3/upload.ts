@@ -12,14 +12,14 @@ const MIB = 1024 * 1024;
 /** S3 requires 5 MiB. This size allows objects of 78 GiB. */
 const PART_BYTES_MIN = 8 * MIB;
 const PARTS_MAX = 10_000;
-/** For the parts being sent and the one being filled. Exceeded only if two parts are larger. */
+/** The memory limit for parts being sent or filled. Two parts are always allowed, however large. */
 const BUFFERED_BYTES = 32 * MIB;
 const FIRST_BUFFER_BYTES = 64 * 1024;
 /** Copied in one iteration of the event loop. */
 const COPY_BYTES = 512 * 1024;
 const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
 
-/** R2 requires parts of equal size, so it is fixed at the start, for twice the estimate. */
+/** Chooses a part size that allows twice the expected size. R2 forbids changing it mid-upload. */
 export function partBytesFor(expectedBytes: number): number {
   return Math.max(PART_BYTES_MIN, Math.ceil((2 * expectedBytes) / PARTS_MAX / MIB) * MIB);
 }
@@ -161,7 +161,10 @@ export class Upload {
   }
 }
 
-/** An ETag is opaque: with KMS and on R2 it is not the MD5. Without one, nothing was stored. */
+/**
+ * An ETag is opaque: with KMS and on R2 it is not the MD5. A response without an ETag means that
+ * nothing was stored.
+ */
 function etagOf({ headers }: Reply): string {
   if (headers.etag === undefined) throw invalidResponse("the stored data has no ETag");
   return headers.etag;

@@ -51,7 +51,9 @@ export class BboltPages {
     this.#pages = pages;
   }
 
-  /** Throws SnapshotCorrupt for a file without a valid meta page. The file stays the caller's. */
+  /**
+   * Throws SnapshotCorrupt for a file without a valid meta page. The caller must close the file.
+   */
   static async open(file: ReadableFile): Promise<BboltPages> {
     return new BboltPages(await PageSource.open(file));
   }
@@ -167,7 +169,7 @@ class PageScan implements BboltScan {
     for (const { row, page } of found) await this.attempt(() => this.#bucket(row, page));
   }
 
-  /** Runs `part`, recording corruption as a fault so that the survey can continue. */
+  /** Runs `part`, recording corruption as a fault so that the scan can continue. */
   async attempt(part: () => Promise<void>): Promise<void> {
     try {
       await part();

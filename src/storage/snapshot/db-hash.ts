@@ -7,7 +7,10 @@ import type { BucketSource } from "./types.ts";
 
 /** `meta` keys that can differ between consistent members. Only the Hash RPC skips them. */
 const LOCAL_META = new Set(["consistent_index", "term", "storageVersion"]);
-/** Members that were upgraded at different times have recorded different parts of the lineage. */
+/**
+ * Rows that the Hash RPC skips. They include the lineage, because members that were upgraded at
+ * different times have recorded different parts of it.
+ */
 const LOCAL_ROWS = new Map([
   ["meta", LOCAL_META],
   ["cluster", new Set(["lineage", "lineage-head"])],

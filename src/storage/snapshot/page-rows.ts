@@ -7,7 +7,7 @@ export interface LeafRow extends BucketRow {
   readonly isBucket: boolean;
 }
 
-/** A leaf's rows, as views. Keys must ascend from `newestBefore`, the previous leaf's last. */
+/** A leaf's rows, as views. Keys must ascend from `newestBefore`, the previous leaf's last key. */
 export function leafRows(
   pages: PageSource,
   page: Page,

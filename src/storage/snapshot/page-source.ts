@@ -97,7 +97,7 @@ export class PageSource {
     });
   }
 
-  /** A page that may be of any kind, also a free one. Throws SnapshotCorrupt. */
+  /** Reads a page of any type, including a free page. Throws SnapshotCorrupt. */
   async raw(id: number): Promise<RawPage> {
     const { pageBytes, pageCount } = this.meta;
     if (id >= pageCount) {

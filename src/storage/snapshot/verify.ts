@@ -30,7 +30,7 @@ export async function checksumIn(file: ReadableFile): Promise<Buffer | undefined
 
 /**
  * Throws SnapshotCorrupt if the checksum is wrong or the size is impossible for a snapshot. `hash`
- * is a new SHA-256, or a function that computes that of the file's first bytes.
+ * is a new SHA-256, or a function that computes the SHA-256 of the file's first bytes.
  */
 export async function verifySnapshotFile(
   file: ReadableFile,

@@ -7,8 +7,8 @@
  *
  * Two adjacent records validate each other, because the CRC of the first seeds that of the second.
  * Frame boundaries are unknown after the break, so every multiple of 8 is tried. After a clean end
- * there are only zeros, and the only cost is reading them. That bypasses the page cache, which
- * would allocate and clear a page for each one that the sparse file lacks.
+ * there are only zeros, and the only cost is reading them. The read bypasses the page cache, which
+ * would otherwise allocate and zero memory for every hole in the sparse file.
  */
 import { alignedBuffer, crc32c } from "#base";
 import type { ReadableFile } from "#io";

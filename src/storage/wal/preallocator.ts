@@ -46,7 +46,10 @@ export class Preallocator {
     this.#run = { lo, done: this.#write(lo, this.#at) };
   }
 
-  /** Reserves the file up to `hi` for records. Returns a promise to await if zeros overlap it. */
+  /**
+   * Reserves the file up to `hi` for records. Returns a promise to await if zeros are being written
+   * there.
+   */
   claim(hi: number): Promise<void> | undefined {
     if (hi > this.#at) this.#at = hi;
     return this.#run !== undefined && this.#run.lo < hi ? this.#run.done : undefined;

@@ -74,7 +74,8 @@ export class WalReader {
     place: { disk: Disk; directory: string },
     segments: readonly Segment[],
     from: LogPoint,
-    // The term at a snapshot record's index decides whether the entries after it remain valid.
+    // The index from which entries' terms are needed. The term at a snapshot record's index decides
+    // whether the entries after the snapshot remain valid.
     termsFrom = from.index,
   ) {
     this.disk = place.disk;

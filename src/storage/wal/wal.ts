@@ -98,7 +98,7 @@ export class Wal {
   readonly #directory: string;
   readonly #clock: Clock;
   readonly #segmentBytes: number;
-  /** The next batch begins a segment. */
+  /** Set when the next batch must begin a new segment. */
   #isCutDue = false;
   readonly #preallocateBytes: number;
   readonly #metadata: Buffer;
