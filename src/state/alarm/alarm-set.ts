@@ -44,7 +44,7 @@ function decodeRow(key: Buffer): AlarmMember | undefined {
   return alarmOf(row.memberId, row.alarm, row.isScoped ?? false);
 }
 
-/** Whether a row is a single member's alarm, which etcd would mistake for a cluster-wide one. */
+/** Whether a row is a member-scoped alarm, which etcd would mistake for a cluster-wide alarm. */
 export function isHiddenAlarmRow({ key }: Row): boolean {
   const alarm = decodeRow(key);
   return alarm !== undefined && isHiddenFromEtcd(alarm);
@@ -112,7 +112,7 @@ class AlarmRows {
 class StoredAlarms implements AlarmSet {
   readonly #required: AlarmRows;
   readonly #optional: AlarmRows;
-  /** All alarms, sorted. An optional one (skipped by older releases) is omitted if a duplicate. */
+  /** All alarms, sorted. An optional alarm is omitted if it duplicates a required alarm. */
   #alarms: AlarmMember[] = [];
   isCapped = false;
   isCorrupt = false;

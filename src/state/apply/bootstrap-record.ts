@@ -1,4 +1,7 @@
-/** How the cluster began. A member without data uses it to tell its cluster from another one. */
+/**
+ * Records whether the cluster began empty or from a restore. A member without data uses this to
+ * tell its own cluster from another.
+ */
 import { type Backend, CLUSTER_ORIGIN } from "#backend";
 import { type ClusterOrigin, parseOrigin } from "#peer-api";
 

@@ -5,14 +5,14 @@
 import type { PutRequest, RaftOperation, RequestOp, TxnRequest } from "#wire";
 import { FEATURE_OF_KIND } from "./stored-features.ts";
 
-/** Bytes that a key-value pair takes beside key and value. */
+/** The estimated bytes that a key-value pair takes in addition to its key and value. */
 const PUT_OVERHEAD_BYTES = 256;
 
 export function costOfPut(put: PutRequest): number {
   return PUT_OVERHEAD_BYTES + put.key.length + put.value.length;
 }
 
-/** The more expensive branch, nested transactions included. 0 if it only deletes and reads. */
+/** The cost of the more expensive branch, including nested transactions. Only puts have a cost. */
 export function costOfTxn(txn: TxnRequest): number {
   return Math.max(costOfBranch(txn.success), costOfBranch(txn.failure));
 }

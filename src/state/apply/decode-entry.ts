@@ -2,7 +2,7 @@
 import { MalformedError } from "#base";
 import { decodeRaftRequest, type Entry, type RaftRequest } from "#wire";
 
-/** An operation of etcd's own downgrade tests, which has no effect there either. */
+/** An operation that etcd uses in its downgrade tests. It has no effect, in etcd or here. */
 const DOWNGRADE_VERSION_TEST = 9_900;
 
 /** A committed entry that cannot be decoded. Fatal: skipping it would make this member diverge. */

@@ -1,10 +1,11 @@
 /**
- * Changes the feature record with the very entry that begins or ends a feature's use. The leader's
- * next record comes later, and a member that was downgraded in between would serve without the
- * feature, or stop for no reason.
+ * Updates the feature record while applying the entry that begins or ends a feature's use. The
+ * leader proposes its own update only later. A member that was downgraded in between would
+ * otherwise serve without a feature that is in use, or stop because of one that no longer is.
  *
- * The record is not part of the state digest, so members of earlier releases need not do the same.
- * An amended record says so, which makes a leader send them a whole one.
+ * The record is not part of the state digest, so members of earlier releases can skip this step. An
+ * updated record is marked `isAmended`, which makes the leader replicate a complete record for
+ * those members.
  */
 import { parseJsonObject, stringsOf } from "#base";
 import { NEGOTIATED_FEATURES, type States } from "./stored-features.ts";
@@ -19,7 +20,7 @@ export class FeaturesInUse {
     this.#stored = stored;
   }
 
-  /** Call it after an entry of a feature, and after one that may have replaced the record. */
+  /** Call after applying a feature's entry, or any entry that may have replaced the record. */
   record(): void {
     const stored = this.#stored;
     for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {

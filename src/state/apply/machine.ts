@@ -109,7 +109,7 @@ class StateMachine implements Machine {
   downgrade: DowngradeInfo;
   incarnation: string | undefined;
   lastTxnPath: readonly boolean[] = [];
-  /** Counts the writes of the open transaction, if any prefix has a quota. */
+  /** Tracks the open transaction's effect on quota usage, if any prefix has a quota. */
   #tally: Tally | undefined;
   readonly #featuresInUse: FeaturesInUse;
   onChanges: (changes: RevisionChanges) => void = () => {};
@@ -228,7 +228,7 @@ class StateMachine implements Machine {
     return this.#members.isRemoved(id);
   }
 
-  /** Runs the operation as the user in `header`. A kind that nothing applies does not compile. */
+  /** Runs the operation as the user in `header`. An unhandled kind is a compile error. */
   #dispatch(
     index: number,
     { header, operation }: RaftRequest,
@@ -411,7 +411,7 @@ class StateMachine implements Machine {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     this.clusterVersion = version;
-    // Keep the cluster's first incarnation ID. A leader that has not applied it may propose more.
+    // The first incarnation ID wins. A leader that has not yet applied it may propose another.
     if (this.incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
       this.incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));

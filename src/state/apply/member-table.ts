@@ -46,7 +46,7 @@ export function confStateOf({ members }: { members: readonly MemberRecord[] }): 
   return { ...emptyConfState(), voters: ids(false), learners: ids(true) };
 }
 
-/** Writes the members and their configuration into a store that is not in use and has none. */
+/** Writes the members and the Raft configuration into an offline store that has no members. */
 export function writeMembership(
   backend: Backend,
   members: readonly MemberRecord[],

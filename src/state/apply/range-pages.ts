@@ -18,7 +18,7 @@ export function unitsToRead(record: Buffer): number {
   return 1 + record.length / BYTES_PER_UNIT;
 }
 
-/** Prefetches ahead of a pass over located records, from when the store is cold. */
+/** Prefetches records ahead of a loop that reads them, whenever the store is cold. */
 export class RecordsAhead {
   readonly #store: Prefetching;
   readonly #refs: readonly RecordRef[];
@@ -38,7 +38,10 @@ export class RecordsAhead {
 }
 
 export class RangePages {
-  /** The last page ended early, among keys that the revision lacks. The caller must yield. */
+  /**
+   * The last page ended early, after skipping many keys that do not exist at the revision. The
+   * caller must yield before it reads the next page.
+   */
   isCut = false;
   readonly #view: PagedView;
   /** What is left of the range; undefined at its end. */

@@ -11,7 +11,7 @@ import { checkRange, viewOf } from "./txn.ts";
 
 export type ReadTxnOutcome = TxnResponse | EtcdError;
 
-/** About the most that a transaction reads between two yields. */
+/** The approximate limit on the bytes that a transaction reads between two yields. */
 export const TXN_SLICE_BYTES = DEFAULT_APPLY_SETTINGS.sliceUnits * BYTES_PER_UNIT;
 
 /** Whether a transaction reads only: no operation but ranges at its top level (TX-12). */

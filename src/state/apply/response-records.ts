@@ -1,9 +1,9 @@
 /**
- * The records that go into one response: those of ranges, and the previous pairs of writes.
+ * Collects the records of one response: the results of ranges, and the prev_kv of writes.
  *
  * While the operations run, records are only located and measured. They are read at the end, and
- * only if the whole response is within its limits, so an oversized one is never built. Nothing here
- * changes the state: a write is done whether or not its response can be sent.
+ * only if the whole response is within its limits, so an oversized response is never built. Nothing
+ * here changes the state: a write takes effect whether or not its response can be sent.
  */
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
@@ -52,7 +52,7 @@ export class ResponseRecords {
     const query = queryOf(request, view.revision);
     yield* waitFor(view.prefetching.prepareCount(query));
     response.count = view.count(query);
-    // Even a short count at a past revision can be a slice's worth of work.
+    // Counting at a past revision can take a whole slice, so charge all of the remaining budget.
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;

@@ -1,7 +1,8 @@
 /**
  * Filter, sort and limit of a range, as etcd does them (KV-02, KV-04, KV-08), for every kind of
- * request. The caller reads `queryOf` its request and passes the records through a `Selection`.
- * Each step costs only a few comparisons, so the work can be split into slices anywhere.
+ * request. The caller runs the query from `queryOf(request)` and passes the records through a
+ * `Selection`. Each step costs only a few comparisons, so the work can be split into slices
+ * anywhere.
  */
 import { Heap, type Sliced, type WorkBudget } from "#base";
 import type { RangeQuery } from "#mvcc";
@@ -16,7 +17,7 @@ import {
   SortTarget,
 } from "#wire";
 
-/** False if the records of `queryOf` are the response as they come, and need no `Selection`. */
+/** Whether the query's records must be filtered or sorted before they form the response. */
 export function needsSelection(request: RangeRequest): boolean {
   return request.sortTarget !== SortTarget.KEY || hasRevisionFilter(request);
 }
@@ -46,7 +47,7 @@ export function hasMore(request: RangeRequest, matching: number): boolean {
   return request.limit > 0 && matching > request.limit && !request.countOnly;
 }
 
-/** Values are read only to sort by them. The response has each record `withoutValue`. */
+/** Whether values must be read for sorting, but then left out of the response. */
 export function dropsValues(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget === SortTarget.VALUE;
 }
@@ -85,7 +86,7 @@ export class Selection<T> {
   /** The response's `more`, once all records are added. */
   more = false;
   readonly #request: RangeRequest;
-  /** Has the last record on top. Undefined if the records come in the response's order. */
+  /** The record that sorts last is on top. Undefined if the records arrive already sorted. */
   readonly #heap: Heap<Ranked<T>> | undefined;
   readonly #items: T[] = [];
   #matching = 0;

@@ -59,12 +59,12 @@ export type FeatureName = keyof States;
 type Declared = (typeof STORED_FEATURES)[FeatureName]["entries"];
 export type FeatureKind = Exclude<Declared, "none">["kinds"][number];
 
-/** The table as a list. A row's functions take `states[name]`. */
+/** STORED_FEATURES as a list. Pass `states[row.name]` as the state to a row's functions. */
 export const FEATURE_ROWS = (Object.keys(STORED_FEATURES) as FeatureName[]).map(
   (name): StoredFeature & { name: FeatureName } => ({ ...STORED_FEATURES[name], name }),
 );
 
-/** The feature that a kind of entry belongs to. The core's own kinds are missing. */
+/** Maps each kind of entry to its feature. Core kinds, such as put and txn, are not listed. */
 export const FEATURE_OF_KIND = new Map(
   FEATURE_ROWS.flatMap(({ name, entries }) =>
     entries === "none" ? [] : entries.kinds.map((kind) => [kind, { name, entries }] as const),

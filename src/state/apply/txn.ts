@@ -58,7 +58,7 @@ export function* decide(
   }
 }
 
-/** The operations on a `path` from `decide`, in order, with nested ones in their place. */
+/** The operations that will run on the branches in `path`, with nested transactions flattened. */
 export function operationsOn(txn: TxnRequest, path: readonly boolean[]): RequestOp[] {
   let at = 0;
   const flatten = ({ success, failure }: TxnRequest): RequestOp[] =>
@@ -149,7 +149,7 @@ export class TxnRun {
       } else if (operation.kind === "txn") {
         response = { kind: "txn", txn: yield* this.#execute(tx, operation.txn) };
       } else if (operation.kind === "range" && records !== undefined) {
-        // A range changes nothing, so it is skipped where nobody reads the response (TX-16).
+        // A range changes nothing, so it is skipped if nobody reads the response (TX-16).
         response = { kind: "range", range: yield* records.range(tx, operation.range) };
       }
       if (records !== undefined && response !== undefined) responses.push(response);

@@ -65,7 +65,7 @@ export interface Machine {
    */
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome;
   /**
-   * As `apply`, but a large entry returns a task that does the rest. Until that has finished,
+   * Like `apply`, but a large entry returns a task that does the rest. Until the task has finished,
    * readers see the state before the entry, and the caller must neither apply another entry nor
    * commit the backend. If the task is canceled, the backend must be abandoned.
    */

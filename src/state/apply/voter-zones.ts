@@ -1,6 +1,7 @@
 /**
  * A fleet's voter zones as a negotiated feature. They are a field of the fleet record, which every
- * release stores. But a leader before 0.5.0 would promote or remove the replicas.
+ * release stores. They still need negotiation, because a leader before 0.5.0 would promote or
+ * remove the replicas.
  */
 import { parseJsonObject, stringsOf } from "#base";
 import type { StoredFeature } from "#feature";
@@ -19,7 +20,7 @@ export class VoterZones {
     this.#fleet = fleet;
   }
 
-  /** `lastIndex` is the end of the log when the zones were last cleared, or 0. */
+  /** Whether voter zones are set, and the last log index when they were last cleared (or 0). */
   get fields(): { readonly isSet: boolean; readonly lastIndex: number } {
     const { text } = this.#fleet;
     if (text === this.#text) return this.#fields;

@@ -83,8 +83,8 @@ export class Authorizer {
   }
 
   /**
-   * Checks the keys that an operation names, but not the other keys of its leases. It reads only
-   * users and roles, so it may be called outside apply.
+   * Checks the keys that an operation specifies, but not the other keys of its leases. It reads
+   * only users and roles, so it may be called outside apply.
    */
   checkKeys(caller: Caller, op: RequestOp): Denial {
     return this.#store.isEnabled ? this.#checkOp(caller, op, false) : undefined;

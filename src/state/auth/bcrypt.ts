@@ -23,9 +23,10 @@ export function bcryptHasher(cost: number, concurrency: number): PasswordHasher 
 }
 
 /**
- * etcd 3.4 writes passwords into the log as they are, and each member hashes them while it applies
- * the entry. Holdfast members must all store the same hash, so the salt is derived from `unique`.
- * This blocks for about 60 ms, but only a WAL that is imported from etcd 3.4 has such entries.
+ * etcd 3.4 writes passwords into the log in plain text, and each member hashes them while it
+ * applies the entry. Holdfast members must all store the same hash, so the salt is derived from
+ * `unique`. This blocks for about 60 ms, but only a WAL that is imported from etcd 3.4 has such
+ * entries.
  */
 export function hashInApply(password: string, unique: string): Buffer {
   const words = [1, 2, 3].map((seed) => xxh32(seed, Buffer.from(unique)) >>> 0);

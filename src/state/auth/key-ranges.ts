@@ -39,7 +39,7 @@ export class KeyRanges {
     }
   }
 
-  /** An empty range, whose end is not after its key, needs at least that key, as in etcd. */
+  /** Whether the set covers the range. As in etcd, even an empty range needs access to `key`. */
   contains(key: Key, rangeEnd: Key): boolean {
     if (endOf(key, rangeEnd) <= key) {
       this.#tree ??= new PermissionTree(this.#permissions);

@@ -1,10 +1,10 @@
 /**
- * etcd's verdict on a range whose end is not after its key.
+ * Reproduces etcd's permission check for a range whose end is not after its key.
  *
- * Such a range holds no keys, but its verdict decides a whole transaction at apply, so the members
- * of a mixed cluster must agree on it. etcd 3.7 searches a red-black tree of the permissions for
- * one that has the key, and its search skips subtrees when the range is inverted. The result
- * depends on the shape of the tree, so the same tree is built here, by textbook insertion.
+ * Such a range holds no keys, but the check can reject a whole transaction at apply, so the members
+ * of a mixed cluster must agree on it. etcd 3.7 searches a red-black tree of the permissions for a
+ * permission that covers the key, and its search skips subtrees when the range is inverted. The
+ * result depends on the shape of the tree, so the same tree is built here, by textbook insertion.
  */
 import type { Key } from "#base";
 

@@ -35,7 +35,7 @@ export type AuthReader = Pick<
 >;
 
 export class AuthStore {
-  /** Users and roles written or deleted since the store was opened. */
+  /** How many times a user or role was written or deleted since the store was opened. */
   writes = 0;
   readonly #backend: Backend;
   readonly #users = new Map<string, User>();
@@ -131,7 +131,7 @@ export class AuthStore {
     return rights;
   }
 
-  /* Writes. Only an apply calls these, and ends a change with `bumpRevision`. */
+  /** The methods below are called only during apply, which ends each change with `bumpRevision`. */
 
   setMode(mode: "off" | "on"): void {
     writeAuthMode(this.#backend, mode);

@@ -1,15 +1,16 @@
 /**
- * What a cluster was restored or recovered from: the incarnation of that data, and those that it
- * came from in turn. It is a row of the table `cluster`, so members that join later have it too.
+ * A cluster's ancestors: the incarnation that it was restored or recovered from, and that
+ * incarnation's own ancestors. They are a row of table `cluster`, so members that join later have
+ * them too.
  *
- * The row is written once, before the cluster's log begins. It names the cluster that it belongs
- * to, because `disaster recover` of release 0.4.0 and older keeps the row under a new cluster ID.
+ * The row is written once, before the cluster's log begins. It includes the cluster ID to reveal a
+ * stale row: `disaster recover` of release 0.4.0 and older keeps the row but changes the ID.
  */
 import { type Backend, CLUSTER_ANCESTRY } from "#backend";
 import { parseJsonObject, stringsOf } from "#base";
 import { formatId } from "./ids.ts";
 
-/** They must fit into one file name in a backup location. */
+/** The IDs of all ancestors must fit into one file name in a backup location. */
 const ANCESTORS_MAX = 8;
 
 /** The ancestors in a row's value, nearest first, whichever cluster wrote it. */
@@ -27,7 +28,7 @@ export function readAncestors(
   return isOwn ? ancestorsIn(value) : undefined;
 }
 
-/** `ancestors` are nearest first. Unknown ones, as of etcd's snapshots, are left out. */
+/** `ancestors` are nearest first. Unknown IDs are left out; an etcd snapshot has no incarnation. */
 export function writeAncestors(
   backend: Pick<Backend, "put">,
   clusterId: bigint,

@@ -37,7 +37,7 @@ export async function openBboltSnapshot(
   return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
 }
 
-/** As `openBboltSnapshot`, for etcd, which must see no checkpoint and no alarm of one member. */
+/** Like `openBboltSnapshot`, but hides lease checkpoints and member-scoped alarms from etcd. */
 export async function openSnapshotForEtcd(
   options: BboltSnapshotOptions,
 ): ReturnType<typeof openBboltSnapshot> {

@@ -19,7 +19,7 @@ const LOSS_REASONS = [
   "empty",
   /** The leader lacks entries that this member has committed, so the leader lost data. */
   "diverged",
-  /** The leader lacks entries committed here, and an operator chose the leader's history. */
+  /** The leader lacks entries committed here, and an operator chose the leader's timeline. */
   "overruled",
 ] as const;
 

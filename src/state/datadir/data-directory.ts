@@ -50,7 +50,7 @@ export async function prepareDataDirectory(
     await disk.syncDirectory(parentOf(directory));
   }
   await checkFormat(disk, paths, { repairs: true });
-  // Last, because earlier releases take a directory with only the guard for etcd's.
+  // Create the guard last: earlier releases mistake a directory with only the guard for etcd data.
   await guardAgainstEtcd(disk, root);
   return paths;
 }
@@ -146,7 +146,10 @@ async function checkFormat(
   if (repairs && bytes?.equals(sealed(found)) !== true) await writeSealed(disk, path, found);
 }
 
-/** Undefined if the file names no format. Early versions wrote one line without a checksum. */
+/**
+ * Undefined if the file holds no valid format line. Early versions wrote one line without a
+ * checksum.
+ */
 function formatIn(bytes: Buffer): string | undefined {
   const text = unsealed(bytes) ?? bytes.toString("utf8").replace(/\n$/, "");
   return FORMAT_TEXT.test(text) ? text : undefined;

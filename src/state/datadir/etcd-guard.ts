@@ -1,20 +1,21 @@
 /**
- * Keeps etcd from starting on Holdfast's data. It would take the WAL for its own, replay it into an
- * empty store and append to it.
+ * Keeps etcd from starting on Holdfast's data. etcd would mistake the WAL for its own, replay it
+ * into an empty store and append to it.
  *
  * The guard is a directory at `member/snap/db`. etcd opens that path before it reads the WAL, and
  * exits. The guard moves with `member`, and the export of earlier releases sets it aside too.
  *
- * While renames leave the guard out of place, a file `<data>/proxy` stands in. etcd takes it for
- * the data of its v2 proxy, and exits. It cannot stay: it would outlast the export of an earlier
- * release, and kubeadm's rollback, which replaces only `member`.
+ * While files are being renamed, the guard may be out of place, so the file `<data>/proxy` serves
+ * as a temporary guard. etcd mistakes it for v2 proxy data, and exits. That file cannot be
+ * permanent: it would keep blocking etcd after an export by an earlier release, or after kubeadm's
+ * rollback, which replaces only `member`.
  */
 import { ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
 import { pathsOf, entryName } from "./layout.ts";
 import { writeWhole } from "./whole-file.ts";
 
-/** No kind of file at that path makes `cp -a` or `tar` fail, so operators must be told. */
+/** Backup jobs that copy member/snap/db cannot be made to fail, so operators must be warned. */
 export const FILE_COPY_WARNING =
   "under Holdfast, member/snap/db is a directory without data, so a backup job that copies it " +
   'still succeeds but saves nothing; change such jobs to "etcdctl snapshot save", or set ' +

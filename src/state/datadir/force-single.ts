@@ -43,7 +43,7 @@ export interface ForcedLog {
   readonly appended: readonly Entry[];
   /** The hard state to write. Its commit index covers all of `appended`. */
   readonly hardState: HardState;
-  /** `kept` removes this member, whose ID can then never be added again. */
+  /** Set if an entry in `kept` removes this member, whose ID can then never be added again. */
   readonly removesSelf: boolean;
 }
 

@@ -9,7 +9,7 @@ import type { DataDirectory } from "./layout.ts";
 import { readPeers } from "./peers-file.ts";
 import { writeWhole } from "./whole-file.ts";
 
-/** Call once the entries of --force-new-cluster are durable. Only the file's existence counts. */
+/** Call once the entries of --force-new-cluster are durable. Only the file's existence matters. */
 export function markForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
   return writeWhole(disk, forced, Buffer.from("--force-new-cluster has taken effect\n"));
 }

@@ -45,7 +45,7 @@ export function formatId(id: bigint): string {
   return id.toString(16);
 }
 
-/** What the cluster stores, and tells peers, in place of an --initial-cluster-token. */
+/** A hash of --initial-cluster-token, which is stored and sent to peers instead of the token. */
 export function deriveTokenId(token: string, digests: Digests): string {
   return formatId(deriveMemberId([], token, digests));
 }

@@ -110,7 +110,7 @@ class Import {
   async run(): Promise<AppliedPoint> {
     const backend = this.#backend;
     const checker = new RowChecker(this.#options.snapshotPath);
-    // Leases come last, when `meta` has given the snapshot's index.
+    // Copy leases last: restoring their checkpoints needs the snapshot's index from `meta`.
     for (const table of TABLES) if (table !== "lease") await this.#copyTable(table, checker);
     await this.#copyTable("lease", checker);
     const point = this.#pointOf(checker.applied);

@@ -4,8 +4,8 @@
  * Each step is durable before the next: the new store is completed in `store.incoming`; the WAL
  * records the snapshot; `store` becomes `store.old`; `store.incoming` becomes `store`; `store.old`
  * is removed. The WAL record is the commit point: after it the member's state is the new store,
- * whichever directories a crash leaves. Before it, the state is the old store and WAL. That record
- * does the job of journal.ts, whose commit point would come too late.
+ * whichever directories a crash leaves. Before it, the state is the old store and WAL. journal.ts
+ * is not used, because its commit point, the first rename, would come after that record.
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
@@ -32,7 +32,7 @@ export function installStore(
 
 interface Installation {
   readonly permit: Permit;
-  /** The writes of the old store. */
+  /** The lineage of the old store, which the permit must cover. */
   readonly data: Lineage | undefined;
   /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
   readonly keepsReplaced?: boolean;

@@ -1,4 +1,4 @@
-/** What a process does about interrupted renames, before it reads a data directory. */
+/** Finishes interrupted renames. Every process does this before it reads a data directory. */
 import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
 import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
 
@@ -11,7 +11,7 @@ export async function finishInterrupted(place: DataPlace): Promise<Journal["kind
   return finished;
 }
 
-/** Changes nothing. */
+/** Whether a recovery was begun and not finished. Changes nothing on disk. */
 export async function isRecoveryInterrupted(place: DataPlace): Promise<boolean> {
   if (await place.disk.exists(place.paths.oldRecovery)) return true;
   return (await readJournal(place))?.kind === "recovery";

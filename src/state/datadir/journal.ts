@@ -1,9 +1,10 @@
 /**
- * Makes several renames as one step, whenever the process or the machine stops.
+ * Makes a list of renames atomic, even if the process or the machine crashes.
  *
  * The list is written to the data directory, each rename is durable before the next, and the list
- * is removed. The first rename is the commit point. Before it the files are intact and may have
- * been used since, so the next start drops the list. After it the next start makes the rest.
+ * is removed. The first rename is the commit point. After a crash before that point, the files are
+ * intact and may have been used since, so the next start drops the list. After a later crash, the
+ * next start performs the remaining renames.
  *
  * Paths are relative, so a directory that was moved or copied is finished where it is now. etcd
  * refuses to start meanwhile (etcd-guard.ts), and so do earlier releases (layout.ts).
@@ -25,7 +26,10 @@ export interface DataPlace {
 /** `<data>` and `<wal>` stand for the paths of the two directories. */
 export type JournalPath = `<${"data" | "wal"}>${string}`;
 
-/** Within one file system. `to` is free, or freed by an earlier rename. Its parent is created. */
+/**
+ * A rename within one file system. `to` must be vacant, or be vacated by an earlier rename. Its
+ * parent directory is created if needed.
+ */
 export interface Rename {
   readonly from: JournalPath;
   readonly to: JournalPath;
@@ -40,11 +44,14 @@ export interface Journal {
 }
 
 interface StoredJournal extends Journal {
-  /** Where the WAL was at the time. Nothing is renamed by this path. */
+  /** The WAL directory when the journal was written. Renames always use the current directory. */
   readonly wal?: string;
 }
 
-/** Breaks the seal for releases up to 0.5.0, which then stop. Its length is part of the format. */
+/**
+ * This prefix makes the file fail its checksum in releases up to 0.5.0, so they refuse to start.
+ * Its length is part of the format.
+ */
 const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than 0.5.0 here.\n");
 
 /** The caller holds the directory's lock. Resolves when all renames are durable. */
@@ -59,7 +66,7 @@ export async function runJournal(place: DataPlace, journal: Journal): Promise<vo
   await complete(place, journal, journal.renames);
 }
 
-/** Returns the kind of the journal that it finished: undefined if none had begun its renames. */
+/** Finishes an interrupted journal and returns its kind, or undefined if no rename had begun. */
 export async function finishJournal(place: DataPlace): Promise<Journal["kind"] | undefined> {
   const { disk, paths } = place;
   if (!(await disk.exists(paths.journal))) return undefined;
@@ -108,7 +115,8 @@ async function pendingRenames(place: DataPlace, journal: StoredJournal): Promise
   for (const rename of renames) {
     const source = pathOf(place, rename.from);
     if (skipsLost && !(await disk.exists(source))) continue;
-    // A start creates and locks the WAL directory first, which can bring back a vacant `member`.
+    // A vacant source counts as moved. Startup first creates and locks the WAL directory, which can
+    // recreate an empty `member` after it was renamed.
     const hasLeft = renames.some(({ to }) => to === rename.from) || (await isVacant(disk, source));
     const isDone = hasLeft && (await disk.exists(pathOf(place, rename.to)));
     if (!isDone || pending.length > 0) pending.push(rename);

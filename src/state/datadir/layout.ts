@@ -3,21 +3,32 @@
  *
  * A path is relative to the data directory, unless it begins with `<wal>`, the WAL directory, or
  * `<any>`, any directory in either. `*` stands for a part of a name. A directory ends in `/`, and
- * includes its contents unless they have rows. While an entry is written, its name may end in .tmp.
+ * includes its contents unless they are listed separately. While an entry is written, its name may
+ * end in .tmp.
  */
 import { DATA_NAMES } from "#io";
 
-/** "moves" sets it aside under another name. "refuses" does not run while it exists. */
+/**
+ * What an operation does with an entry. "moves": it renames the entry to set it aside. "refuses":
+ * it does not run while the entry exists.
+ */
 type Fate = "keeps" | "moves" | "removes" | "refuses";
-/** "agent" keeps it in the directory of a running agent or a starting member, and else refuses. */
+/**
+ * What a restore does with an entry. "agent" means "keeps" if a running agent or a starting member
+ * restores into its own directory, and "refuses" otherwise.
+ */
 type RestoreFate = "keeps" | "agent" | "refuses";
-/** `owner` is the module that writes it. Moving aside takes along all that is in `member`. */
+/**
+ * `owner` is the module that writes the entry. The last three columns say what happens to it in a
+ * restore, in an export to etcd, and when the member is moved aside. Moving aside includes
+ * everything in `member`.
+ */
 type Row = readonly [path: string, owner: string, restore: RestoreFate, toEtcd: Fate, aside: Fate];
 
 export const QUARANTINE_MARK = ".quarantine-";
 const { lock, lostAndFound, member, format, store, wal, snap } = DATA_NAMES;
 
-/** The first row that matches a path counts. */
+/** The first row that matches a path applies. */
 const ROWS = {
   lock: [`<any>/${lock}/`, "host", "keeps", "keeps", "keeps"],
   lostAndFound: [`<any>/${lostAndFound}/`, "file system", "keeps", "keeps", "keeps"],
@@ -55,7 +66,7 @@ const ROWS = {
   strayEtcdStore: ["member/snap/db.left-by-etcd*", "datadir", "refuses", "keeps", "moves"],
   wal: [`member/${wal}/`, "wal", "refuses", "keeps", "moves"],
 
-  // Earlier releases open no directory that has a file of this name.
+  // The journal keeps this name because earlier releases refuse to open a directory that has it.
   journal: ["conversion.json", "datadir", "refuses", "removes", "removes"],
   guardStandIn: ["proxy", "datadir", "refuses", "removes", "removes"],
   rejoin: ["rejoin.json", "member", "refuses", "refuses", "moves"],
@@ -92,7 +103,7 @@ type Kind = keyof typeof ROWS;
 type Pattern = `${string}${"*" | "<"}${string}`;
 type FixedKind = { [K in Kind]: (typeof ROWS)[K][0] extends Pattern ? never : K }[Kind];
 
-/** The path of each entry that has only one. */
+/** The paths of the entries whose names have no wildcard. */
 export type DataDirectory = Readonly<Record<FixedKind | "root", string>>;
 
 export const ENTRIES = Object.entries<Row>(ROWS).map(([kind, row]) => {
@@ -116,7 +127,7 @@ export function entryName(kind: Kind, ...parts: string[]): string {
   return ROWS[kind][0].replace(/^.*\/(?=.)|\/$/g, "").replaceAll("*", () => parts.shift() ?? "");
 }
 
-/** `path` is written as in the table. */
+/** Finds the entry for a path in the notation of ROWS, such as "<wal>/0.tmp". */
 export function entryAt(path: string): DataEntry | undefined {
   return ENTRIES.find(({ pattern }) => pattern.test(path));
 }

@@ -22,7 +22,7 @@ import { isVacant } from "./vacancy.ts";
 
 const MOVED = entriesIn("").filter(({ aside }) => aside === "moves");
 
-/** Leaves no member. A rejoin leaves rejoin.json in place, and a move takes it along. */
+/** Moves the member aside without a replacement. Only a "move" also moves rejoin.json. */
 interface Quarantine {
   readonly kind: "move" | "rejoin";
   readonly label: string;
@@ -54,7 +54,10 @@ export function moveMemberAside(
   return resumeMove(place, move);
 }
 
-/** For a move that an earlier run has decided and recorded. It is not exported from this module. */
+/**
+ * Performs a move that an earlier run has already decided and recorded. It takes no permit, so
+ * index.ts must not export it.
+ */
 export async function resumeMove(
   place: DataPlace,
   move: Quarantine | RecoveryMove,
@@ -95,7 +98,7 @@ async function quarantine(place: DataPlace, { kind, label }: Quarantine): Promis
     ...(await separateWalFiles(place)).map((name): JournalPath => `<wal>/${name}`),
   ]);
   const targetOf = (source: JournalPath): JournalPath => `${source}${suffix}`;
-  // The label's time is in seconds, so two moves can have the same.
+  // Labels have a resolution of one second, so two moves can have the same label.
   while ((await existing(place, sources.map(targetOf))).length > 0) suffix += "+";
   await runJournal(place, { kind, renames: sources.map((from) => ({ from, to: targetOf(from) })) });
   return member + suffix;
@@ -130,7 +133,10 @@ export async function separateWalFiles(place: DataPlace): Promise<string[]> {
   return walFilesToMove(place);
 }
 
-/** What goes aside from the WAL directory, which must exist and may hold the other data too. */
+/**
+ * The files to move out of the WAL directory, which must exist. If it is also the data or member
+ * directory, only WAL segments are returned.
+ */
 export async function walFilesToMove(place: DataPlace): Promise<string[]> {
   const { disk, paths } = place;
   const stays = (name: string): boolean => entryAt(`<wal>/${name}`)?.aside === "keeps";
@@ -148,7 +154,7 @@ async function isWalInMember(place: DataPlace): Promise<boolean> {
   return false;
 }
 
-/** The flags may spell one directory in two ways. */
+/** Whether two paths are the same directory. The flags may spell one directory in two ways. */
 export async function isSame(
   { disk }: Pick<DataPlace, "disk">,
   a: string,

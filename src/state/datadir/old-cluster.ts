@@ -15,7 +15,7 @@ import { ancestorsIn } from "./ancestry.ts";
 
 export class OldCluster {
   incarnation: string | undefined;
-  /** What it was restored from, nearest first. */
+  /** The incarnations that the old cluster was restored from, nearest first. */
   ancestors: readonly string[] = [];
   readonly #alarms = new Set<string>();
   #isHoldfast = false;
@@ -54,7 +54,7 @@ export class OldCluster {
     }
   }
 
-  /** The writes in the snapshot. They are unnamed if etcd or an earlier release applied any. */
+  /** The snapshot's lineage. Writes applied by etcd or an earlier release are not in any span. */
   get lineage(): Lineage {
     return LineageRecorder.open({
       applied: { index: this.#appliedIndex, term: this.#appliedTerm },
@@ -62,7 +62,7 @@ export class OldCluster {
     }).current;
   }
 
-  /** If not, etcd may have written to the store, without updating the usage of its quotas. */
+  /** If the digest is stale, etcd may have written to the store without updating quota usage. */
   get isDigestCurrent(): boolean {
     return this.#digestIndex === this.#appliedIndex;
   }
@@ -73,7 +73,7 @@ export class OldCluster {
 
   /**
    * The etcd minor version, other than 3.7, that a Holdfast cluster ran as. A restore keeps it.
-   * Undefined for etcd's own snapshots: a restore is how those are taken to a newer version.
+   * Undefined for etcd's own snapshots: restoring is the way to upgrade their data.
    */
   get compat(): number | undefined {
     const minor = /^3\.([4568])\./.exec(this.#version)?.[1];

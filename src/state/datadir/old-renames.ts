@@ -1,6 +1,7 @@
 /**
  * Finishes the renames that a release up to 0.5.0 left half done, by handing the rest to the
- * journal. Its rejoin needs nothing here: rejoin.json is unchanged, and a move can be repeated.
+ * journal. An interrupted rejoin of such a release needs nothing here: rejoin.json is unchanged,
+ * and a move can be repeated.
  */
 import { parentOf } from "#base";
 import { type Area, renameIn } from "./etcd/conversion.ts";
@@ -23,7 +24,7 @@ import { readWhole } from "./whole-file.ts";
 
 type Finished = Journal["kind"] | undefined;
 
-/** The journal's file held a sealed list, without a header. */
+/** Old releases wrote the journal file as a checksummed list of renames, without a header. */
 export async function finishOldConversion(place: DataPlace): Promise<Finished> {
   const bytes = await readWhole(place.disk, place.paths.journal);
   const text = bytes && unsealed(bytes);
@@ -33,14 +34,18 @@ export async function finishOldConversion(place: DataPlace): Promise<Finished> {
   return resumeJournal(place, { kind: "conversion", renames });
 }
 
-/** `agent.moving` held the suffix that rejoin.json, `member` and the WAL got, in that order. */
+/**
+ * Old releases renamed rejoin.json, `member` and the WAL, in that order, and stored the suffix of
+ * the new names in `agent.moving`.
+ */
 export async function finishOldMove(place: DataPlace): Promise<Finished> {
   const { disk } = place;
   const { member, oldMove, rejoin } = place.paths;
   const suffix = (await readWhole(disk, oldMove))?.toString();
   if (suffix === undefined) return undefined;
   if (suffix === "") throw stuck(place.paths, "move", `${oldMove} is damaged`);
-  // A member that was not touched yet, or was created since, may have been run without an agent.
+  // Finish only a move that is half done. A member that has not been moved yet, or was created
+  // after the move, may have been run since without an agent.
   const isHalfDone = (await disk.exists(member + suffix))
     ? await isVacant(disk, member)
     : await disk.exists(rejoin + suffix);
@@ -57,7 +62,7 @@ interface Plan {
   readonly log?: { readonly place: string; readonly made: string };
 }
 
-/** `disaster.ready` held the plan and the new member. */
+/** Old releases kept the recovery plan and the new member in `disaster.ready`. */
 export async function finishOldRecovery(place: DataPlace): Promise<Finished> {
   const { disk, paths } = place;
   const ready = paths.oldRecovery;
@@ -65,7 +70,8 @@ export async function finishOldRecovery(place: DataPlace): Promise<Finished> {
   // The plan was removed only after all renames.
   if (await disk.exists(`${ready}/plan.json`)) {
     const plan = JSON.parse((await disk.readFile(`${ready}/plan.json`)).toString()) as Plan;
-    // The command that finished a recovery in its place needed no --wal-dir.
+    // Old releases finished a recovery without --wal-dir. So if that flag is not given and the data
+    // directory has not moved, take the WAL directory from the plan.
     const usesPlan =
       paths.wal === pathsOf(paths.root).wal && parentOf(plan.keptDirectory) === paths.root;
     await followPlan(
@@ -92,7 +98,7 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
     if (isDue) renames.push(...between("<data>", kept, [name]));
   }
   if (wal !== undefined) {
-    // The old files were gathered in a directory that got its name once it had them all.
+    // Old releases moved the old WAL files into a ".partial" directory, and then renamed it.
     const partial: JournalPath = `${wal.kept}.partial`;
     if (!(await has(wal.kept))) {
       if (!(await has(wal.draft))) {
@@ -106,7 +112,7 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
   }
   const ready: JournalPath = `<data>/${entryName("oldRecovery")}`;
   if (await has(`${ready}/member`)) renames.push(...between(ready, "<data>", ["member"]));
-  // No scratch: a journal that is dropped must leave the new files for the next attempt.
+  // List no scratch directories: if the journal is dropped, the next attempt needs the new files.
   await runJournal(place, { kind: "recovery", renames });
   if (wal !== undefined) await removeDurably(place.disk, pathOf(place, wal.draft));
 }

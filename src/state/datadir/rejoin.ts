@@ -4,10 +4,10 @@
  *
  *   <data>/rejoin.json                          the new identity (sealed), until it has joined
  *   <data>/member.quarantine-<time>-<reason>    the old data; the newest three are kept, and all
- *                                               that are waived or of another incarnation
+ *                                               with discarded writes or of another incarnation
  *   <log>.quarantine-<time>-<reason>            the old segments in a separate WAL directory
  *
- * The note is durable before anything is moved, so the next start can resume after a crash.
+ * rejoin.json is durable before anything is moved, so the next start can resume after a crash.
  */
 import { ignoring } from "#base";
 import type { Disk } from "#io";
@@ -24,7 +24,7 @@ import { readWhole, writeWhole } from "./whole-file.ts";
 
 /** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
-/** The file `waived` exempts a moved-aside `member` and its WAL from that limit. */
+/** The content of the marker file `waived`, which exempts a moved-aside copy from KEPT_MAX. */
 const DISCARD_MARKER_TEXT =
   "This data may hold writes that its cluster lacks. Only you delete it.\n";
 
@@ -46,7 +46,7 @@ export interface Rejoin {
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
-  /** An operator gave up writes in the old data, so its copy is never pruned. */
+  /** An operator chose to discard writes in the old data, so its copy is never pruned. */
   readonly isWaived?: boolean;
 }
 
@@ -58,7 +58,7 @@ export function asideLabel(
   return `${new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}-${reason}`;
 }
 
-/** Makes the next start give up the member's data. */
+/** Writes rejoin.json, which makes the next start move the member's data aside. */
 export function writeRejoin(
   disk: Disk,
   root: string,
@@ -107,7 +107,7 @@ export async function resumeRejoin(
   return joining;
 }
 
-/** Keeps the newest KEPT_MAX copies, and any that is waived or of another cluster. */
+/** Keeps the newest KEPT_MAX copies, and any with discarded writes or from another incarnation. */
 async function removeOldest(
   { disk, paths }: DataPlace,
   directory: string,
@@ -124,7 +124,7 @@ async function removeOldest(
     if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);
   }
   const labels = new Set(names.map(labelOf));
-  // Labels begin with the time, which may have been set back since the other copies were made.
+  // Labels begin with the time, but the clock may have been set back. Always keep the new copy.
   const isNewest = (label: string): number => Number(label.startsWith(newest));
   const byTime = [...labels].sort();
   const kept = byTime.sort((a, b) => isNewest(a) - isNewest(b)).slice(-KEPT_MAX);

@@ -101,8 +101,8 @@ export class Replay {
   }
 
   /**
-   * Keeps a long log from piling up its whole history in the key index and on disk. A pass visits
-   * every key, so it waits until there have been as many writes.
+   * Keeps a long log from piling up its whole history in the key index and on disk. A compaction
+   * pass visits every key, so it runs only after at least as many writes as there are keys.
    */
   async #compactIfDue(): Promise<void> {
     const { store, backend } = this;

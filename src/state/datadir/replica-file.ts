@@ -1,6 +1,6 @@
 /**
- * When a replica last had every committed write. Only a replica that has caught up once has this
- * file. It outlives the process, for a start without a leader and for `holdfast disaster`.
+ * Records when a replica last had every committed write. Only a replica that has caught up once has
+ * this file. It is read by a replica that starts without a leader, and by `holdfast disaster`.
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";

@@ -46,12 +46,12 @@ export interface RestoreOptions {
   readonly digests: Digests;
   /** The store need not be durable before it is closed. */
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** Hashes a file's first bytes on another thread. With it, the import does not wait for that. */
+  /** Hashes a file's first bytes on another thread, so that the import can run at the same time. */
   readonly sha256OfFile?: (path: string, bytes: number) => Promise<Uint8Array>;
   readonly snapshotPath: string;
   /** The directory must be missing or empty. */
   readonly dataDirectory: string;
-  /** The member restores at its own start, which may have left files in the directory. */
+  /** Set if a starting member is restoring itself. It may already have files in the directory. */
   readonly isAtStart?: boolean;
   /** Must be missing or empty. If undefined, the WAL is inside the data directory. */
   readonly walDirectory: string | undefined;
@@ -68,9 +68,11 @@ export interface RestoreOptions {
    * seen later revisions than the snapshot's get an error. 0 = no bump.
    */
   readonly revisionBump: number;
-  /** Names the old cluster if its data has no incarnation: the name that it backed up under. */
+  /**
+   * The name under which the old cluster stored backups. Used if its data has no incarnation ID.
+   */
   readonly parent?: string | undefined;
-  /** Asks the gate whether the restored writes may begin a history, and throws if not. */
+  /** Returns the permit to start a new incarnation from the restored writes, or throws. */
   readonly permit: (restored: Lineage) => Permit;
   /** Applies later log entries to the imported store, and resolves with its revision after them. */
   readonly replay?: ((backend: Backend) => Promise<number>) | undefined;
@@ -112,7 +114,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
       { members, clusterId },
       old,
     ).catch(async (error: unknown) => {
-      // A wrong checksum is the better explanation of whatever else fails.
+      // If the checksum is wrong too, report that instead: it is the likely cause of this error.
       await checked;
       throw error;
     });
@@ -146,8 +148,9 @@ export async function discardRestore(place: RestorePlace): Promise<void> {
 }
 
 /**
- * Returns the number of keys. Records that were compacted but not yet deleted would count toward
- * the quota and the memory limit of the restored member, which would then raise NOSPACE.
+ * Finishes any pending compaction and returns the number of keys. Records that were compacted but
+ * not yet deleted would otherwise count toward the quota and the memory limit of the restored
+ * member, which would then raise NOSPACE.
  */
 async function compactAndCount(backend: Backend, timers: Timers): Promise<number> {
   const pause = () => yieldToLoop(timers);

@@ -10,7 +10,7 @@ export const STORES_ASIDE_MAX = 2;
 const PREFIX = entryName("damagedStore");
 const LOG_MARK = entryName("damagedWal");
 
-/** Sets the store aside, leaves an empty directory, and returns the new path. It must be closed. */
+/** Moves the closed store aside, leaves an empty directory, and returns the store's new path. */
 export async function setStoreAside(
   disk: Disk,
   paths: DataDirectory,

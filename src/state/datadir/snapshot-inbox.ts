@@ -18,7 +18,7 @@ const ARRIVALS_MAX = 2;
 /** How many interrupted transfers are kept for their senders to resume. */
 const PARTS_MAX = 2;
 const READ_BYTES = 1024 * 1024;
-/** Writes run ahead of their sync by this much at most. A larger sync would stall the WAL's. */
+/** The most bytes written ahead of a sync. A larger sync would stall the WAL's syncs. */
 const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface SnapshotName {
@@ -185,7 +185,8 @@ export class SnapshotInbox {
       }
     } finally {
       await chunks.return?.();
-      // Also after an interruption: a failed write or sync must leave no partial file to resume.
+      // Flush even after an interruption, so that a disk error is noticed and the partial file is
+      // removed instead of being resumed.
       try {
         await writer.end();
       } finally {

@@ -20,7 +20,7 @@ export interface KnownStoredWrites {
   readonly logged: Lineage;
 }
 
-/** `entries` follow those that `applied` has recorded, and are committed up to `commit`. */
+/** Adds the unapplied log `entries` to the store's lineage. They are committed up to `commit`. */
 export function storedWritesOf(
   applied: Pick<LineageRecorder, "copy">,
   entries: readonly Entry[],
@@ -36,7 +36,7 @@ export function storedWritesOf(
   return { committed: committed ?? logged, logged };
 }
 
-/** For a member that is not running. Rejects with WalCorrupt or a disk error. */
+/** Reads a stopped member's stored writes. Rejects with WalCorrupt or a disk error. */
 export async function readStoredWrites(
   disk: Disk,
   walDirectory: string,
@@ -51,7 +51,7 @@ export async function readStoredWrites(
   return storedWritesOf(applied, entries, reader.hardState.commit);
 }
 
-/** As `readStoredWrites`, but opens the store, and returns as much as corrupt files allow. */
+/** Like `readStoredWrites`, but opens the store, and returns as much as corrupt files allow. */
 export async function inspectStoredWrites(
   { disk, paths }: DataPlace,
   openReadOnly: (directory: string) => Promise<Backend>,
@@ -73,8 +73,8 @@ export async function inspectStoredWrites(
 }
 
 /**
- * The writes in a WAL without its store. All entries count, because only the store knew that the
- * last ones were committed. Undefined if the WAL is corrupt.
+ * The writes in a WAL whose store is lost, or undefined if the WAL is corrupt. All entries are
+ * included, because the store may have been the only record that the last ones were committed.
  */
 export async function readWalWrites(disk: Disk, directory: string): Promise<Lineage | undefined> {
   try {

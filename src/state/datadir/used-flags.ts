@@ -1,6 +1,7 @@
 /**
- * The flags that give up writes, have taken effect, and have been given at every start since. Each
- * is an operator's consent once. The file is outside `member`, which such a flag may move aside.
+ * Records the flags that discard writes, have taken effect, and have been given at every start
+ * since. Such a flag is consent for one use, and must not act again if it is left in place. The
+ * file is outside `member`, because these flags may move `member` aside.
  */
 import { type DataPlace, removeDurably } from "./journal.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";

@@ -11,7 +11,9 @@ function isPermanentEntry(name: string): boolean {
   return name === entryName("lock") || name === entryName("lostAndFound");
 }
 
-/** Whether `path` is missing, or holds nothing but the lock, `lost+found` and such directories. */
+/**
+ * Whether `path` is missing, or holds nothing but the lock, `lost+found` and vacant directories.
+ */
 export async function isVacant(
   disk: Disk,
   path: string,

@@ -1,7 +1,8 @@
 /**
  * Persists each peer's highest known term and acknowledged index (docs/internals/integrity.md) in
  * <data>/member/floors. The file holds two copies ("slots"), each with length and CRC-32C, which
- * are overwritten in place in turn: a crash or bad byte destroys at most one, a full disk neither.
+ * are overwritten in place in turn. A crash or a bad byte destroys at most one copy, and a full
+ * disk destroys neither.
  */
 import { assert, closing, crc32c } from "#base";
 import type { Disk } from "#io";

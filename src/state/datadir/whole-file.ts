@@ -12,8 +12,8 @@ export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promi
 }
 
 /**
- * Returns undefined if the file is missing. After two EIO errors returns an empty buffer, which
- * callers treat as corrupt; one error may be transient, and is no reason to give the content up.
+ * Returns undefined if the file is missing. An EIO may be transient, so the read is retried once.
+ * After a second EIO it returns an empty buffer, which callers treat as corrupt.
  */
 export async function readWhole(disk: Disk, path: string): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;

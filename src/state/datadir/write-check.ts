@@ -1,13 +1,15 @@
-/** Finds out regularly whether a file could be created and synced in some directories. */
+/** Periodically checks that a file can be created and synced in each of the given directories. */
 import { errorText } from "#base";
 import type { Disk } from "#io";
 import { entryName } from "./layout.ts";
 
-/** Each check costs a sync in each directory, so an idle host makes few. */
+/** The interval between checks. It is long because each check costs a sync per directory. */
 const PERIOD_MS = 15_000;
-/** After a failure, so that the finding ends soon after its cause. */
+/**
+ * The shorter interval after a failure, so that the finding clears soon after the disk recovers.
+ */
 const RETRY_MS = 2_000;
-/** A check that takes this long counts as failed while it lasts. */
+/** A check that has been running this long is reported as a failure until it completes. */
 const HUNG_MS = 10_000;
 const CONTENT = Buffer.alloc(512);
 
@@ -26,7 +28,7 @@ export class WriteCheck {
     this.#dueAtMs = dueAtMs;
   }
 
-  /** Why the last check failed, or that the present one hangs. */
+  /** Describes a hung check, or else the last check's failure. Undefined if there is neither. */
   problem(nowMs: number): string | undefined {
     const { directory, sinceMs = nowMs } = this.#running ?? {};
     if (nowMs - sinceMs < HUNG_MS) return this.#failure;

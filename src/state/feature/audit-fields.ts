@@ -19,7 +19,7 @@ export function keyField(name: string, key: Key): AuditLineFields {
   return isText ? { [name]: text } : { [`${name}Base64`]: bytes.toString("base64") };
 }
 
-/** One key or range. Longer keys than `bytesMax` are cut, and marked as `truncated`. */
+/** The fields for a key or range. Keys longer than `bytesMax` are cut and marked `truncated`. */
 export function rangeFields(
   key: Key,
   rangeEnd: Key,

@@ -1,6 +1,6 @@
 /**
- * What a feature with replicated state declares. Every field is required, so that no part of a
- * cluster's life can be forgotten. STORED_FEATURES in apply/ lists the declarations.
+ * What a feature with replicated state declares. Every field is required, so that a new feature
+ * cannot overlook restore, export or downgrade. STORED_FEATURES in apply/ lists the declarations.
  */
 import type { Backend, EtcdTable } from "#backend";
 import type { Key, Sliced, WorkBudget } from "#base";
@@ -15,9 +15,9 @@ export interface StoredFeature<
   Result = unknown,
 > {
   readonly entries: Entries<State, Operation, Result> | "none";
-  /** Whether the state holds something that a user would miss if the cluster were given up. */
+  /** Whether the state holds user data, which would be lost if the cluster were discarded. */
   holdsData(state: State): boolean;
-  /** Whether a restore keeps this row of the feature's. A row that nothing keeps is dropped. */
+  /** Whether this feature needs the row after a restore. Rows that nothing claims are dropped. */
   isRestored(table: EtcdTable, key: Buffer): boolean;
   afterRestore: ((backend: Backend, facts: RestoreFacts) => void) | "nothing";
   /** What to tell the operator who exports the store to an etcd, if anything. */
@@ -32,7 +32,7 @@ export interface Entries<State, Operation extends RaftOperation, Result> {
   readonly kinds: readonly Operation["kind"][];
   /** A pure function of the state and the entry. An error is a refusal, without effect. */
   apply(state: State, operation: Operation, entry: EntryContext): Applied<Result>;
-  /** The bytes that the entry may add to the store. A full store refuses to propose it. */
+  /** The bytes that the entry may add to the store. Used for the backend quota check. */
   cost(operation: Operation): number;
   /** The entry's line in the audit log, or undefined for none. `result` is missing if refused. */
   audit(
@@ -40,7 +40,7 @@ export interface Entries<State, Operation extends RaftOperation, Result> {
     result: Result | undefined,
     deletedKeys: AuditLineFields,
   ): Line | undefined;
-  /** If not, a log that holds such an entry is not exported. */
+  /** Whether this etcd can apply the entries. If not, a log that contains one is not exported. */
   isKnownTo(etcd: EtcdFacts): boolean;
 }
 
@@ -79,14 +79,16 @@ export interface EtcdFacts {
 export type ExportNotice = { readonly refusal: string } | { readonly warning: string };
 
 /**
- * A feature that some releases lack. Propose its entries only while `negotiation.obstacles` finds
- * no such member. While it is in use, such a member stops before it serves.
+ * Describes a feature that some releases lack. Propose its entries only while negotiation shows
+ * that every member supports it. While the feature is in use, a member that lacks it stops before
+ * it serves clients.
  */
 export interface Negotiation<State = unknown> {
   isInUse(this: void, state: State): boolean;
   /**
-   * For a feature whose use can end. While it is in use, a member that lacks it gets no entries.
-   * Afterwards the log is released up to its last entry, so such a member gets a snapshot.
+   * How to keep the feature's entries from members that lack it, or "permanent" if its use can
+   * never end. While the feature is in use, the leader replicates nothing to such a member.
+   * Afterwards the log is released up to `lastIndex`, so the member gets a snapshot instead.
    */
   readonly fence: { lastIndex(state: State): number; readonly message: string } | "permanent";
 }

@@ -65,9 +65,11 @@ export interface LeaseClock {
    * LeaseCheckpoint entry.
    */
   dueCheckpoints(nowMs: number, limit: number): LeaseCheckpoint[];
-  /** At most `limit` checkpoints that clear the stored ones. */
+  /** Returns at most `limit` checkpoints with a remaining TTL of 0, which clear the stored ones. */
   checkpointClears(limit: number): LeaseCheckpoint[];
-  /** Reports checkpoints that were certainly not proposed. Not for an unknown outcome. */
+  /**
+   * Reports checkpoints that were certainly not proposed. Do not call if the outcome is unknown.
+   */
   checkpointsDropped(checkpoints: readonly LeaseCheckpoint[]): void;
 }
 

@@ -1,13 +1,14 @@
-/** Says whether a store, a host or a backup has another's writes. Pure. */
+/** Compares lineages, to tell whether one store, host or backup has the writes of another. Pure. */
 import { type Lineage, type LineageSpan, SPANS_MAX } from "./lineage.ts";
 
 /**
- * "discarded": an operator was shown the missing writes, and gave them up. "unknown": etcd or a
- * release before 0.6.0 applied them, they are older than the lineage, or the data is unreadable.
+ * Whether one lineage has the writes of another. "discarded": writes are missing, but an operator
+ * was shown them and chose to discard them. "unknown": the writes cannot be compared, because etcd
+ * or a release before 0.6.0 applied them, they predate the oldest span, or the data is unreadable.
  */
 export type Coverage = "holds" | "discarded" | "lacks" | "unknown";
 
-/** The furthest span of each name. */
+/** Maps each span name to the span with the highest index. */
 function byName(spans: readonly LineageSpan[]): Map<string, LineageSpan> {
   const found = new Map<string, LineageSpan>();
   for (const span of spans) {
@@ -20,7 +21,7 @@ function reaches(spans: readonly LineageSpan[], { name, index }: LineageSpan): b
   return spans.some((span) => span.name === name && span.index >= index);
 }
 
-/** What `holder` has of the writes of `other`. */
+/** Whether `holder` has all writes of `other`. Checking the last span of `other` is enough. */
 export function coverage(holder: Lineage | undefined, other: Lineage | undefined): Coverage {
   const mark = other?.spans.at(-1);
   if (mark === undefined) return other?.unnamedUpTo === 0 ? "holds" : "unknown";
@@ -30,16 +31,20 @@ export function coverage(holder: Lineage | undefined, other: Lineage | undefined
   return mark.index > holder.unnamedUpTo || knowsPartOf(holder, other) ? "lacks" : "unknown";
 }
 
-/** Whether `holder` holds or has waived any span of `other`, as it does after a common past. */
+/** Whether `holder` holds or has discarded any span of `other`, which shows a common past. */
 export function knowsPartOf(holder: Lineage | undefined, other: Lineage | undefined): boolean {
   if (holder === undefined || other === undefined) return false;
-  // A waiver says nothing about the history that was kept, whose spans `holder` may have dropped.
+  // Ignore spans that were discarded by a decision in `other` itself. They say nothing about the
+  // timeline that was kept, whose old spans `holder` may have dropped.
   const decisions = byName(other.spans);
   const known = byName([...holder.spans, ...holder.waived.filter(({ by }) => !decisions.has(by))]);
   return other.spans.some(({ name }) => known.has(name));
 }
 
-/** As `coverage`, across restores. Those renumber the log, so unnamed writes have any index. */
+/**
+ * Like `coverage`, but valid across restores. A restore renumbers the log, so `unnamedUpTo` does
+ * not bound the indexes of writes that are in no span.
+ */
 export function coverageOfBackup(
   holder: Lineage | undefined,
   backup: Lineage | undefined,
@@ -49,19 +54,20 @@ export function coverageOfBackup(
   return found === "lacks" && mayHold ? "unknown" : found;
 }
 
-/** Whether `holder` is known not to have all writes of `other`, be they waived or not. */
+/** Whether `holder` is known to lack writes of `other`, even if they were discarded on purpose. */
 export function isWithout(holder: Lineage | undefined, other: Lineage | undefined): boolean {
   const found = coverage(holder, other);
   return found === "lacks" || found === "discarded";
 }
 
-/** Each has writes that the other does not, so their logs must never be mixed. */
+/** Whether each side has writes that the other lacks. If so, their logs must never be mixed. */
 export function areForked(a: Lineage | undefined, b: Lineage | undefined): boolean {
   return isWithout(a, b) && isWithout(b, a);
 }
 
 /**
- * Whether an operator chose `winner` over `loser`, and has not answered that on the loser since.
+ * Whether an operator chose `winner` over `loser`, in a decision that `loser` has neither recorded
+ * nor overridden with a later decision.
  */
 export function overrules(winner: Lineage | undefined, loser: Lineage | undefined): boolean {
   if (winner === undefined || loser === undefined || !isWithout(winner, loser)) return false;
@@ -73,7 +79,9 @@ export function overrules(winner: Lineage | undefined, loser: Lineage | undefine
   });
 }
 
-/** The spans of `other` from the last one on that `holder` knows, unless it knows all of that. */
+/**
+ * The spans of `other` with writes unknown to `holder`, starting at the last span that they share.
+ */
 function spansBeyond(holder: Lineage, other: Lineage): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);
   const shared = other.spans.findLastIndex(({ name }) => known.has(name));
@@ -82,7 +90,10 @@ function spansBeyond(holder: Lineage, other: Lineage): LineageSpan[] {
     .filter(({ name, index }) => index > (known.get(name)?.index ?? 0));
 }
 
-/** What `holder` must waive to cover `others`, and with them every host that lags behind those. */
+/**
+ * The spans that `holder` must record as discarded to account for all writes of `others`. This also
+ * accounts for any host that lags behind one of them.
+ */
 export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);
   const all = [
@@ -95,7 +106,7 @@ export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): Lin
     .slice(-SPANS_MAX);
 }
 
-/** How many writes of `other` `holder` neither holds nor has waived. */
+/** Counts the writes in `other` that `holder` neither holds nor has discarded. */
 export function countLacking(holder: Lineage, other: Lineage): number {
   const known = byName([...holder.spans, ...holder.waived]);
   return spansBeyond(holder, other).reduce(
@@ -113,8 +124,8 @@ export interface StoredWrites {
 export const UNKNOWN_STORED_WRITES: StoredWrites = { committed: undefined, logged: undefined };
 
 /**
- * How `a` stands to `b` as the source of a recovery, which takes the whole log. "level": neither is
- * known to lack a committed write of the other.
+ * Compares `a` with `b` as the source for a recovery, which keeps the source's whole log. "level"
+ * means that neither is known to lack a committed write of the other.
  */
 export function standing(
   a: StoredWrites,

@@ -8,7 +8,7 @@ interface Holder {
   readonly lineage: Lineage;
 }
 
-/** `others` must not be empty. They are described by the one that is furthest ahead. */
+/** `others` must not be empty. Their side is reported with its highest revision and write count. */
 export function forkSides(
   own: Holder,
   others: readonly Holder[],

@@ -1,12 +1,13 @@
 /**
- * The gate. Whatever moves a member's data aside, installs a store or begins a history takes a
- * `Permit`, and only this file makes one. Pure.
+ * The gate that prevents accidental loss of writes. Code that moves a member's data aside, installs
+ * a store or starts a new timeline needs a `Permit`, which only this file can create. Pure.
  *
- * 1. Data is given up only for a side that holds its writes, or has waived them.
- * 2. A new history holds all writes in sight, or waives those that an operator was shown.
- * 3. Consent names writes, and never extends to later ones.
- * 4. Where nothing can be compared, the caller must say what happens.
- * 5. A permit names the data that it covers, and whatever moves data asserts that.
+ * 1. Data may be replaced only by data that holds its writes, or records them as discarded.
+ * 2. A new timeline must hold the writes of all reachable hosts and backups, except those that an
+ *    operator was shown and agreed to discard.
+ * 3. An operator's consent applies to specific writes, and never extends to later writes.
+ * 4. If two lineages cannot be compared, the caller must specify the outcome.
+ * 5. A permit records which data it covers, and code that moves data must call `assertCovers`.
  */
 import { assert } from "#base";
 import { coverage, spansToDiscard } from "./compare.ts";
@@ -14,9 +15,9 @@ import { EMPTY_LINEAGE, type Lineage, type LineageSpan } from "./lineage.ts";
 
 class Permit {
   readonly #covered: readonly (Lineage | undefined)[];
-  /** What a new history must record with `withDecision`. */
+  /** The discarded spans, which the new timeline must record with `withDecision`. */
   readonly waived: readonly LineageSpan[];
-  /** Whether acknowledged writes are given up. Such data is never deleted by automation. */
+  /** Whether acknowledged writes are discarded. Such data is never deleted by automation. */
   readonly losesWrites: boolean;
 
   constructor(
@@ -29,7 +30,7 @@ class Permit {
     this.waived = waived;
   }
 
-  /** `data` is what is about to be moved. Undefined if it cannot be read. */
+  /** `data` is the lineage of the data about to be moved, or undefined if it cannot be read. */
   assertCovers(data: Lineage | undefined): void {
     const mark = data?.spans.at(-1);
     const isCovered = this.#covered.some((one) => coverage(one, data) !== "lacks");
@@ -39,9 +40,10 @@ class Permit {
 export type { Permit };
 
 /**
- * Allows giving up the data `own` for that of `successor`. `ifUnknown` applies if the two cannot be
- * compared: "allow" needs other evidence, such as Raft's or an operator's decision. `shown` is the
- * data of which an operator has said that it may go.
+ * Returns a permit to replace the data `own` with `successor`, or undefined if that would lose
+ * writes without consent. `ifUnknown` decides if the two cannot be compared; pass "allow" only with
+ * other evidence, such as a decision by Raft or an operator. `shown` is the lineage that an
+ * operator has seen and agreed to discard.
  */
 export function permitToDiscard(
   own: Lineage | undefined,
@@ -57,38 +59,44 @@ export function permitToDiscard(
   return isShown ? new Permit([shown], true) : undefined;
 }
 
-/** Covers no write: for a member that has never stored anything, or files that cannot be read. */
+/**
+ * A permit that covers no writes, for a member that never stored any or whose files are unreadable.
+ */
 export function permitWithoutData(): Permit {
   return new Permit([EMPTY_LINEAGE], false);
 }
 
-/** For data whose lineage stays on record, and must pass the gate before the member is replaced. */
+/**
+ * A permit to move data whose lineage has been saved elsewhere. The saved lineage must still pass
+ * the gate before the member is replaced.
+ */
 export function permitOnRecord(recorded: Lineage | undefined): Permit {
   return new Permit([recorded], false);
 }
 
 /**
- * Allows making `own` the cluster's history. `inSight` are the lineages of the cluster's other
- * hosts and backups, and `shown` those whose writes an operator has agreed to give up.
+ * Returns a permit to make `own` the cluster's timeline, or undefined if that would lose writes
+ * without consent. `reachable` are the lineages of the cluster's other hosts and backups, and
+ * `shown` are the lineages whose writes an operator has agreed to discard.
  */
 export function permitToBegin(
   own: Lineage | undefined,
-  inSight: readonly (Lineage | undefined)[],
+  reachable: readonly (Lineage | undefined)[],
   shown: readonly Lineage[] = [],
 ): Permit | undefined {
-  const lacked = inSight.filter((other) => coverage(own, other) === "lacks");
+  const lacked = reachable.filter((other) => coverage(own, other) === "lacks");
   const isShown = (other: Lineage | undefined): boolean =>
     shown.some((one) => coverage(one, other) === "holds");
   return lacked.every(isShown) ? permitByConsent(own, shown) : undefined;
 }
 
-/** As `permitToBegin`, where the operator was shown all that is in sight. */
+/** Like `permitToBegin`, when the operator was shown every reachable host and backup. */
 export function permitByConsent(own: Lineage | undefined, shown: readonly Lineage[]): Permit {
   const waived = own === undefined ? [] : spansToDiscard(own, shown);
   return new Permit([own], waived.length > 0, waived);
 }
 
-/** For the restore of a snapshot file, from which no host and no other backup is in sight. */
+/** A permit to restore a single snapshot file, where there is no host or backup to compare with. */
 export function permitToBeginAlone(): Permit {
   return new Permit([], false);
 }

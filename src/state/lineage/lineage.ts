@@ -11,14 +11,14 @@
 import { xxh32 } from "#base";
 import { array, count, hexId, type Infer, object, parseAs } from "#schema";
 
-/** Most spans that a lineage holds, and most that it has waived. The oldest are dropped. */
+/** The most spans in each of a lineage's two lists, held and discarded. The oldest are dropped. */
 export const SPANS_MAX = 1_024;
 
 const SPAN_FIELDS = {
   name: hexId,
   /** The log index of the last write. */
   index: count,
-  /** The number of writes up to there. 0 for an operator's decision. */
+  /** The number of writes in the span. 0 if the span records an operator's decision. */
   writes: count,
 };
 
@@ -28,13 +28,17 @@ export const SPANS = array(SPAN);
 
 export type Lineage = Infer<typeof LINEAGE>;
 export const LINEAGE = object({
-  /** Oldest first. The last is the store's mark. */
+  /** Oldest first. The last span, called the mark, identifies the store's newest write. */
   spans: SPANS,
-  /** Writes of other histories that an operator gave up. `by` names the span of that decision. */
+  /**
+   * Writes of other timelines that an operator discarded. `by` is the name of the decision's span.
+   */
   waived: array(object({ ...SPAN_FIELDS, by: hexId })),
   /** Up to this log index, the store may hold writes that are in no span. */
   unnamedUpTo: count,
-  /** At least the store's revision. It is for messages and revision bumps, and never compared. */
+  /**
+   * An upper bound on the store's revision, for messages and revision bumps. `coverage` ignores it.
+   */
   revision: count,
 });
 
@@ -50,12 +54,16 @@ export function spanName(seed: string): string {
   return [1, 2].map((lane) => (xxh32(lane, bytes) >>> 0).toString(16).padStart(8, "0")).join("");
 }
 
-/** Keeps the last `limit` spans and waivers. It is then unknown whether older writes are held. */
+/**
+ * Keeps the last `limit` held and discarded spans. Whether older writes are held becomes unknown.
+ */
 export function abridged(lineage: Lineage, limit: number): Lineage {
   const { spans, waived, unnamedUpTo } = lineage;
-  // A restore numbers the log from the start, so the higher indexes before it do not count.
+  // Find the index up to which spans are dropped. A restore renumbers the log, so an older span can
+  // have a higher index than a newer one; hence the minimum below.
   const dropped = spans.length > limit ? spans.slice(-limit - 1).map(({ index }) => index) : [0];
-  // A span can be held up to one index and waived beyond. Half of that would hide what is held.
+  // A span can be held up to some index and discarded beyond it. Drop both records together, or the
+  // held writes would appear to be discarded.
   const names = new Set(waived.length > 0 ? spans.slice(0, -limit).map(({ name }) => name) : []);
   return {
     ...lineage,
@@ -68,14 +76,15 @@ export function abridged(lineage: Lineage, limit: number): Lineage {
 export interface Decision {
   /** Equal on all members that record this decision, and different for any other decision. */
   readonly seed: string;
-  /** Its place in the log. */
+  /** The decision's log index. */
   readonly index: number;
   readonly waived: readonly LineageSpan[];
 }
 
 /**
- * Records a recovery, a restore or a choice between two histories. The decision is a span itself.
- * Otherwise two sides that were each chosen would each give up their data for the other.
+ * Records a recovery, a restore or a choice between two timelines. The decision becomes a span of
+ * its own. Otherwise, if operators chose both sides of a fork, each side would discard its data in
+ * favor of the other.
  */
 export function withDecision(lineage: Lineage, { seed, index, waived }: Decision): Lineage {
   const by = spanName(seed);
@@ -88,7 +97,7 @@ export function withDecision(lineage: Lineage, { seed, index, waived }: Decision
         ...lineage.waived.filter(({ name }) => !renewed.has(name)),
         ...waived.map((span) => ({ ...span, by })),
       ],
-      // A restore can be at index 1, and 0 would say that every write is named.
+      // Do not lower this to 0 for a restore at index 1: 0 means that every write is in a span.
       unnamedUpTo: Math.min(lineage.unnamedUpTo, Math.max(1, index - 1)),
     },
     SPANS_MAX,

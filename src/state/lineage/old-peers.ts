@@ -1,6 +1,7 @@
 /**
- * What "newer" meant up to 0.5.0. It is still used where `coverage` is "unknown": for etcd, for
- * earlier releases, and for a member that has applied no write since its upgrade.
+ * Comparisons without lineages, as releases up to 0.5.0 made them. They are still used where
+ * `coverage` is "unknown": for etcd, for earlier releases, and for a member that has applied no
+ * write since its upgrade.
  */
 import { coverage } from "./compare.ts";
 import type { Lineage } from "./lineage.ts";
@@ -16,7 +17,7 @@ export function isMissingWrites(holder: LineagePosition, other: LineagePosition)
   return found === "unknown" ? other.revision > holder.revision : found === "lacks";
 }
 
-/** Whether a member's second copy may have written by itself, which only a single voter can. */
+/** Whether a clone of a member may have committed writes alone, which needs a one-voter cluster. */
 export function mayHaveWrittenAlone(
   original: Lineage | undefined,
   copy: Lineage | undefined,

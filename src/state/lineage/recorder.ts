@@ -2,9 +2,9 @@
  * Keeps a store's lineage as entries are applied. It reads the entries alone and not their effects,
  * so a member whose state has diverged still names its spans as its peers do.
  *
- * The lineage is two rows of the table `cluster`, outside the state digest. The small one changes
- * with every commit, and names the applied index. etcd and earlier releases leave it as it is,
- * which shows that they have applied entries.
+ * The lineage is two rows of the table `cluster`, outside the state digest. The small head row
+ * changes with every commit, and holds the applied index. etcd and earlier releases do not update
+ * it, so a stale head shows that they have applied entries.
  */
 import { type AppliedPoint, type Backend, CLUSTER_LINEAGE, CLUSTER_LINEAGE_HEAD } from "#backend";
 import { assert } from "#base";
@@ -29,7 +29,7 @@ const HEAD = object({
   revision: count,
   /** The next write extends `span`, begins a span, or is part of one whose start was not seen. */
   next: oneOf("extends", "begins", "unnamed"),
-  /** The newest span, if the other row does not have it yet. */
+  /** The newest span, if the main lineage row does not include it yet. */
   span: SPAN.optional(),
 });
 
@@ -45,8 +45,8 @@ const AUTH_READS: readonly AuthRequest["type"][] = [
 type Rows = Pick<Backend, "applied" | "get">;
 
 /**
- * Whether an entry is a write that a client could miss. What a cluster does by itself is not:
- * the other side also compacts, and ends the leases and v2 keys that nobody renews.
+ * Whether an entry is a write whose loss would matter to a client. Housekeeping is excluded,
+ * because both sides of a fork compact, and expire the leases and v2 keys that nobody renews.
  */
 function isWrite(operation: RaftOperation): boolean {
   switch (operation.kind) {
@@ -86,7 +86,7 @@ export class LineageRecorder {
   #savedPast: Lineage | undefined;
   #savedIndex: number;
 
-  /** Continues from a store's rows. `revision` is the store's, if the caller knows it. */
+  /** Loads the lineage from a store. `revision` is the store's revision, if the caller knows it. */
   static open(rows: Rows, revision = 1): LineageRecorder {
     const { index, term } = rows.applied;
     const head = parseAs(HEAD, rows.get("cluster", CLUSTER_LINEAGE_HEAD)?.toString() ?? "");
@@ -119,8 +119,8 @@ export class LineageRecorder {
   }
 
   /**
-   * Call it for every entry, in order. `revision` is the store's after it, if that is known. A
-   * second call for an entry only corrects the revision.
+   * Call for every entry, in order. `revision` is the store's revision after the entry, if known. A
+   * second call for the same entry only corrects the revision.
    */
   record(index: number, term: number, request?: RaftRequest, revision?: number): void {
     this.#revision = revision ?? this.#revision;
@@ -135,7 +135,8 @@ export class LineageRecorder {
     if (counts) return this.#write(request);
     if (operation.kind !== "memberAttributesSet") return;
     if (operation.waived !== undefined) this.#discard(request, operation.waived);
-    // Each start publishes the member. One that was just upgraded can name the writes after that.
+    // A member publishes its attributes at each start. Beginning a span here lets a newly upgraded
+    // member, which did not record the start of the current span, name all later writes.
     else if (operation.fleet === undefined) this.#next = "begins";
   }
 
@@ -162,7 +163,7 @@ export class LineageRecorder {
     this.#next = "begins";
   }
 
-  /** Copies can put a write at the same term and index, but give it different request IDs. */
+  /** Clones can write at the same term and index, so the seed also includes the request ID. */
   #seedOf({ header }: RaftRequest): string {
     return `${this.#term} ${this.#index} ${header.memberPrefix} ${header.sequence}`;
   }
@@ -182,7 +183,7 @@ export class LineageRecorder {
   }
 }
 
-/** Stores the lineage of a new history, whose log begins after `point`. */
+/** Stores the lineage of a new incarnation, whose log begins after `point`. */
 export function writeLineage(
   backend: Pick<Backend, "put">,
   lineage: Lineage,

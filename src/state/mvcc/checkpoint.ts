@@ -33,7 +33,7 @@ const BLOCK_HEADER_BYTES = 8;
  * (docs/internals/replication.md).
  */
 const BLOCK_BYTES = 256 * 1024;
-/** Revisions encoded between yields. Few, because a put waits for four event-loop turns. */
+/** Revisions encoded between yields. Kept small, since each put needs four event-loop turns. */
 const SLICE_REVISIONS = 250;
 
 /** The checkpoint file number stored in a row of table `local`; undefined if it is malformed. */
@@ -51,7 +51,10 @@ export function checkpointName(number: number): string {
   return `index-${number}.ckpt`;
 }
 
-/** New records after which saving the key index pays off. `isLast`: before a close or transfer. */
+/**
+ * How many new records make it worthwhile to save the key index. `isLast` means that the store is
+ * about to be closed or sent to another member.
+ */
 export function recordsUntilCheckpoint(
   { keys, oldRevisions }: Pick<KeyIndex, "keys" | "oldRevisions">,
   isLast: boolean,
@@ -118,8 +121,8 @@ export class CheckpointFile {
   }
 
   /**
-   * Writes a new file; the previous one stays valid until then. The caller must pause compaction
-   * until this settles. On a disk error it rejects and removes the partial file.
+   * Writes a new file; the previous one stays valid until the new one is committed. The caller must
+   * pause compaction until this settles. On a disk error it rejects and removes the partial file.
    */
   async write(index: KeyIndex, revision: number, pacing: Pacing): Promise<void> {
     const name = await this.#unusedName();

@@ -2,8 +2,8 @@
  * etcd hashes the history while it compacts, and afterwards answers HashKV for that revision with
  * this hash and the previous compact revision. This does the same, and keeps as many hashes.
  *
- * It gives up on a large history, so that a compaction does not cost a read of the whole store.
- * HashKV for that revision is then computed on request, as etcd does after a restart.
+ * Hashing is abandoned if the history is large, so that a compaction does not cost a read of the
+ * whole store. HashKV for that revision is then computed on request, as etcd does after a restart.
  */
 import { type Backend, isStoreDamage, keyAfter } from "#backend";
 import type { Wait } from "#base";
@@ -14,7 +14,7 @@ import type { HashOutcome } from "./types.ts";
 
 const KEPT_MAX = 10;
 const STEP_BYTES = 1024 * 1024;
-/** Of uncompressed values, so that all members give up alike. */
+/** The most history to hash. It counts uncompressed bytes, so that all members decide alike. */
 const HISTORY_BYTES_MAX = 256 * 1024 * 1024;
 
 interface Job {

@@ -23,7 +23,9 @@ export class Compaction {
   /** -1 when never compacted. */
   revision = -1;
   isRunning = false;
-  /** Records below this may be deleted. Lags the compact revision while readers delay deletion. */
+  /**
+   * Records below this revision may be deleted. It lags `revision` while readers delay deletion.
+   */
   scrubbedRevision = -1;
   /** The open readers, each at one revision. Compaction waits a limited time for them. */
   readonly readers = new Set<{ readonly revision: number }>();
@@ -87,7 +89,8 @@ export class Compaction {
   }
 
   schedule(revision: number): void {
-    // Hash the history only if no compaction is running, or frequent ones would never delete.
+    // Hash only if no compaction is running. Otherwise frequent compactions would keep restarting
+    // the hash, and never get to delete anything.
     if (!this.isRunning) this.hashes.begin(revision, this.revision);
     this.revision = revision;
     this.isRunning = true;

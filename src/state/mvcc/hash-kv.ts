@@ -1,8 +1,8 @@
 /**
  * HashKV, bit-equal to etcd's (MA-06): CRC-32C over the word `key`, then over each record of table
- * `key` up to the revision. Records at or below the compact revision count only when a compaction
- * at the hash revision would keep them, so members agree whether or not they have removed the
- * compacted records yet.
+ * `key` up to the revision. Records at or below the compact revision are hashed only if a
+ * compaction at the hash revision would keep them, so members agree whether or not they have
+ * removed the compacted records yet.
  */
 import { type Backend, keyAfter, type PackedRows, type ReadView, SLICE_ROWS } from "#backend";
 import { crc32c } from "#base";
@@ -50,7 +50,7 @@ export async function hashRecords(job: HashJob): Promise<number> {
 /** Accumulates the hash over records in ascending order. */
 export class RecordHash {
   readonly #scope: Pick<HashJob, "index" | "revision" | "compactRevision">;
-  /** A record at or below the compact revision counts only if it is live at this revision. */
+  /** A record at or below the compact revision is hashed only if it is live at this revision. */
   readonly #keptAt: number;
   value = crc32c(0, Buffer.from("key", "latin1"));
 
@@ -59,7 +59,7 @@ export class RecordHash {
     hasLiveKeys: boolean,
   ) {
     this.#scope = scope;
-    // With no live key, etcd's set of revisions to keep is empty, and then it skips none.
+    // If no key is live, etcd's set of revisions to keep is empty, and etcd then skips no record.
     this.#keptAt = hasLiveKeys ? scope.revision : scope.compactRevision;
   }
 
@@ -70,7 +70,7 @@ export class RecordHash {
     this.value = crc32c(crc32c(this.value, key), value);
   }
 
-  /** As `record` for each row, with one call of the checksum for each run of rows that count. */
+  /** Like calling `record` for each row, but hashes each run of included rows in one CRC call. */
   records({ bytes, ends }: PackedRows): void {
     const { index, compactRevision } = this.#scope;
     let runStart = 0;

@@ -20,7 +20,7 @@ export type Visit = (slot: number) => boolean;
 /** Newer than every revision: reads see what is current, inside a transaction too. */
 export const LATEST = Number.MAX_SAFE_INTEGER;
 
-/** A key's share of the tree: a leaf of 64 has a page of 512 bytes, an object and a separator. */
+/** Tree memory per key. A leaf of 64 keys takes a 512-byte page, an object and a separator. */
 const TREE_BYTES_PER_KEY = 16;
 
 export class KeyIndex {
@@ -31,10 +31,10 @@ export class KeyIndex {
   readonly #cut: Cut = { head: 0, dropped: 0 };
   /** Revisions that compaction removed from the index, held until their records are deleted. */
   readonly dropped = new DroppedRevisions(this.history);
-  /** Counted by the latest pass of `compact`. */
+  /** The size of the tombstones that the latest `compact` pass kept. */
   kept: KeptTombstones = { indexBytes: 0, keyBytes: 0 };
   #keptRevision = -1;
-  /** The last key that this pass has visited; undefined once it has visited all. */
+  /** The last key that the running `compact` pass has visited; undefined once the pass is done. */
   #countedTo: Key | undefined;
   /** Results of the last `locate`, `isNewest` or `put`. */
   main = 0;
@@ -160,7 +160,7 @@ export class KeyIndex {
     return this.countPart(lo, hi, revision, Number.POSITIVE_INFINITY).count;
   }
 
-  /** As `count`, but stops after `leavesMax` leaves that have changed since `revision`. */
+  /** Like `count`, but stops after `leavesMax` leaves that have changed since `revision`. */
   countPart(lo: Key, hi: Key | undefined, revision: number, leavesMax: number): PartialCount {
     if (this.isCurrent(revision)) return { count: this.#tree.countLive(lo, hi), next: undefined };
     return this.#tree.countLiveAt(lo, hi, revision, leavesMax);
@@ -174,7 +174,7 @@ export class KeyIndex {
   /**
    * Calls `visit` with the slot of each key of the range that is live at `revision`, in key order,
    * with `main` and `sub` set, until it returns false. The index must not change meanwhile. `skip`
-   * gets the other keys that had to be looked at, and ends the walk in the same way.
+   * is called for examined keys that are not live, and can also end the walk by returning false.
    */
   walk(lo: Key, hi: Key | undefined, revision: number, visit: Visit, skip?: Visit): void {
     const { slots } = this;
@@ -201,7 +201,7 @@ export class KeyIndex {
     }
   }
 
-  /** As `walk`, from the last key of the range to its first. */
+  /** Like `walk`, from the last key of the range to its first. */
   walkBack(lo: Key, hi: Key | undefined, revision: number, visit: Visit, skip?: Visit): void {
     const tree = this.#tree;
     const { slots } = this;
@@ -252,7 +252,7 @@ export class KeyIndex {
     this.#addToKept(slot, 1);
   }
 
-  /** A key that is written again counts as any other. */
+  /** Subtracts a deleted key from `kept` when the key is written again. */
   #revive(slot: number, key: Key): void {
     if (this.#countedTo === undefined || key <= this.#countedTo) this.#addToKept(slot, -1);
   }
@@ -315,7 +315,7 @@ export class KeyIndex {
     slots.setOlder(slot, older);
   }
 
-  /** As `locate`, for a slot. */
+  /** Like `locate`, for a slot. */
   locateSlot(slot: number, revision: number): boolean {
     const { slots } = this;
     const main = slots.main(slot);

@@ -85,7 +85,7 @@ export class KeySlots {
     return slot;
   }
 
-  /** As `allocate`, for the key in `source[lo, hi)`, without making a string of it. */
+  /** Like `allocate`, for the key in `source[lo, hi)`, without making a string of it. */
   allocateFrom(source: Buffer, lo: number, hi: number): number {
     if (hi - lo > INLINE_BYTES_MAX) return this.allocate(source.latin1Slice(lo, hi));
     const slot = this.#takeSlot(hi - lo);
@@ -135,7 +135,7 @@ export class KeySlots {
     return bytes.latin1Slice(keyStart(slot), keyStart(slot) + length);
   }
 
-  /** As `writer.latin1` of the slot's key, without making a string of it. */
+  /** Like `writer.latin1` of the slot's key, without making a string of it. */
   writeKey(slot: number, writer: ByteWriter): void {
     const { words, bytes } = this.#chunk(slot);
     const length = lengthIn(words[2 * (slot & CHUNK_MASK) + 1] as number);

@@ -2,7 +2,7 @@
 import type { Sliced, WorkBudget } from "#base";
 import type { KeySlots } from "./key-slots.ts";
 
-/** Visiting or comparing a key costs about this share of deleting one. */
+/** The cost of visiting or comparing a key, relative to deleting a key. */
 const VISIT_UNITS = 1 / 16;
 
 /** Sorts in slices, outside the V8 heap. No key may be written or compacted meanwhile. */

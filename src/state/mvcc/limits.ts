@@ -2,7 +2,9 @@
 export const CHANGES_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum changes of one revision held in memory. Watchers read larger revisions in slices. */
 export const LISTED_CHANGES_MAX = 5_000;
-/** The same for the bytes of its deleted keys, which no request size limits. */
+/**
+ * Maximum bytes of one revision's deleted keys held in memory. Request size does not bound them.
+ */
 export const LISTED_KEY_BYTES_MAX = 4 * 1024 * 1024;
 /** A lease's keys are returned sorted up to this count, and otherwise unordered, as in etcd. */
 export const SORTED_LEASE_KEYS_MAX = 10_000;
@@ -26,7 +28,7 @@ export const CHECKPOINT_RECORD_BYTES = 4_096;
  * revisions. This bounds the replay after a crash, at a cost of ten revisions written per put.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
-/** An index checkpoint is also due when the records since the last reach this share of the keys. */
+/** A checkpoint is also due when the new records reach this share of the number of keys. */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
  * Revisions that a running index checkpoint must save, per record written meanwhile, before it may
@@ -41,5 +43,5 @@ export const CHECKPOINT_SPACE_SHARE = 0.5;
  */
 export const CHECKPOINT_LAST_SHARE = 0.1;
 
-/** One step of a range passes at most this many keys that do not exist at its revision. */
+/** One step of a range skips at most this many keys that do not exist at its revision. */
 export const SKIPPED_KEYS_MAX = 8_192;

@@ -5,7 +5,7 @@
  * the count of all that follows it. So a long count runs in slices, and results are kept: the count
  * for the next page is that of the previous one, less the keys between them.
  *
- * Invariant: the count of a range at a revision that later ones follow never changes. Compaction of
+ * Invariant: the count of a range at a past revision never changes. Compaction of
  *   that revision makes it meaningless, which callers check afterwards.
  */
 import type { Key, Wait } from "#base";
@@ -25,9 +25,9 @@ interface Count {
 export class RangeCounts {
   readonly #index: KeyIndex;
   readonly #yieldToLoop: () => Promise<void>;
-  /** The most recently computed last. */
+  /** Cached counts, oldest first. */
   readonly #kept: Count[] = [];
-  /** Long counts run one after another, so that together they take one slice per iteration. */
+  /** The last queued count. Long counts run in sequence, using one slice per event-loop turn. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(index: KeyIndex, yieldToLoop: () => Promise<void>) {
@@ -45,11 +45,14 @@ export class RangeCounts {
     }
   }
 
-  /** An urgent count, which a write waits for, does not queue behind others. */
+  /**
+   * Computes a count in slices and caches it. An urgent count blocks a write, so it skips the
+   * queue.
+   */
   prepare(lo: Key, hi: Key | undefined, revision: number, isUrgent = false): Wait {
     if (this.#index.isCurrent(revision)) return undefined;
     if (this.#slices(lo, hi, revision).next().done === true) return undefined;
-    // Start again when its turn comes: the count before it may be of the same range.
+    // Start over when this count's turn comes, since an earlier count may have cached its range.
     const run = async (): Promise<void> => {
       const slices = this.#slices(lo, hi, revision);
       do await this.#yieldToLoop();
@@ -71,7 +74,7 @@ export class RangeCounts {
       yield;
     }
     const count = base === undefined ? counted : base.count - counted;
-    // A list needs only its latest count.
+    // A paginated list needs only its latest count, so replace the count of the previous page.
     const replaced = base === undefined ? -1 : this.#kept.indexOf(base);
     if (replaced >= 0 || this.#kept.length === KEPT_MAX)
       this.#kept.splice(Math.max(0, replaced), 1);

@@ -78,7 +78,7 @@ export class StoreCursor implements RangeCursor {
       const span = spanOf(this.#query.key, this.#query.rangeEnd);
       const isCounted = !span.isPoint && !isEmptySpan(span);
       const wait = isCounted ? counts.prepare(span.lo, span.hi, this.revision) : undefined;
-      // Take the result at once, before other counts can displace it.
+      // Read the result at once, before other counts evict it from the cache.
       if (wait !== undefined) return wait.then(() => void this.count());
       this.count();
     }
@@ -172,7 +172,9 @@ export class StoreCursor implements RangeCursor {
         : { lo: `${key}\0`, hi, remaining };
   }
 
-  /** Moves over a part of a long run of keys that the revision lacks. False if none is ahead. */
+  /**
+   * If the next SKIPPED_KEYS_MAX keys do not exist at the revision, skips them and returns true.
+   */
   #skipAbsent(): boolean {
     const { index } = this.#host;
     if (this.isAtEnd || index.isCurrent(this.revision)) return false;
@@ -186,7 +188,10 @@ export class StoreCursor implements RangeCursor {
     return skipped === SKIPPED_KEYS_MAX;
   }
 
-  /** As `#visit`, but ends early, and returns true, at such a run after the first key. */
+  /**
+   * Like `#visit`, but once a key has been found, stops after skipping SKIPPED_KEYS_MAX absent
+   * keys. Returns whether it stopped for that reason.
+   */
   #visitBatch(visit: Visit): boolean {
     let hasKey = false;
     let skipped = 0;

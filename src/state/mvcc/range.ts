@@ -1,7 +1,7 @@
 import type { Key } from "#base";
 import type { RangeQuery } from "./types.ts";
 
-/** [lo, hi), hi undefined = no end; `isPoint` = only `lo`. */
+/** The keys in [lo, hi), with no upper bound if `hi` is undefined, or only `lo` if `isPoint`. */
 export interface KeyInterval {
   readonly lo: Key;
   readonly hi: Key | undefined;

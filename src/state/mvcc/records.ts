@@ -8,7 +8,7 @@ import type { Change, RecordRef } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** The index names a record that is missing from the store. Checksums cannot detect this. */
+/** The index refers to a record that is missing from the store. Checksums cannot detect this. */
 export class LostRecord extends Error {
   readonly main: number;
   readonly sub: number;
@@ -72,7 +72,10 @@ export class StoredRecord implements RecordRef {
   }
 }
 
-/** A superseded record without its value. The index does not have its other fields. */
+/**
+ * A superseded record without its value. It is read from the store, because the index holds the
+ * version, create revision and lease only for a key's newest revision.
+ */
 export class OldKeyOnlyRecord implements RecordRef {
   readonly key: Key;
   readonly #stored: StoredRecord;

@@ -1,4 +1,4 @@
-/** Opening a store: revision counters and index from what the backend holds (DB-01, DB-04). */
+/** Opens a store by rebuilding its revision counters and key index (DB-01, DB-04). */
 import { type Backend, scanInSlices } from "#backend";
 import { decodeKeyValue } from "#wire";
 import type { Logger } from "#io";
@@ -9,7 +9,7 @@ import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
 
 const SLICE_BYTES = 4 * 1024 * 1024;
-/** No revision begins with this byte. */
+/** A key that sorts after every revision key. */
 const ABOVE_ALL = Buffer.of(0xff);
 
 export interface OpenStoreOptions {
@@ -125,7 +125,7 @@ async function scanInto(
   let lo = lowestKey(after + 1);
   let last = after;
   let records = 0;
-  // A view lacks the writes that are not yet durable.
+  // A view sees only durable writes, so use one only if no write is pending.
   const view = backend.overlayBytes === 0 ? backend.openReadView() : undefined;
   try {
     for await (const { bytes, ends, nextKey } of view?.packedRecords?.(lo, ABOVE_ALL) ?? []) {

@@ -107,8 +107,8 @@ export class RevisionHistory {
   }
 
   /**
-   * Takes off what a compaction at `revision` drops: all that is older than the newest revision
-   * <= `revision`, and that one too when it is a tombstone below `revision` (CP-03).
+   * Detaches the revisions that a compaction at `revision` drops. Of the revisions <= `revision`,
+   * only the newest is kept, unless it is a tombstone below `revision` (CP-03).
    */
   cut(head: number, revision: number, result: Cut): void {
     const last = this.find(head, revision);

@@ -6,7 +6,10 @@ import { changeOf } from "./records.ts";
 import { lowestKey, mainOf, revisionKey, subOf } from "./revision.ts";
 import type { Change, RevisionChanges } from "./types.ts";
 
-/** The default of --max-txn-ops. Larger revisions are mostly tombstones, which share few pages. */
+/**
+ * Extra rows to prefetch so that the last revision is complete: the default of --max-txn-ops.
+ * Larger revisions mostly consist of tombstones, which take few pages.
+ */
 const USUAL_REVISION_CHANGES = 128;
 
 /** Prefetches for `readRevisions` or `readChanges`. */
@@ -16,7 +19,7 @@ export function prefetchChanges(
   maxChanges: number,
 ): Wait {
   const from = revisionKey(Math.max(0, main), sub, false);
-  // `readRevisions` scans on to the end of a revision.
+  // Prefetch beyond `maxChanges`, because `readRevisions` continues to the end of a revision.
   return backend.prefetchScan(
     from,
     2 * (maxChanges + 1) + USUAL_REVISION_CHANGES,

@@ -30,7 +30,7 @@ export interface RangeQuery {
 export type RangeOutcome =
   | {
       readonly kind: "ok";
-      /** At most one. */
+      /** At most one record. */
       readonly kvs: EncodedKeyValue[];
       /** Keys in the range at that revision. */
       readonly count: number;
@@ -89,7 +89,7 @@ export interface ChangeCursor {
 
 /** Keeps reads from pausing the event loop. */
 export interface Prefetching {
-  /** Records have lately needed the disk. Otherwise `prefetch` and `prefetchKeys` do nothing. */
+  /** Whether recent reads missed the page cache. If not, the prefetch methods do nothing. */
   readonly isCold: boolean;
   prefetch(refs: readonly RecordRef[]): Wait;
   /** Prefetches the record of each key at its revision (0 = the newest). */
@@ -105,10 +105,10 @@ export interface KeyAt {
 
 /** One mutating request: at most one main revision, sub-revisions in order (AP-05). */
 export interface WriteTransaction {
-  /** The revision that reads inside see as current: the new one once something changed. */
+  /** The revision that the transaction's own reads see. It advances with the first change. */
   readonly revision: number;
   readonly prefetching: Prefetching;
-  /** These three are as in `Store`, with this transaction's writes. */
+  /** `range`, `locate` and `count` work as in `Store`, but see this transaction's writes. */
   range(query: RangeQuery): RangeOutcome;
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
   count(query: RangeQuery): number;
@@ -124,14 +124,14 @@ export interface WriteTransaction {
 }
 
 export interface WriteObserver {
-  /** Called before a key is put or, if `valueBytes` is undefined, deleted. It may not exist. */
+  /** Called before each put or delete (`valueBytes` undefined), even if the key does not exist. */
   beforeWrite(key: Key, valueBytes: number | undefined): void;
 }
 
 /** A range pinned at a revision and read in slices. */
 export interface RangeCursor {
   readonly revision: number;
-  /** No record is left. A short batch does not imply it: batches end with what was prefetched. */
+  /** No record is left. A short batch does not imply this, as it may end where the prefetch did. */
   readonly isAtEnd: boolean;
   /** Call it before each batch and before `count`, and again after each wait. */
   prepare(): Wait;
@@ -140,7 +140,7 @@ export interface RangeCursor {
    * Returns "compacted" if compaction stopped waiting for this cursor.
    */
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] | "compacted";
-  /** As `next`, but appends the records to a range response and returns their number. */
+  /** Like `next`, but appends the records to a range response and returns their number. */
   encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number | "compacted";
   /**
    * Skips records as `next` would and returns their sizes, without reading them if possible.
@@ -159,13 +159,14 @@ export interface RangeCursor {
 
 /**
  * The keys that were deleted exactly at the compacted revision. A watch may still start there, so
- * their tombstones stay until the next compaction (CP-03). That needs a later revision, which
- * needs a write: if they counted toward a limit, deleting and compacting could not end NOSPACE.
+ * their tombstones stay until the next compaction (CP-03). The next compaction needs a newer
+ * revision, and so a write, which NOSPACE forbids. These tombstones therefore must not count toward
+ * a limit, or deleting and compacting could not clear the alarm.
  */
 export interface KeptTombstones {
-  /** Their share of `indexBytes`. */
+  /** The part of the key index's memory that these tombstones take. */
   indexBytes: number;
-  /** The length of their keys. */
+  /** The total length of the deleted keys. */
   keyBytes: number;
 }
 
@@ -202,8 +203,9 @@ export interface Store extends Prefetching {
   range(query: RangeQuery): RangeOutcome;
   /**
    * The first `query.limit` records of a range, unread and uncounted. The caller makes sure that
-   * the revision exists and is not compacted, or is pinned. With `onCut`, it may stop early among
-   * many keys that the revision lacks, and then reports the last one that it has passed.
+   * the revision exists and is not compacted, or is pinned. With `onCut`, it may stop early after
+   * skipping many keys that do not exist at the revision, and passes the last skipped key to
+   * `onCut`.
    */
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
   /** Keys in a range, under the same conditions as `locate`. */
@@ -232,7 +234,8 @@ export interface Store extends Prefetching {
   /**
    * History for watchers: changes with lo <= revision, whole revisions, at most about `maxChanges`
    * and CHANGES_BYTES_MAX. "compacted" when `lo` is below the compact revision. The list ends
-   * before a revision of more than LISTED_CHANGES_MAX changes; "large" when that comes first.
+   * before a revision of more than LISTED_CHANGES_MAX changes; the result is "large" if the first
+   * revision is that large.
    */
   changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large";
   /** Changes starting at (`main`, `sub`). Unlike `changesFrom`, it may end inside a revision. */

@@ -123,7 +123,7 @@ export class StoreTransaction implements WriteTransaction {
     return this.#host.prefetch(this.locate(query));
   }
 
-  /** An observer asks for the size of each old value. */
+  /** Whether deletes may wait for the disk, because the observer reads each old value's size. */
   get #readsColdRecords(): boolean {
     return this.#observer !== undefined && this.#host.isCold;
   }

@@ -12,7 +12,7 @@ import {
 } from "./spans.ts";
 import type { Usage } from "./types.ts";
 
-/** Comparing a key with a range costs about this share of deleting one. */
+/** The cost of comparing a key with a range, relative to deleting a key. */
 const COMPARE_UNITS = 1 / 64;
 
 export interface NetWrites {
@@ -55,7 +55,7 @@ function contains({ lo, hi }: QuotaSpan, key: Key): boolean {
   return lo <= key && key < hi;
 }
 
-/** What the deletes free under a prefix, not counting keys that are put again. */
+/** The bytes and keys that the deletes free under a prefix, excluding keys that are put again. */
 export function* freedUnder(
   prefix: Key,
   { puts, deletes }: NetWrites,

@@ -40,7 +40,10 @@ export class PrefixIndex {
     return innermost?.spec.prefix === prefix ? innermost : undefined;
   }
 
-  /** Every prefix of `key` is also a prefix of the last one that sorts at or before `key`. */
+  /**
+   * Finds the innermost quota that covers `key`, or -1. `last` is the last quota that sorts at or
+   * before `key`. Any covering quota is `last` or encloses it, so following parents is enough.
+   */
   #innermost(last: number, key: Key): number {
     let at = last;
     while (at !== -1 && !key.startsWith(this.#prefixAt(at))) at = this.#parents[at] as number;

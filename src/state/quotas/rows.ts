@@ -27,7 +27,9 @@ export interface StoredQuotas {
 
 const writer = new ByteWriter();
 
-/** Whether a row of the table `cluster` holds a quota, and so has a meaning in another cluster. */
+/**
+ * Whether a row of table `cluster` defines a quota. Unlike the log index, it survives a restore.
+ */
 export function isQuotaDefinitionRow(key: Buffer): boolean {
   return key.subarray(0, FIRST_ROW.length).equals(FIRST_ROW) && !key.equals(INDEX_ROW);
 }
@@ -36,7 +38,7 @@ function allRows(backend: Backend): Row[] {
   return backend.scan("cluster", FIRST_ROW, ROWS_END, Number.POSITIVE_INFINITY);
 }
 
-/** For a store that comes from etcd, which neither enforced its quotas nor updated their usage. */
+/** Deletes all quotas of a store from etcd, which neither enforced them nor updated their usage. */
 export function deleteQuotas(backend: Backend): void {
   for (const { key } of allRows(backend)) backend.delete("cluster", key);
 }
@@ -110,7 +112,9 @@ export function uncounted(spec: QuotaSpec): PrefixQuota {
   return { spec, bytes: 0, keys: 0, uncountedFrom: firstKeyOf(spec.prefix) };
 }
 
-/** No client can write the empty key, and the one that a revision bump leaves does not count. */
+/**
+ * The first key that a quota covers. It excludes the empty key, which only a revision bump writes.
+ */
 export function firstKeyOf(prefix: Key): Key {
   return prefix || "\0";
 }

@@ -39,7 +39,7 @@ export function disjointWithin(spans: readonly QuotaSpan[], bounds: QuotaSpan): 
   return parts;
 }
 
-/** The end of a span as a request gives it. */
+/** The end of a span in the form of a request's `range_end`. */
 export function rangeEndOf({ hi }: QuotaSpan): Key {
   return hi === NO_END ? "\0" : hi;
 }

@@ -31,7 +31,7 @@ import { keysIn, prefetchKeys, spanOfPrefix } from "./spans.ts";
 import { Tally } from "./tally.ts";
 import type { Excess, PrefixQuota, Usage } from "./types.ts";
 
-/** Keys that one entry counts. All members must agree on it, so it can never change. */
+/** How many keys one count entry processes. All members must agree, so it can never change. */
 const COUNT_STEP_KEYS = 1_024;
 
 export type QuotaReader = Pick<
@@ -82,7 +82,7 @@ export class QuotaTable {
 
   /* Quota entries */
 
-  /** Call it for every quota entry, even a refused one: etcd cannot read that either. */
+  /** Call for every quota entry, even a refused one, since etcd cannot read any of them. */
   noteEntry(index: number): void {
     this.lastIndex = index;
     writeLastIndex(this.#backend, index);
@@ -148,10 +148,10 @@ export class QuotaTable {
 
   /* Writes */
 
-  /** Returns the excess that refuses a valid put, if it would grow a prefix beyond its quota. */
+  /** Returns the Excess if a validated put must be refused because it would exceed a quota. */
   checkPut({ key, value, ignoreValue }: PutRequest): Excess | undefined {
     if (ignoreValue) return undefined;
-    // Far from the limits, the size of the old value does not matter.
+    // If the put would fit even as a new key, there is no need to look up the old value.
     const atMost = { bytes: key.length + value.length, keys: 1 };
     if (this.#index.covering(key).every((quota) => !exceeds(quota, atMost))) return undefined;
     const tally = this.newTally();
@@ -159,7 +159,7 @@ export class QuotaTable {
     return this.#enforce(tally);
   }
 
-  /** As `checkPut`, for the net effect of the operations that a transaction will execute. */
+  /** Like `checkPut`, for the net effect of the operations that a transaction will execute. */
   *checkTxn(operations: readonly RequestOp[], budget: WorkBudget): Sliced<Excess | undefined> {
     const store = this.#store;
     const writes = yield* netWritesOf(operations, store, budget);

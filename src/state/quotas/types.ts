@@ -26,6 +26,6 @@ export type LimitKind = "bytes" | "keys" | "rate";
 export interface Excess {
   readonly spec: QuotaSpec;
   readonly kind: LimitKind;
-  /** What is over which limit, in words. */
+  /** A description of the usage and the limit, for messages. */
   readonly text: string;
 }

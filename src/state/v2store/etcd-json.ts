@@ -17,9 +17,10 @@ interface JsonNode {
 }
 
 /**
- * The clients' keys from `rows`, below "/1". `clusterFiles` are further files by their whole path,
- * for what etcd keeps below "/0": "/0/version", "/0/members/<id>/attributes" and so on. Without
- * `rows`, "/1" and the index are left out, and an etcd that loads the JSON keeps its own.
+ * Serializes the clients' keys from `rows` under "/1". `clusterFiles` adds, by full path, the files
+ * that etcd keeps under "/0": "/0/version", "/0/members/<id>/attributes" and so on. Without `rows`,
+ * "/1" and the index are left out, and an etcd that loads the JSON keeps its existing keys and
+ * index.
  */
 export function v2StoreAsEtcdJson(
   rows: RowSource | undefined,

@@ -10,7 +10,7 @@ import { V2Failure } from "./types.ts";
 /** `outcome` is undefined for a SYNC entry, which has no response. */
 export type V2Result = { readonly kind: "v2"; readonly outcome: V2Outcome | undefined };
 
-/** Bytes that a node takes beside key and value. */
+/** Bytes that a node takes in addition to its key and value. */
 const NODE_OVERHEAD_BYTES = 256;
 const AUDITED_AS = { PUT: "V2Put", POST: "V2Post", DELETE: "V2Delete" } as const;
 

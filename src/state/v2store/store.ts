@@ -18,7 +18,7 @@ import {
 } from "./types.ts";
 import { EVERYTHING, walk } from "./walk.ts";
 
-/** Nodes that one SYNC entry expires; the next takes the rest. The same on every member. */
+/** The most nodes that one SYNC entry expires. It must be the same on every member. */
 const EXPIRIES_PER_SYNC = 1_000;
 /** Digits in the name that a POST generates for an in-order key. */
 const IN_ORDER_DIGITS = 20;

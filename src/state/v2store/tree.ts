@@ -3,7 +3,7 @@ import { assert, Heap, type Key, MalformedError } from "#base";
 import { type RowSource, readNodes } from "./rows.ts";
 import type { V2Node } from "./types.ts";
 
-/** What a node costs in memory beside its key and value. */
+/** What a node costs in memory in addition to its key and value. */
 const NODE_OVERHEAD_BYTES = 256;
 
 export interface V2Entry {

@@ -77,7 +77,7 @@ export class V2Failure {
 /** The store as the API layer sees it. */
 export interface V2Reader {
   readonly index: number;
-  /** Whether any v2 entry was ever applied, which shows that all members could apply it then. */
+  /** Whether any v2 entry was ever applied, which proves that all members supported v2 then. */
   readonly isActive: boolean;
   /** An estimate of the memory that the tree takes. */
   readonly sizeBytes: number;
@@ -94,6 +94,6 @@ export interface V2Reader {
   ): V2Node[] | V2Failure | SlicedTask<V2Node[]>;
   /** Undefined if there is no such node. */
   kindOf(key: Key): "file" | "directory" | undefined;
-  /** Runs during the apply. `descendants` are the keys that went with a removed directory. */
+  /** Called during apply. `descendants` are the keys that were removed along with a directory. */
   onEvent: ((event: V2Event, descendants: ReadonlySet<Key>) => void) | undefined;
 }

@@ -2,7 +2,7 @@
 import type { Sliced, WorkBudget } from "#base";
 import type { V2Entry } from "./tree.ts";
 
-/** Work units for looking at one node; one unit is the cost of deleting one. */
+/** The cost of visiting a node, relative to deleting a node. */
 const VISIT_UNITS = 1 / 8;
 /** Names that are sorted in one step. */
 const RUN_LENGTH = 512;

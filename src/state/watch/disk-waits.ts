@@ -1,4 +1,4 @@
-/** Pauses one kind of delivery while the store reads from disk what it will need next. */
+/** Pauses live or catch-up delivery while the store prefetches the records that it needs next. */
 import type { Wait } from "#base";
 import type { KeyAt } from "#mvcc";
 import { type ChangeRef, refsOf } from "./events.ts";

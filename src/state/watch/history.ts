@@ -55,7 +55,10 @@ export class History implements WatchedStore {
     return isInMemory ? undefined : this.#store.prefetchChanges(main, sub, maxChanges);
   }
 
-  /** Adjusts the count of lagging watches. When it leaves 0, caches the `undelivered` changes. */
+  /**
+   * Adjusts the count of lagging watches. When the first watch falls behind, caches the
+   * `undelivered` changes.
+   */
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);
     this.#readers += by;

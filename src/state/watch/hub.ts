@@ -244,7 +244,8 @@ class Hub implements WatchHub, StreamHost {
     const revision = this.#live.deliveredRevision;
     if (stream.behind.length > 0 || stream.isBlocked) return false;
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;
-    // A client resumes its watches after this revision, so none of them may start later.
+    // A client resumes all its watches from the reported revision. Wait until that revision has
+    // reached every watch's start, or a resumed watch would get events from before its start.
     for (const { resumeRevision } of stream.watches())
       stream.progressTarget = Math.max(stream.progressTarget, resumeRevision - 1);
     if (revision < stream.progressTarget) return false;
@@ -266,7 +267,7 @@ class Hub implements WatchHub, StreamHost {
       stream.nextProgressMs = nowMs + periodMs + stream.progressJitterMs;
     const lateMs = nowMs - stream.nextProgressMs;
     const isDue = lateMs >= 0;
-    // Count from the time that was due, or the wait for each tick would lengthen the interval.
+    // Schedule from the due time, not from now, so that late ticks do not lengthen the interval.
     if (isDue) stream.nextProgressMs = nowMs + periodMs - (lateMs % periodMs);
     for (const watch of stream.progressing) {
       if (isDue) {

@@ -289,7 +289,10 @@ export class Laggards {
     this.enqueue(stream);
   }
 
-  /** Switches a lagging watch back to live delivery if that covers all its remaining events. */
+  /**
+   * Switches a lagging watch back to live delivery if the live queue covers all its remaining
+   * events.
+   */
   #settleWatch(watch: Watch): void {
     if (watch.nextRevision <= this.#handedRevision()) return;
     watch.stream.removeBehind(watch);

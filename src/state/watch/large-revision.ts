@@ -12,11 +12,11 @@ import type { Watch, WatchGroup } from "./watch.ts";
 
 /** Changes read at once. */
 const SLICE_CHANGES = 512;
-/** Limit on all encoded events. Above it, the watch group with the most waits for a later pass. */
+/** Limit on the bytes of encoded events. Above it, the largest group waits for a later pass. */
 export const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 interface Collector {
-  /** A watch of the group does not accept fragments. */
+  /** Set if any watch of the group does not accept fragments. */
   needsWhole: boolean;
   first: ChangeRef | undefined;
   count: number;

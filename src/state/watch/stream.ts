@@ -188,7 +188,7 @@ export class HubStream implements WatchStream, WatchOwner {
     return watch;
   }
 
-  /** WA-04: 0 asks for the next number that no watch of the stream has. */
+  /** ID 0 asks the server to assign the next ID that is unused on this stream (WA-04). */
   #idFor(wanted: WatchId): WatchId {
     if (wanted !== 0) return wanted;
     while (this.#watches.has(this.#nextId)) this.#nextId += 1;

@@ -50,9 +50,9 @@ export interface WatchSink {
 
 /** Where a stream stands, so that the hub of another member can continue it. */
 export interface StreamPosition {
-  /** Each open watch, with its ID, and as `startRevision` the first that it has not been sent. */
+  /** Each open watch with its ID. `startRevision` is the first revision not yet sent to it. */
   readonly watches: readonly WatchCreateRequest[];
-  /** Automatic IDs continue here. */
+  /** The next automatically assigned watch ID. */
   readonly nextId: number;
   /** The highest revision that the client has been told of. */
   readonly sentRevision: number;
@@ -63,8 +63,8 @@ export interface StreamPosition {
 /** The hub's end of one stream. Every method may be called at any time and never throws. */
 export interface WatchStream {
   /**
-   * Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. If the
-   * client has seen a later revision than the store's, the watch is created at that one.
+   * Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. If
+   * `seenRevision` is ahead of the store, the watch is created at `seenRevision`.
    */
   create(request: WatchCreateRequest, seenRevision?: number): void;
   /** Calls the sink's `canceled`. An unknown id is ignored (WA-08). */
@@ -75,13 +75,13 @@ export interface WatchStream {
   ready(): void;
   /** Drops the watches; no sink method is called after it. */
   close(): void;
-  /** Not valid between the fragments of a response. */
+  /** The stream's position. Must not be called between the fragments of a response. */
   position(): StreamPosition;
   /** Adds watches that the client already has, without a response. Their IDs must be unused. */
   resume(position: StreamPosition): void;
   /** Every watch has been sent all its events below this revision. Infinity without watches. */
   readonly nextRevision: number;
-  /** No watch would find its revision compacted if the client opened it again. */
+  /** Whether the client could reopen every watch without getting a compacted error. */
   readonly isResumable: boolean;
   readonly watchCount: number;
 }
@@ -145,7 +145,7 @@ export interface WatchHub {
   endStreams(): void;
   /** Sends due progress notifications. Call about every 100 ms. */
   tick(nowMs: number): void;
-  /** As `tick`, for one stream. Its first interval begins with its first tick. */
+  /** Like `tick`, for one stream. Its first interval begins with its first tick. */
   tickStream(stream: WatchStream, nowMs: number): void;
   /** `progressJitterMs` delays the stream's progress notifications, to spread the load (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;

@@ -47,7 +47,7 @@ export class WatchGroup {
   readonly shape: WatchShape;
   /** Watches that get new events as they come, in no particular order. */
   readonly synced: Watch[] = [];
-  /** All watches, those that are behind too. */
+  /** The number of watches in the group, including those that are behind. */
   watchCount = 0;
   /** Changes that this group sees in the batch being built. Empty between batches. */
   collected: ChangeRef[] = [];
@@ -95,7 +95,7 @@ export class Watch {
    * It may lag behind the store as long as nothing in between concerns this watch.
    */
   nextRevision: number;
-  /** The client would resume from here or later, going by what this watch has been sent. */
+  /** The lowest revision from which the client would resume, given the responses sent so far. */
   resumeRevision = 0;
   /** Position in `group.synced`; -1 while the watch is behind. */
   syncedPosition = -1;

@@ -56,7 +56,7 @@ export class OpenFile {
     });
   }
 
-  /** As `Backend.get`, without the overlay. */
+  /** Like `Backend.get`, without the overlay. */
   get(table: Table, key: Buffer, isBorrowed: boolean): Buffer | undefined {
     const database = this.environment.tables.get(table) as BinaryDatabase;
     const readRow = isBorrowed ? borrowRecord : readRecord;

@@ -218,7 +218,7 @@ export class Overlay {
     return this.#find(table, key, valueIn);
   }
 
-  /** As `get`, for the size of the value, which is not copied. */
+  /** Like `get`, for the size of the value, which is not copied. */
   sizeOf(table: Table, key: Buffer): number | null | undefined {
     return this.#find(table, key, sizeIn);
   }

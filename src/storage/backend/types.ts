@@ -85,7 +85,7 @@ export interface PackedRows {
 export interface ReadView {
   readonly applied: AppliedPoint;
   get(table: Table, key: Buffer): Buffer | undefined;
-  /** As Backend.scan. If `isBorrowed`, the next such scan may overwrite the values. */
+  /** Like Backend.scan. If `isBorrowed`, the next such scan may overwrite the values. */
   scan(
     table: Table,
     lo: Buffer,
@@ -168,7 +168,7 @@ export interface Backend {
    * be overwritten.
    */
   prefetch(keys: readonly Buffer[]): Wait;
-  /** As `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
+  /** Like `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
   prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait;
   /**
    * Undefined when absent. Throws CorruptRecord on a bad checksum. With `isBorrowed` the value may

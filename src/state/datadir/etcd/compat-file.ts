@@ -1,6 +1,7 @@
 /**
  * `<data>/member/compat`: the etcd version that an imported member runs as. Without it the cluster
- * version would rise once the last etcd is gone, and that etcd could no longer open the data.
+ * version would rise once the last etcd is gone, and the original etcd version could no longer open
+ * the data.
  */
 import type { Disk } from "#io";
 import { DataDirectoryError } from "../data-directory.ts";

@@ -2,8 +2,8 @@
  * Converts etcd's data directory in place: the bbolt file becomes a store, and a new WAL continues
  * from it with the same IDs, term, vote and remaining entries.
  *
- * etcd's WAL is not reused. That of a restored member begins at index 1 without holding the data,
- * and a member that was caught up from it alone would be empty.
+ * etcd's WAL is not reused. In a restored member, it begins at index 1 but does not contain the
+ * restored data, so a follower that caught up from that WAL alone would lack the data.
  */
 import {
   CLUSTER_INCARNATION,
@@ -112,7 +112,7 @@ async function stageStore(
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
   // A state digest row can only be left over from an export, and etcd did not update it.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
-  // After an etcdutl restore, the rows of its origin still describe the snapshot's old cluster.
+  // After an etcdutl restore, these rows still describe the cluster that the snapshot came from.
   if (table === "cluster") {
     const rows = [CLUSTER_VERSION, CLUSTER_INCARNATION, CLUSTER_ORIGIN, CLUSTER_ANCESTRY];
     return rows.some((row) => row.equals(key));

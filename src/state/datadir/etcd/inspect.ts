@@ -84,8 +84,9 @@ export async function inspectEtcd(place: DataPlace): Promise<EtcdState> {
   const committed = entries.filter(({ index }) => index <= commit);
   const newest = replayMembership(membership, committed, store.membership);
   const { term, vote } = log.hardState;
-  // etcdutl restores the old incarnation's row. Once etcd has run, members that it added have the
-  // row too and cannot tell, so then all keep it.
+  // An etcdutl restore keeps the old incarnation ID, so drop it if etcd has not run since. If etcd
+  // has run, it may have copied the ID to new members, which cannot tell that it is stale. All
+  // members must then keep it, so that they agree.
   const changes = log.entries.filter(({ type }) => type !== EntryType.NORMAL);
   const isJustRestored =
     log.firstIndex === 1 && changes.length === log.lastIndex && changes.length > 0;
@@ -157,7 +158,10 @@ async function readBbolt(disk: Disk, path: string): Promise<BboltState> {
   });
 }
 
-/** etcd may have been killed between accepting a leader's snapshot and renaming the file. */
+/**
+ * Returns the newest bbolt file. That is a received snapshot if etcd was killed after accepting it
+ * from the leader but before renaming it.
+ */
 async function newestStore(
   { disk, paths }: DataPlace,
   own: BboltState,
@@ -173,7 +177,7 @@ async function newestStore(
     : { ...received, index: snapshot.index, term: snapshot.term };
 }
 
-/** Also checks that the WAL continues where the store ends. */
+/** Returns the store's applied index and term, and checks that the WAL continues from there. */
 function pointOf({ paths }: DataPlace, store: BboltState, log: EtcdLog): AppliedPoint {
   const { index } = store;
   const mismatch = (reason: string): DataDirectoryError =>
@@ -191,7 +195,7 @@ function pointOf({ paths }: DataPlace, store: BboltState, log: EtcdLog): Applied
   if (index === 0) return { index, term: 0 };
   const isAt = (point: AppliedPoint): boolean => point.index === index;
   const term = log.snapshots.findLast(isAt)?.term ?? log.entries.find(isAt)?.term;
-  // Entries were acknowledged that this WAL does not have: it is an older copy.
+  // The store has applied entries that this WAL lacks, so the WAL must be an older copy.
   if (term === undefined) throw mismatch(`the WAL in ${paths.wal} ends at index ${log.lastIndex}`);
   return { index, term };
 }

@@ -38,7 +38,7 @@ interface Tables {
   readonly admitted: ReadonlySet<bigint>;
 }
 
-/** The WAL also holds the changes that the cluster rejected. */
+/** Applies a configuration change unless etcd rejected it. The WAL holds rejected changes too. */
 function change({ members, removed, admitted }: Tables, entry: Entry): void {
   const { type, nodeId: id, context } = decodeConfChange(entry.data);
   const present = members.get(id);

@@ -8,7 +8,7 @@ export function addsLongName(request: AuthRequest): boolean {
   return isAdd && Buffer.byteLength(request.name) > KEY_BYTES_MAX;
 }
 
-/** Describes the first such entry, with the remedy. */
+/** Describes the first entry that Holdfast cannot apply, and what to do about it. */
 export function unappliableIn(entries: readonly Entry[]): string | undefined {
   for (const entry of entries) {
     if (entry.type !== EntryType.NORMAL || entry.data.length === 0) continue;
