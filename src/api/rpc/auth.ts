@@ -7,7 +7,7 @@ import type { Presence } from "#scheduler";
 import {
   type AuthRequest,
   type AuthRequestType,
-  AuthChangeResponseSchema,
+  AuthEnableResponseSchema,
   AuthenticateRequestSchema,
   AuthenticateResponseSchema,
   AuthRoleGetResponseSchema,
@@ -120,7 +120,8 @@ async function change(
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
   await context.member.auth.change(await withHashedPassword(context, request), caller, call);
-  return encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) });
+  // The responses to all changes of users and roles have the same layout.
+  return encodeMessage(AuthEnableResponseSchema, { header: coldHeader(context) });
 }
 
 /** A password never enters the log (AU-05, AU-09). */

@@ -4,16 +4,13 @@ import { type EtcdError, errors } from "#errors";
 import type { MethodTable, ServerStream } from "#grpc";
 import { systemCaller } from "#member";
 import {
-  decodeMessage,
-  type EncodedKeyValue,
-  emptyPutRequest,
-  encodeMessage,
-  keyValueKey,
-  type TxnRequest,
-} from "#wire";
-import {
   CampaignRequestSchema,
   CampaignResponseSchema,
+  decodeMessage,
+  emptyPutRequest,
+  type EncodedKeyValue,
+  encodeMessage,
+  keyValueKey,
   KeyValueSchema,
   LeaderRequestSchema,
   LeaderResponseSchema,
@@ -21,9 +18,10 @@ import {
   LockResponseSchema,
   ProclaimRequestSchema,
   ResignRequestSchema,
+  type TxnRequest,
   UnlockRequestSchema,
   UnlockResponseSchema,
-} from "./concurrency-schemas.ts";
+} from "#wire";
 import { CallerClient, failedWith } from "./caller-client.ts";
 import { attempt, coldHeader, type RpcContext } from "./context.ts";
 import { holdOpen } from "./open-calls.ts";
@@ -252,6 +250,7 @@ function leaderResponse(session: Session, kv: EncodedKeyValue, revision: number)
 
 function respondWithHeader(session: Session, revision: number): void {
   session.call.respond(
+    // ProclaimResponse and ResignResponse have the same layout.
     encodeMessage(UnlockResponseSchema, { header: headerAt(session, revision) }),
   );
 }

@@ -1,5 +1,5 @@
 /** Codecs for the auth requests of InternalRaftRequest, and for stored users and roles. */
-import * as schemas from "./auth-schemas.ts";
+import * as schemas from "./cold-schemas.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import type { EntryCodec } from "./entry-codec.ts";
 import { message, type MessageShape, type Schema } from "./schema.ts";

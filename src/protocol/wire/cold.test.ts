@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { MalformedError, Prng } from "#base";
 import { decodeAlarmResponse, encodeAlarmResponse } from "./alarm.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import * as schemas from "./cold-schemas.ts";
+import { COLD_SCHEMAS_FILE, coldSchemasSource } from "../../../tools/generate/cold-schemas.ts";
 import { fieldUint } from "./fields.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveResponse } from "./index.ts";
 import { marshal } from "./marshal.ts";
@@ -61,4 +63,9 @@ test("encodeAlarmResponse, encodeLeaseKeepAliveResponse: round-trip with a full 
 test("fieldUint: field numbers above 15 get two-byte tags", () => {
   const bytes = marshal((writer, value: number) => fieldUint(writer, 16 * 8, value), 1);
   assert.equal(bytes.toString("hex"), "800101");
+});
+
+test("cold-schemas.ts: is what `npm run proto` generates", () => {
+  const tokens = (source: string): string[] | null => source.match(/\w+|[^\s,]/g);
+  assert.deepEqual(tokens(readFileSync(COLD_SCHEMAS_FILE, "utf8")), tokens(coldSchemasSource()));
 });

@@ -2,8 +2,7 @@ export * from "./alarm.ts";
 export { entryForEtcd } from "./alarm-entry.ts";
 export { decodeMessage, encodeMessage, writeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
-export { ResponseHeaderSchema } from "./header-schema.ts";
-export { type Fields, message, type MessageShape, type Schema } from "./schema.ts";
+export { type Fields, type MessageShape, type Schema } from "./schema.ts";
 export {
   decodeHeaderOf,
   encodeHeader,

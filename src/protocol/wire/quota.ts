@@ -3,7 +3,7 @@ import { bytesFromLatin1, latin1FromBytes } from "#base";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import type { EntryCodec } from "./entry-codec.ts";
 import type { QuotaAction, QuotaSpec } from "./messages.ts";
-import { QuotaSetRequestSchema } from "./quota-schemas.ts";
+import { QuotaSetRequestSchema } from "./cold-schemas.ts";
 import type { MessageShape } from "./schema.ts";
 
 export type QuotaMessage = MessageShape<typeof QuotaSetRequestSchema.fields>;

@@ -8,7 +8,7 @@
  *     });
  *
  * Schemas cost nothing to load, whereas protobuf's runtime descriptors would add 90 modules, 12 MB
- * and 50 ms to every start. Tests check the schemas against those descriptors.
+ * and 50 ms to every start. `npm run proto` generates cold-schemas.ts from those descriptors.
  */
 
 /** What a value of each kind is once decoded; 64-bit integers are bigint, enums numbers. */

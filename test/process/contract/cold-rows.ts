@@ -2,25 +2,17 @@
  * Pairs each table-driven schema with its generated protobuf schema, so that the codec
  * contract tests check it in the same way as the hand-written codecs.
  */
-import { globSync } from "node:fs";
-import { join } from "node:path";
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { createRegistry } from "@bufbuild/protobuf";
 import type { Prng } from "#base";
 import { decodeMessage, encodeMessage, type Fields, type Schema } from "#wire";
+import * as schemas from "../../../src/protocol/wire/cold-schemas.ts";
 import { PROTO_FILES } from "../../../tools/generate/proto-files.ts";
 import type { Row } from "./row.ts";
 
 type Values = Record<string, unknown>;
 
 const GENERATED: Registry = createRegistry(...PROTO_FILES);
-
-/** The exports of every file that is named `*-schemas.ts`, in wire/ or beside a service. */
-const EXPORTED = await Promise.all(
-  globSync(join(import.meta.dirname, "../../../src/**/*-schemas.ts"))
-    .toSorted()
-    .map(async (path) => Object.values((await import(path)) as Record<string, Schema>)),
-);
 
 /** All tables by type name, including nested ones. */
 export const TABLES: ReadonlyMap<string, Schema> = collect();
@@ -31,7 +23,7 @@ function collect(): Map<string, Schema> {
     tables.set(table.typeName, table);
     for (const [, kind] of Object.values(table.fields)) if (typeof kind === "object") add(kind);
   };
-  for (const one of EXPORTED.flat()) if ("typeName" in one) add(one);
+  for (const one of Object.values(schemas)) if ("typeName" in one) add(one);
   return tables;
 }
 

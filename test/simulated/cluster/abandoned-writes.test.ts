@@ -8,10 +8,10 @@ import {
   encodeCompactionRequest,
   encodeMessage,
   encodePutRequest,
-  MemberUpdateRequestSchema,
+  LockRequestSchema,
   marshal,
+  MemberUpdateRequestSchema,
 } from "#wire";
-import { LockRequestSchema } from "../../../src/api/rpc/concurrency-schemas.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 import { RpcCaller } from "./rpc-caller.ts";

@@ -9,9 +9,9 @@ import {
   decodeWatchResponse,
   encodeLeaseKeepAliveRequest,
   encodeMessage,
+  LockRequestSchema,
   marshal,
 } from "#wire";
-import { LockRequestSchema } from "../../../src/api/rpc/concurrency-schemas.ts";
 import { EndpointNetwork } from "../../support/fakes/simulated-network.ts";
 import {
   getOf,

@@ -20,9 +20,9 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
   encodeWatchRequest,
+  LockRequestSchema,
   marshal,
 } from "#wire";
-import { LockRequestSchema } from "../../../src/api/rpc/concurrency-schemas.ts";
 import { TAKEN_BYTES_MAX } from "../../../src/api/rpc/failover/failover.ts";
 import { Forwarder } from "../../../src/api/rpc/failover/forwarder.ts";
 import { originOf } from "../../../src/api/rpc/failover/protocol.ts";

@@ -4,25 +4,23 @@ import { test } from "node:test";
 import { Code } from "#errors";
 import { LocalCall, wholeMessages } from "#grpc";
 import {
+  CampaignRequestSchema,
+  CampaignResponseSchema,
   decodeMessage,
   decodeRangeResponse,
   encodeLeaseGrantRequest,
   encodeLeaseRevokeRequest,
   encodeMessage,
   keyValueKey,
-  marshal,
-} from "#wire";
-import {
-  CampaignRequestSchema,
-  CampaignResponseSchema,
   LeaderRequestSchema,
   LeaderResponseSchema,
   LockRequestSchema,
   LockResponseSchema,
+  marshal,
   ProclaimRequestSchema,
   ResignRequestSchema,
   UnlockRequestSchema,
-} from "../../../src/api/rpc/concurrency-schemas.ts";
+} from "#wire";
 import { range, Service, type StreamRecord } from "./harness.ts";
 
 const name = Buffer.from("n");

@@ -8,12 +8,12 @@ import {
   EMPTY_QUOTA,
   encodeLeaseKeepAliveRequest,
   encodeMessage,
+  LockRequestSchema,
   marshal,
   quotaMessageOf,
   QuotaSetRequestSchema,
   type QuotaSpec,
 } from "#wire";
-import { LockRequestSchema } from "../../../src/api/rpc/concurrency-schemas.ts";
 import { authRequest, DENIED, NO_USER, type Request, request } from "../../support/harness/auth.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { GuardedStore } from "./guarded-store.ts";

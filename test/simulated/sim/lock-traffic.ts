@@ -5,20 +5,18 @@
 import type { Prng } from "#base";
 import { errors } from "#errors";
 import {
+  CampaignRequestSchema,
+  CampaignResponseSchema,
   decodeMessage,
   encodeLeaseGrantRequest,
   encodeLeaseRevokeRequest,
   encodeMessage,
-  marshal,
-} from "#wire";
-import {
-  CampaignRequestSchema,
-  CampaignResponseSchema,
   LockRequestSchema,
   LockResponseSchema,
+  marshal,
   ResignRequestSchema,
   UnlockRequestSchema,
-} from "../../../src/api/rpc/concurrency-schemas.ts";
+} from "#wire";
 import type { SimulatedCluster } from "../cluster/harness.ts";
 import { RpcCaller, type RpcOutcome } from "../cluster/rpc-caller.ts";
 import { type Hold, lockProblems } from "../../support/model/lock-checks.ts";
