@@ -1,36 +1,14 @@
-/** Debian's Chromium, and the checks that every view must pass. */
+/** A console to test, and the checks that every view must pass. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import axe from "axe-core";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Page } from "playwright-core";
 import { type Client, connect } from "#client";
 import { type ConsoleOptions, startConsole } from "#console";
 
 export const WAIT_MS = 60_000;
 export const WIDE = { width: 1200, height: 720 };
 const NARROW = { width: 390, height: 800 };
-
-const CHROMIUM = (process.env.PATH ?? "")
-  .split(delimiter)
-  .map((directory) => join(directory, "chromium"))
-  .find((path) => existsSync(path));
-
-export const SKIP = CHROMIUM === undefined && "chromium is not on PATH (apt-get install chromium)";
-
-export function launch(): Promise<Browser> {
-  return chromium.launch({
-    executablePath: CHROMIUM as string,
-    args: [
-      "--disable-background-networking",
-      "--disable-component-update",
-      "--disable-sync",
-      "--no-first-run",
-      "--disable-gpu",
-      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-    ],
-  });
-}
 
 export function clientOf(
   endpoints: readonly string[],

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { bulkPut } from "../../support/harness/bulk-put.ts";
 import { IS_LONG } from "../../support/harness/long-suite.ts";
 import { start } from "../../support/harness/process.ts";
-import { consoleOf, launch, SKIP, WAIT_MS, WIDE } from "./browser.ts";
+import { launch, SKIP } from "../../support/harness/chromium.ts";
+import { consoleOf, WAIT_MS, WIDE } from "./browser.ts";
 
 const KEYS = 1_000_000;
 const GROWTH_BYTES_MAX = 2_000_000;

@@ -11,7 +11,8 @@ import type { ConsoleOptions, RunningConsole } from "#console";
 import { AuthClient, grant, READ } from "../../support/harness/auth.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { poll } from "../../support/harness/process.ts";
-import { clientOf, consoleOf, inspect, launch, SKIP, WAIT_MS, WIDE } from "./browser.ts";
+import { launch, SKIP } from "../../support/harness/chromium.ts";
+import { clientOf, consoleOf, inspect, WAIT_MS, WIDE } from "./browser.ts";
 
 const KEYS = registryKeys(REGISTRY_PREFIX_DEFAULT);
 

@@ -1,0 +1,69 @@
+/** Checks the built site in Chromium, at a phone's width. `npm run docs -- --check` runs it. */
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { launch, SKIP } from "../../test/support/harness/chromium.ts";
+import { OUTPUT } from "./paths.ts";
+import { serve } from "./serve.ts";
+
+if (SKIP !== false) throw new Error(SKIP);
+
+const PATHS = globSync("**/*.html", { cwd: OUTPUT, exclude: ["404.html"] });
+const htmlOf = (path: string): string => readFileSync(join(OUTPUT, path), "utf8");
+
+const server = await serve();
+const browser = await launch();
+const options = { baseURL: server.resolvedUrls!.local[0]!, viewport: { width: 375, height: 800 } };
+after(async () => {
+  await browser.close();
+  await server.close();
+});
+
+test("site: search finds a page of the manual, and an export of the client", async () => {
+  const page = await browser.newPage(options);
+  await page.goto("/");
+  for (const [query, path] of [
+    ["quorum loss", "/operating/quorum-loss.html"],
+    ["LockLostError", "/api/classes/LockLostError.html"],
+  ] as const) {
+    // The button works only once Vue has taken over the page.
+    await page.waitForFunction(() => "__vue_app__" in document.querySelector("#app")!);
+    await page.getByRole("button", { name: "Search", exact: true }).click();
+    await page.locator("#localsearch-input").fill(query);
+    await page.locator(`a.result[href^="${path}"]`).first().click();
+    await page.waitForURL((url) => url.pathname === path);
+  }
+});
+
+test("site: every diagram is drawn, in light and in dark colors", async () => {
+  const paths = PATHS.filter((path) => htmlOf(path).includes('class="diagram"'));
+  assert.notDeepEqual(paths, []);
+  const page = await browser.newPage(options);
+  page.on("console", (message) => console.error(`${page.url()}: ${message.text()}`));
+  for (const path of paths) {
+    await page.emulateMedia({ colorScheme: "light" });
+    await page.goto(path);
+    await page.waitForFunction(() => document.querySelector("pre.diagram") === null);
+    const light = await page.locator(".diagram > svg").last().getAttribute("id");
+    await page.emulateMedia({ colorScheme: "dark" });
+    await page.locator(`#${light}`).waitFor({ state: "detached" });
+    const width = await page.evaluate(() => document.documentElement.scrollWidth);
+    assert.equal(width, options.viewport.width, path);
+  }
+});
+
+test("site: no page is wider than a phone", async () => {
+  const page = await browser.newPage({ ...options, javaScriptEnabled: false });
+  await page.goto("/");
+  const tooWide: string[] = [];
+  for (const path of PATHS) {
+    // All pages share one style sheet, and replacing the body is much faster than navigating.
+    const width = await page.evaluate((html) => {
+      document.body = new DOMParser().parseFromString(html, "text/html").body;
+      return document.documentElement.scrollWidth;
+    }, htmlOf(path));
+    if (width > options.viewport.width) tooWide.push(`${path}: ${width} px`);
+  }
+  assert.deepEqual(tooWide, []);
+});

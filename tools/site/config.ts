@@ -1,0 +1,65 @@
+/** VitePress's configuration. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { slug } from "github-slugger";
+import type { DefaultTheme, MarkdownRenderer, UserConfig } from "vitepress";
+import { sidebarOf } from "./pages.ts";
+import { OUTPUT, SOURCE } from "./paths.ts";
+
+const read = (path: string): string => readFileSync(join(SOURCE, path), "utf8");
+
+function sidebar(index: string): DefaultTheme.SidebarItem[] {
+  // VitePress expands the part that contains the current page.
+  return sidebarOf(index).map((part, position) => ({ ...part, collapsed: position > 0 }));
+}
+
+function extendMarkdown(markdown: MarkdownRenderer): void {
+  const { rules } = markdown.renderer;
+  const { escapeHtml } = markdown.utils;
+  const fence = rules.fence!;
+  // Without v-pre, Vue evaluates the {{ }} of a Helm template.
+  rules.code_inline = (tokens, at) => `<code v-pre>${escapeHtml(tokens[at]!.content)}</code>`;
+  rules.fence = (tokens, at, ...rest) => {
+    const { info, content } = tokens[at]!;
+    if (info !== "mermaid") return fence(tokens, at, ...rest);
+    return `<MermaidDiagram source="${escapeHtml(content)}" />`;
+  };
+}
+
+/** Ranks the manual above the other pages. It is sent to the browser as text: use no outer name. */
+function boostDocument(id: string): number {
+  return /^\/(?:api|internals|repository)\//.test(id) ? 0.4 : 1;
+}
+
+export const config: UserConfig<DefaultTheme.Config> = {
+  title: "Holdfast",
+  description: "A distributed, strongly consistent key-value store that speaks etcd's protocols",
+  head: [["link", { rel: "icon", href: "/icon.svg" }]],
+  outDir: OUTPUT,
+  metaChunk: true,
+  ignoreDeadLinks: "localhostLinks",
+  markdown: {
+    anchor: { slugify: (heading) => slug(heading) },
+    // GitHub shows {braces} as text.
+    attrs: { disable: true },
+    config: extendMarkdown,
+  },
+  // The search index is one large file, which is loaded on the first search.
+  vite: { build: { chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
+  themeConfig: {
+    logo: "/icon.svg",
+    nav: [
+      { text: "Manual", link: "/", activeMatch: "^/(?!api/)" },
+      { text: "Client API", link: "/api/", activeMatch: "^/api/" },
+    ],
+    sidebar: {
+      "/": sidebar(read("index.md")),
+      "/api/": sidebar(read("api/index.md").replaceAll("](", "](/api/")),
+    },
+    outline: [2, 3],
+    search: {
+      provider: "local",
+      options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } },
+    },
+  },
+};
