@@ -45,7 +45,7 @@ export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
     if (isSet) {
       return {
         refusal:
-          "the fleet has voter zones, so a Holdfast leader would send etcd no entries; start " +
+          "the fleet has voter zones, so a Holdfast leader would not replicate to etcd; start " +
           `the member, and ${CLEAR}`,
       };
     }

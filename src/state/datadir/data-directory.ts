@@ -82,8 +82,8 @@ export async function isRestoreUnfinished(disk: Disk, root: string): Promise<boo
 async function refuseUnfinished(disk: Disk, root: string): Promise<void> {
   if (!(await isRestoreUnfinished(disk, root))) return;
   throw new DataDirectoryError(
-    `a restore into data directory ${root} was interrupted, so it holds only part of the snapshot; ` +
-      "move its contents away, or choose another --data-dir, and restore again",
+    `a restore into data directory ${root} was interrupted, so it holds only part of the ` +
+      "snapshot; move its contents away, or choose another --data-dir, and restore again",
   );
 }
 
@@ -133,14 +133,16 @@ async function checkFormat(
     const text = JSON.stringify(bytes?.toString("utf8").slice(0, 40));
     throw new DataDirectoryError(
       `${path} says ${text}, wanted "${wanted}"; the file is damaged ` +
-        "or not Holdfast's: put back a copy of the file, or move the directory aside and restore a backup",
+        "or not Holdfast's: put back a copy of the file, or move the directory aside and " +
+        "restore a backup",
     );
   }
   const number = Number(found.slice(FORMAT_PREFIX.length));
   if (number > FORMAT_COMPRESSED) {
     throw new DataDirectoryError(
-      `data directory ${root} has format ${number}, this version reads up to ${FORMAT_COMPRESSED}; ` +
-        "start the newer version that wrote it, or put back a copy from before that one was started",
+      `data directory ${root} has format ${number}, this version reads up to ` +
+        `${FORMAT_COMPRESSED}; start the newer version that wrote it, or put back a copy from ` +
+        "before that version was started",
     );
   }
   if (repairs && bytes?.equals(sealed(found)) !== true) await writeSealed(disk, path, found);

@@ -102,7 +102,8 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
     const partial: JournalPath = `${wal.kept}.partial`;
     if (!(await has(wal.kept))) {
       if (!(await has(wal.draft))) {
-        const reason = `the new WAL is missing (is --wal-dir the same as before? It was ${log?.place})`;
+        const hint = `is --wal-dir the same as before? It was ${log?.place}`;
+        const reason = `the new WAL is missing (${hint})`;
         throw stuck(place.paths, "recovery", reason);
       }
       if (await has(partial)) renames.push({ from: partial, to: wal.kept });

@@ -118,7 +118,8 @@ async function removeOldest(
     name.slice(name.indexOf(QUARANTINE_MARK) + QUARANTINE_MARK.length);
   const names: string[] = [];
   for (const name of (await disk.list(directory)).filter(isAside)) {
-    const discardMarker = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}/${entryName("waived")}`;
+    const copy = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}`;
+    const discardMarker = `${copy}/${entryName("waived")}`;
     // An operator may have packed a copy into a file with such a name.
     const isWaived = await disk.exists(discardMarker).catch(ignoring("ENOTDIR"));
     if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);

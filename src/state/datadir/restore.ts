@@ -229,12 +229,18 @@ async function checkFile(
   try {
     const { hasChecksum } = await verifySnapshotFile(file, hash);
     if (hasChecksum) return;
-    throw new DataDirectoryError("snapshot missing hash but --skip-hash-check=false");
+    throw new DataDirectoryError(
+      "snapshot missing hash but --skip-hash-check=false\n" +
+        "If the file is a copy of etcd's member/snap/db, restore it with " +
+        "`holdfast utl snapshot restore --skip-hash-check`.",
+    );
   } catch (error) {
     if (error instanceof SnapshotCorrupt && error.wanted.length === 2 * CHECKSUM_BYTES) {
       // In etcd's message, "expected" is the stored checksum and "got" is the computed one.
       const expected = goBytes(error.found.replace("the checksum ", ""));
-      const message = `expected sha256 ${expected}, got ${goBytes(error.wanted)}`;
+      const message =
+        `expected sha256 ${expected}, got ${goBytes(error.wanted)}\n` +
+        "The snapshot file is corrupt. Restore another copy of it, or an earlier snapshot.";
       throw new DataDirectoryError(message, { cause: error });
     }
     throw error;

@@ -2,7 +2,7 @@
  * The record of which writes a store holds (docs/internals/integrity.md#timelines).
  *
  * A span is a run of writes that one leader committed in one term. Its name comes from its first
- * write, so two stores with a span of that name have the same history up to the lower of their two
+ * write, so two stores with a span of that name have the same writes up to the lower of their two
  * indexes. A copied or rolled-back disk must elect a leader before it can write, and so begins a
  * span of its own without knowing that it has forked.
  *

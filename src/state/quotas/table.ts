@@ -225,6 +225,7 @@ function excessOf({ spec, bytes, keys }: PrefixQuota, change: Usage): Excess {
     kind === "keys"
       ? [keys, `${spec.keysMax} keys`]
       : [bytes, `${spec.bytesMax} bytes (${humanBytes(spec.bytesMax)})`];
-  const text = `${describeQuota(spec)} holds ${used} of ${limit}, and the write adds ${change[kind]}`;
+  const usage = `${describeQuota(spec)} holds ${used} of ${limit}`;
+  const text = `${usage}, and the write adds ${change[kind]}`;
   return { spec, kind, text };
 }

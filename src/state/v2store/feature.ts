@@ -47,7 +47,7 @@ export const V2_FEATURE: StoredFeature<V2Store, OperationOf<"v2">, V2Result> = {
     if (etcd.hasV2Api || readIndex(backend) === undefined) return undefined;
     return {
       warning:
-        "the v2 API was in use, and this etcd has none: it ignores the v2 keys and would crash " +
+        "the v2 API was in use, and this etcd lacks it: it ignores the v2 keys and would crash " +
         "on a v2 write or expiry, so stop all Holdfast members before starting it",
     };
   },

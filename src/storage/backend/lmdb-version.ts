@@ -22,8 +22,8 @@ function installedVersion(): string {
 export function checkLmdbVersion(found: string = (installed ??= installedVersion())): void {
   if (found === VERSION) return;
   throw new BackendFailed(
-    `the package lmdb ${found} is installed, and any but ${VERSION} could corrupt the store; ` +
-      "remove the override of its version, and install Holdfast again",
+    `the package lmdb ${found} is installed, and any version other than ${VERSION} could ` +
+      "corrupt the store; remove the override of its version, and install Holdfast again",
     "ENOTSUP",
   );
 }

@@ -33,8 +33,8 @@ export function requireMapSpace(environment: Environment, descriptor: number, by
   const address = library.functions.map(0, wanted, READ, SHARED, descriptor, 0);
   if (Number(address) !== -1) return void library.functions.unmap(address, wanted);
   throw new BackendFailed(
-    `the kernel refuses ${Math.ceil(wanted / MIB)} MiB more for the store's memory map; raise the ` +
-      "limit on address space (ulimit -v, LimitAS) or vm.max_map_count",
+    `the kernel refuses ${Math.ceil(wanted / MIB)} MiB more for the store's memory map; ` +
+      "raise the limit on address space (ulimit -v, LimitAS) or vm.max_map_count",
     "ENOMEM",
   );
 }

@@ -23,7 +23,8 @@ const SIGNATURES = {
   createDDict: "uintptr_t ZSTD_createDDict(const void *, size_t)",
   freeDDict: "size_t ZSTD_freeDDict(uintptr_t)",
   decompress:
-    "int64_t ZSTD_decompress_usingDDict(uintptr_t, void *, size_t, const void *, size_t, uintptr_t)",
+    "int64_t ZSTD_decompress_usingDDict(" +
+    "uintptr_t, void *, size_t, const void *, size_t, uintptr_t)",
 } as const;
 
 type Functions = NativeLibrary<keyof typeof SIGNATURES>["functions"];

@@ -224,7 +224,8 @@ function sign(
   const query = Object.entries(request.query ?? {})
     .map(([name, value]) => `${name}=${encode(value)}`)
     .join("&");
-  const path = `${url.pathname}${request.key.split("/").map(encode).join("/")}${query && `?${query}`}`;
+  const key = request.key.split("/").map(encode).join("/");
+  const path = `${url.pathname}${key}${query && `?${query}`}`;
   const now = new Date(clock.wallMs() + clockOffsetMs);
   const date = now.toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const signed = aws4.sign(

@@ -102,7 +102,8 @@ function credentialsOf(source: string, reply: Reply, field: (name: string) => st
   if (accessKeyId === "" || secretAccessKey === "") {
     // Instance metadata reports a role that it cannot assume with status 200 and a `Code`.
     const code = /^[\w.]{1,64}$/.test(field("Code")) ? ` (${field("Code")})` : "";
-    const message = `the response of ${source} holds no credentials${code}; check its address and its role`;
+    const problem = `the response of ${source} holds no credentials${code}`;
+    const message = `${problem}; check its address and its role`;
     throw new Failure(message, { isTransient: true });
   }
   const expiresAtMs = Date.parse(field("Expiration"));

@@ -40,7 +40,8 @@ export async function findCredentials(sources: CredentialSources): Promise<Crede
   const unsupported = UNSUPPORTED.find((key) => values.has(key));
   if (unsupported !== undefined && !values.has("web_identity_token_file")) {
     throw new Failure(
-      `${source} uses ${unsupported}, which is not supported; use access keys or a web identity token, or run: eval "$(aws configure export-credentials --format env)"`,
+      `${source} uses ${unsupported}, which is not supported; use access keys or a ` +
+        `web identity token, or run: eval "$(aws configure export-credentials --format env)"`,
     );
   }
   const fromProfile = await fromSettings(sources, source, (key) => values.get(key));
@@ -56,7 +57,8 @@ export async function findCredentials(sources: CredentialSources): Promise<Crede
   const toAllow = isDisabled ? "unset AWS_EC2_METADATA_DISABLED" : sources.instanceMetadataFlag;
   const hint = toAllow === undefined ? "" : `; for an EC2 instance's role: ${toAllow}`;
   throw new Failure(
-    `no credentials found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put keys for ${source} in ${files}${hint}`,
+    "no credentials found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
+      `or put keys for ${source} in ${files}${hint}`,
     { code: "EACCES" },
   );
 }

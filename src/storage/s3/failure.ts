@@ -35,7 +35,9 @@ export function hasServiceCode(error: unknown, serviceCode: string): boolean {
 
 /** For a response that no S3 service would send. A proxy may have damaged it, so it is retried. */
 export function invalidResponse(problem: string): Failure {
-  const remedy = "check that AWS_ENDPOINT_URL is the address of an S3 API";
+  const remedy =
+    "check that AWS_ENDPOINT_URL is the address of an S3 API, not of a web console, " +
+    "and that no proxy answers with its own error page";
   return new Failure(`invalid response: ${problem}; ${remedy}`, { isTransient: true });
 }
 
@@ -122,7 +124,12 @@ function classify(error: ServiceError, context: RequestContext): [string, Failur
   if (LOCKED.test(code)) return ["wait until the object's retention ends", { code: "EACCES" }];
   if (rejectsCredentials(error)) {
     const what = BAD_TOKEN.test(code) ? "renew the session token" : "check the access key";
-    return [`${what} from ${credentialSource}, which ${origin} rejects`, { code: "EACCES" }];
+    let remedy = `${what} from ${credentialSource}, which ${origin} rejects`;
+    if (BAD_KEY.test(code)) remedy += "; AWS_ENDPOINT_URL must be the service that issued the key";
+    if (code === "SignatureDoesNotMatch") {
+      remedy += ", and any reverse proxy must pass the Host header unchanged";
+    }
+    return [remedy, { code: "EACCES" }];
   }
   if (THROTTLED.test(code) || status === 429 || status === 503) {
     const remedy = `${origin} is overloaded or limits the request rate; try again later`;

@@ -21,7 +21,8 @@ export function parseS3Url(url: string): S3Location {
   if (bucket === undefined) throw new Error("expected s3://BUCKET or s3://BUCKET/PREFIX");
   if (/[:@]/.test(bucket)) {
     throw new Error(
-      "an s3:// URL holds only a bucket and a prefix; put the server in AWS_ENDPOINT_URL, and credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+      "an s3:// URL holds only a bucket and a prefix; put the server in AWS_ENDPOINT_URL, " +
+        "and credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
     );
   }
   if (url.includes("?")) {
@@ -29,7 +30,8 @@ export function parseS3Url(url: string): S3Location {
   }
   if (!BUCKET.test(bucket)) {
     throw new Error(
-      "a bucket name has 3 to 255 letters, digits, dots, hyphens and underscores, and begins and ends with a letter or digit",
+      "a bucket name has 3 to 255 letters, digits, dots, hyphens and underscores, " +
+        "and begins and ends with a letter or digit",
     );
   }
   const prefix = path.replace(/\/+$/, "");

@@ -14,7 +14,8 @@ export class SnapshotCorrupt extends Error {
     super(
       message ??
         `snapshot file ${path} is corrupt at offset ${offset}: found ${found}, wanted ${wanted}; ` +
-          "take another snapshot",
+          "take another snapshot, or use another copy or another member's backups; if it is a " +
+          "scheduled snapshot, move it out of the backup location to restore from an earlier one",
     );
     this.name = "SnapshotCorrupt";
     this.path = path;

@@ -166,7 +166,7 @@ export class ArchiveReader {
 
   #cut(last: LogPoint): WalCorrupt {
     const wanted = `a state that commits entry ${last.index}: the file may be truncated`;
-    return this.#segment.fault("no such end", wanted);
+    return this.#segment.fault("no matching final record", wanted);
   }
 }
 

@@ -116,7 +116,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   ).catch((error: unknown) => {
     if (!(error instanceof SnapshotCorrupt || error instanceof BackupRefused)) throw error;
     const remedy = "move that file out of the location, and an earlier snapshot is used";
-    throw new RestoreFailed(errorText(error).replace("take another snapshot", remedy));
+    throw new RestoreFailed(errorText(error).replace(/take another snapshot.*/, remedy));
   });
 }
 

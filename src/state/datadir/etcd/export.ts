@@ -148,7 +148,9 @@ function checkFeatures(place: DataPlace, backend: Backend, minorVersion: number 
     warnings.push(notice.warning);
   }
   if (minorVersion === 4 && backend.storedRows("members") > 1) {
-    warnings.push("etcd 3.4 crashes beside Holdfast members, so stop them all before starting it");
+    warnings.push(
+      "etcd 3.4 crashes in a cluster with Holdfast members, so stop them all before starting it",
+    );
   }
   return warnings;
 }
