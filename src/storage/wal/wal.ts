@@ -90,7 +90,7 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is preallocated when this many bytes remain in the active one. */
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const PREALLOCATE_BYTES = 4 * 1024 * 1024;
-/** After a larger batch the disk is busy, so preallocation is skipped (docs/internals/storage.md). */
+/** After a larger batch the disk is busy, so skip preallocation (docs/internals/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {
