@@ -1,4 +1,4 @@
-/** Turns records into lines, limits those of denials, and accounts for the lines that are lost. */
+/** Writes audit records as JSON lines, rate-limits denials, and counts the lines that are lost. */
 import { clip, type AuditLineFields } from "#feature";
 import type { Clock, LineSink, Logger, Timer, Timers } from "#io";
 import { counter, gauge, type MetricSource } from "#prometheus";
@@ -26,7 +26,9 @@ export interface AuditLogOptions {
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #timers: readonly Timer[];
-  /** Separate, so that unauthenticated callers cannot crowd out the denials of users. */
+  /**
+   * There are two budgets, so that unauthenticated callers cannot crowd out the denials of users.
+   */
   readonly #strangers = new DenialBudget(8 * KIB, 32 * KIB);
   readonly #users = new DenialBudget(64 * KIB, 256 * KIB);
   #lines = 0;
@@ -51,7 +53,10 @@ export class AuditLog {
     this.write({ operation: "AuditStart" });
   }
 
-  /** Writes one line with the fields of all `parts`, whose names must differ. Returns the line. */
+  /**
+   * Writes one line with the fields of all `parts`, which must not share a field name. Returns the
+   * line.
+   */
   write(...parts: AuditLineFields[]): string {
     const line = this.#line(parts);
     if (this.#options.sink.write(this.#gapLine() + line)) {
@@ -70,7 +75,7 @@ export class AuditLog {
     if (!budget.spend(clip(client.name) ?? "", write)) this.#suppressed += 1;
   }
 
-  /** What is wrong now, or was in the last hour. */
+  /** Describes a current write failure, and any loss of lines in the last hour. */
   get problem(): string | undefined {
     const isRecent = this.#options.clock.monotonicMs() - this.#lostAtMs < LOSS_SHOWN_MS;
     const loss = isRecent ? `${this.#lost} lines were lost since the member started` : undefined;

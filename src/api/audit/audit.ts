@@ -15,7 +15,7 @@ import { ChangeRecorder, type RecordedMember } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
 import { clientFields } from "./fields.ts";
 
-/** After these, the request may or may not have taken effect. */
+/** A request that fails with one of these codes may or may not have taken effect. */
 const UNKNOWN: ReadonlySet<Code> = new Set([
   Code.CANCELLED,
   Code.DEADLINE_EXCEEDED,
@@ -27,7 +27,7 @@ type UserOf = (call: ServerCall) => string | undefined;
 
 interface Ended {
   readonly peer: PeerInfo;
-  /** Only a user whose credentials were verified. */
+  /** Set only if the user's credentials were verified. */
   readonly user: string | undefined;
   readonly result: "ok" | "denied" | "failed" | "unknown";
   readonly error: string;
@@ -54,12 +54,15 @@ export class Audit {
     this.#member = member;
   }
 
-  /** The caller to propose with, so that the change's line has the client's address. */
+  /** Adds the client's address to `caller`, so that the audit line of its proposal includes it. */
   attribute(caller: Caller, peer: PeerInfo): Caller {
     return { username: caller.username, authRevision: caller.authRevision, peer };
   }
 
-  /** Call it before anything can end `call`. `request` is undefined for a bidirectional stream. */
+  /**
+   * Audits `call` when it ends. Must be called before anything can end `call`. `request` is
+   * undefined for a bidirectional stream.
+   */
   observeCall(
     call: ServerStream,
     method: MethodAudit,
@@ -68,7 +71,7 @@ export class Audit {
   ): void {
     const isLogin = method.when === "login";
     const isAlways = isLogin || method.when === "always";
-    // A long call can outlast its token.
+    // Resolve the user now, because the token may expire before a long call ends.
     const userAtStart = isAlways ? userOf(call) : undefined;
     call.onStatus = (code, error) => {
       const isDenied = code !== Code.OK && isDenial(error);
@@ -86,7 +89,7 @@ export class Audit {
     };
   }
 
-  /** A denied watch does not end its call. */
+  /** Records a denied watch. `observeCall` does not see it, because the stream stays open. */
   watchDenied(
     { peer, user }: Pick<Ended, "peer" | "user">,
     { key, rangeEnd }: { readonly key: Key; readonly rangeEnd: Key },
@@ -109,7 +112,7 @@ export class Audit {
       const response = await next(request);
       const { status } = response;
       const isChange = request.path.startsWith("/v2/members") && request.method !== "GET";
-      // In the v2 API, 403 is no denial: it means "not a file" and the like.
+      // In the v2 API, 403 is not a denial: it means "not a file" and the like.
       const isDenied = status === 401 || (status === 403 && !request.path.startsWith("/v2/"));
       const failure = isDenied ? "denied" : status < 500 ? "failed" : "unknown";
       if (isChange && status < 300) this.#recordHttp(request, "ok", "");
@@ -118,7 +121,10 @@ export class Audit {
     };
   }
 
-  /** For a v2 error other than 401, whose status does not tell whether a quota caused it. */
+  /**
+   * Records a failed v2 request if a quota denied it. `observeHttp` cannot tell that from the HTTP
+   * status.
+   */
   v2Failed(request: HttpRequest, { message }: EtcdError): void {
     if (isDenial(message)) this.#recordHttp(request, "denied", message);
   }
@@ -153,7 +159,10 @@ export class Audit {
     this.log.writeLimited({ name: user ?? identityOfPeer(peer), isUser }, line);
   }
 
-  /** A name that is no user's is left out: people type their password into the wrong field. */
+  /**
+   * Returns `name` only if such a user exists. Other names are not logged, because people sometimes
+   * type their password into the name field.
+   */
   #known(name: unknown): string | undefined {
     return typeof name === "string" ? clip(this.#member.auth.store.user(name)?.name) : undefined;
   }

@@ -1,6 +1,7 @@
 /**
- * What a gRPC method declares about its audit lines. Anyone can send a request, so its description
- * is small. The services load this file even while the audit log is off.
+ * What a gRPC method declares about its audit lines. Anyone can send a request, so the logged
+ * description of a request is limited in size. The services load this file even while the audit log
+ * is off.
  */
 import type { Key } from "#base";
 import { type AuditLineFields, idText, rangeFields } from "#feature";
@@ -16,9 +17,11 @@ export const KEY_BYTES_MAX = 256;
 
 export interface MethodAudit {
   /**
-   * Which calls are recorded when they end. "denied" suits reads, and changes that are recorded as
-   * they are applied. "login": all, under the `user` in their fields. "composite": the denials that
-   * do not come from the calls that it makes, which have the code Unknown.
+   * Which calls are recorded when they end:
+   * - "always": every call.
+   * - "denied": only denied calls. For reads, and for changes that are recorded when applied.
+   * - "login": every call, attributed to the `user` in its `fields`.
+   * - "composite": denied calls, unless an inner call was denied and has recorded the denial.
    */
   readonly when: "always" | "denied" | "login" | "composite";
   /** Describes a request from its bytes. May throw MalformedError. */

@@ -31,7 +31,7 @@ const MEMBERSHIP = {
 
 interface Proposed {
   readonly sequence: number;
-  /** Undefined if the member proposed it for no client. */
+  /** Undefined if the member proposed the entry itself, not on behalf of a client. */
   readonly peer: PeerInfo | undefined;
 }
 
@@ -66,7 +66,7 @@ export class ChangeRecorder implements ChangeObserver {
     const error = failureOf(entry);
     // Denials are recorded where their call ends, which limits their rate.
     if (error !== undefined && isDenial(error)) return;
-    // A request without an effect matters only where its client is known.
+    // A request that had no effect is recorded only by the member that received it.
     if (proposed?.peer === undefined && (error !== undefined || changesNothing(entry))) return;
     const fields = entryFields(entry);
     if (fields === undefined) return;
@@ -108,7 +108,8 @@ export class ChangeRecorder implements ChangeObserver {
     const user = this.#member.auth.store.isEnabled || isDisabling ? header.username : undefined;
     if (proposed?.peer) return clientFields(user, proposed.peer);
     if (proposed !== undefined) return { internal: true };
-    // A leader expires leases in root's name, which other members cannot tell from a revocation.
+    // The leader expires leases as root. Other members cannot tell an expiry from a revocation by
+    // the real root user, so they omit the user.
     const isAmbiguous = operation.kind === "leaseRevoke" && user === ROOT;
     const via = this.#member.members().find(({ id }) => prefixOf(id) === header.memberPrefix);
     return { user: isAmbiguous ? undefined : clip(user), via: clip(via?.name) };

@@ -1,16 +1,16 @@
 /**
  * Limits the bytes that denials may add to the log in one period, for each client and in total, so
- * that a flood of them cannot rotate the history away. Denials beyond that are only counted.
+ * that a flood of them cannot rotate older audit lines away. Denials beyond that are only counted.
  */
 import type { AuditLineFields } from "#feature";
 
-/** The clients that a summary names. */
+/** The maximum number of clients that a summary lists by name. */
 const NAMED_CLIENTS_MAX = 20;
 
 export class DenialBudget {
   readonly #clientBytesMax: number;
   readonly #totalBytesMax: number;
-  /** Bytes by client. Each has at least one line, so the total limit bounds the size. */
+  /** Bytes logged per client. Each entry costs a line, so the total budget bounds this map. */
   readonly #spent = new Map<string, number>();
   readonly #suppressedByClient = new Map<string, number>();
   #totalBytes = 0;

@@ -39,7 +39,10 @@ export interface JsonGatewayOptions {
   readonly messageBytesMax: number;
   /** Minor version of etcd whose error format is used. */
   readonly minorVersion: number;
-  /** Whether to refuse a certificate with a common name, which names the user of a gRPC call. */
+  /**
+   * Whether client certificates authenticate gRPC users. If so, the gateway refuses requests whose
+   * certificate has a common name.
+   */
   readonly hasCertificateUsers: () => boolean;
 }
 
@@ -106,12 +109,13 @@ export class JsonGateway {
     const { clock, timers } = this.#options;
     // A timeout of 0 means none.
     const deadlineMs = timeoutMs > 0 ? clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
-    // As in etcd, a certificate names no user here. A browser would send it for any web page.
+    // As in etcd, a client certificate does not authenticate a gateway call: a browser would send
+    // the certificate on behalf of any web page.
     const { certificateCommonName: _, ...peer } = request.peer;
     const caller = { peer, metadata: metadataOf(request), deadlineMs, hasLeft: request.hasLeft };
     const json = new JsonCall(target, caller, output, this.#options.scheduler);
     const { call } = json;
-    // The name still tells clients apart, which grants nothing.
+    // The common name is still used for scheduling and statistics, which grant no access.
     call.identity = identityOfPeer(request.peer);
     if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {
       const expire = (): void => call.fail(Code.DEADLINE_EXCEEDED, "context deadline exceeded");

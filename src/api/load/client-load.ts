@@ -21,9 +21,12 @@ export interface LoadReport {
   readonly seconds: number;
   /** How long ago the period ended. */
   readonly agoSeconds: number;
-  /** The heaviest, in no order. Names are printable: other bytes are escaped as in Go. */
+  /**
+   * The clients or prefixes with the most load, unsorted. Names are printable: other bytes are
+   * escaped as in Go.
+   */
   readonly rows: readonly (Counts & { readonly name: string })[];
-  /** The sum of all that have no row. */
+  /** The combined load of everything that is not in `rows`. */
   readonly other: Counts;
 }
 

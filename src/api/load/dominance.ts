@@ -5,18 +5,18 @@ import type { ClientLoad } from "./client-load.ts";
 const PERIOD_SECONDS = 30;
 /** A member is overloaded if, on average, this many requests are waiting in its queue. */
 const WAITING_MIN = 1;
-/** The share of the time of all requests from which a client dominates. */
+/** A client is dominant if it accounts for more than this share of all request time. */
 const SHARE_MIN = 0.75;
 
 export interface DominantClient {
-  /** Printable. */
+  /** The client's name, with unprintable bytes escaped. */
   readonly client: string;
   readonly percent: number;
 }
 
 /**
- * Undefined unless requests queue up, most of their time is one client's, and another client uses
- * keys too. A member's only client may load it as it likes.
+ * Returns the client that accounts for most of the request time while requests are queuing up.
+ * Returns undefined if no other client uses keys, since the load then harms nobody else.
  */
 export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClient | undefined {
   const { rows, other } = load.report("client", PERIOD_SECONDS);

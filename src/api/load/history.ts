@@ -6,7 +6,9 @@ export const MINUTE_MS = 60_000;
 /** Rows kept for each past second and minute, and rows in a report. */
 const ROWS_KEPT = 100;
 const RECENT_ROWS = 256;
-/** A report gives a row to a name that only has watches if it has this share of them. */
+/**
+ * A name with open watches but no other load gets its own row if it has this share of all watches.
+ */
 const WATCH_SHARE_MIN = 0.001;
 
 /** The counts between two monotonic times. */
@@ -25,7 +27,7 @@ export class LoadWindows {
   #minuteStartMs: number;
   readonly #seconds: Period[] = [];
   readonly #minutes: Period[] = [];
-  /** Open watches by name. It has at most one entry for each. */
+  /** The number of open watches per client or prefix. Names without a watch are removed. */
   readonly #watches = new Map<string, number>();
   #watchCount = 0;
 
@@ -34,7 +36,7 @@ export class LoadWindows {
     this.#minuteStartMs = nowMs;
   }
 
-  /** The current row for the first `length` characters of `text`. Mostly builds no string. */
+  /** The current row for the first `length` characters of `text`. A cache hit allocates nothing. */
   rowOf(text: string, length = text.length): LoadCounters {
     const tail = text.charCodeAt(length - 1) + 7 * text.charCodeAt(Math.max(0, length - 3));
     const slot = (tail + 31 * length) & (RECENT_ROWS - 1);

@@ -9,7 +9,10 @@ import { type ClientLoad, escaped, keyText } from "./client-load.ts";
 import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
 import type { LoadCounters } from "./table.ts";
 
-/** The rows for requests that name no key, and for ranges over all keys. No prefix looks so. */
+/**
+ * The row names for requests without a key, and for ranges over all keys. They cannot collide with
+ * a real prefix.
+ */
 const NO_KEY = "(no key)";
 const ALL_KEYS = "(all keys)";
 const LOGGED_KEY_BYTES_MAX = 256;
@@ -27,7 +30,7 @@ export interface MeteredCall {
 export class Meter implements CallMeter {
   readonly #load: ClientLoad;
   readonly #call: MeteredCall;
-  /** Undefined for a call that may rightly stay open for long. */
+  /** Undefined for a call that is not timed because it is meant to stay open, such as a watch. */
   #startMs: number | undefined;
   #client: LoadCounters | undefined = undefined;
   #prefix: LoadCounters | undefined = undefined;
@@ -129,7 +132,8 @@ export class Meter implements CallMeter {
     const prefix = this.#prefixRow();
     client.timeMs += tookMs;
     prefix.timeMs += tookMs;
-    // An untimed stream gathers waits for as long as it is open, and two slices can wait at once.
+    // Cap the wait at the call's duration: an untimed stream has a duration of 0, and the waits of
+    // a call's slices can overlap.
     const waitMs = Math.min(this.#waitMs, tookMs);
     client.waitMs += waitMs;
     prefix.waitMs += waitMs;

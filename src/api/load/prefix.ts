@@ -3,14 +3,15 @@ import type { Key } from "#base";
 
 /** Longer prefixes and client names are cut. */
 export const NAME_LENGTH_MAX = 128;
-/** A directory with this many digits is taken for an ID, of which there may be millions. */
+/** A directory with this many digits is assumed to be an ID, of which there may be millions. */
 const ID_DIGITS = 4;
 const SLASH = 0x2f;
 const DOT = 0x2e;
 
 /**
- * The length of a key's first two directories, up to the first that looks like an ID. Kubernetes
- * names a custom resource by group and kind, so a third follows if the second has a dot.
+ * The length of the prefix that consists of a key's first two directories, stopping before a
+ * directory that looks like an ID. If the second directory contains a dot, the third is included,
+ * because Kubernetes stores a custom resource under its API group and kind.
  */
 export function prefixLength(key: Key): number {
   const length = Math.min(key.length, NAME_LENGTH_MAX);
@@ -34,7 +35,10 @@ export function prefixLength(key: Key): number {
   return end > 0 ? end : flatPrefixLength(key, length);
 }
 
-/** Without directories: the leading letters and a separator after them, else the first byte. */
+/**
+ * The prefix length of a key without directories: its leading letters and the separator after them,
+ * or 1 if it does not start with a letter.
+ */
 function flatPrefixLength(key: Key, length: number): number {
   let at = 0;
   while (at < length && isLetter(key.charCodeAt(at))) at += 1;

@@ -22,7 +22,7 @@ export class LoadCounters implements Counts {
   readonly name: string;
   /** Calls, and messages on a watch or keep-alive stream. */
   requests = 0;
-  /** The requests that name a key, which those of monitoring tools do not. */
+  /** Requests that specify a key. This excludes the status requests of monitoring tools. */
   keyRequests = 0;
   failed = 0;
   bytesIn = 0;
@@ -33,7 +33,7 @@ export class LoadCounters implements Counts {
   waitMs = 0;
   /** Set only in reports: the watches that are open now. */
   watches = 0;
-  /** The table no longer counts in this row. Whoever holds it must look the name up again. */
+  /** Set once the row is out of use. Code that cached the row must look its name up again. */
   isClosed = false;
 
   constructor(name: string) {
@@ -68,7 +68,7 @@ export class LoadTable {
     return this.#rows.has(name);
   }
 
-  /** Creates the row if needed, which may close others. */
+  /** Returns the row for `name`, creating it if needed. That may fold and close other rows. */
   rowOf(name: string): LoadCounters {
     return this.#rows.get(name) ?? this.#insert(name);
   }
@@ -92,7 +92,10 @@ export class LoadTable {
     return total;
   }
 
-  /** Keeps the `count` heaviest rows. A row with over `COUNTERS.length / count` always stays. */
+  /**
+   * Keeps the `count` heaviest rows, and adds the rest to `other`. A row whose weight exceeds
+   * `COUNTERS.length / count` is always kept.
+   */
   fold(count: number): void {
     if (this.#rows.size <= count) return;
     const total = this.total();
@@ -135,7 +138,10 @@ function weightOf(row: Counts, total: Counts): number {
 /** In V8, a substring this long or longer keeps its whole source alive, such as a 1 MB key. */
 const SLICE_LENGTH_MIN = 13;
 
-/** A copy of `name` that keeps no longer string alive: V8 flattens a joined string to slice it. */
+/**
+ * Copies `name`, so that it does not retain the string that it was sliced from. Slicing a
+ * concatenated string forces V8 to make the copy.
+ */
 function detached(name: string): string {
   return name.length < SLICE_LENGTH_MIN ? name : ` ${name}`.slice(1);
 }

@@ -25,7 +25,7 @@ export async function audienceOf(
   return auth.store.isRoot(name) ? "root" : "user";
 }
 
-/** The response of a page that only root may see, or undefined for root. */
+/** The 401 or 403 response for a caller who is not root, or undefined for root. */
 export function refusalUnlessRoot(audience: Audience): HttpResponse | undefined {
   if (audience === "root") return undefined;
   const status = audience === "stranger" ? 401 : 403;

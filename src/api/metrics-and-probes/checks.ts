@@ -22,7 +22,7 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
   ["non_learner", nonLearner],
 ]);
 
-/** Other names that requests may use for a check. Responses and metrics use only its own name. */
+/** Alternative check names that requests may use. Responses and metrics never use an alias. */
 export const CHECK_ALIASES: Readonly<Record<string, string>> = { time_travel: "disk_rollback" };
 
 /** Passes on a member quarantined for corruption: it rejects reads, but must not be restarted. */

@@ -6,9 +6,10 @@ import type { Audience } from "./audience.ts";
 
 /**
  * An unauthenticated caller sees only what response headers, /version, /metrics and /readyz show.
- * As over gRPC, the member list needs a user and store hashes need root, as do repair events, which
- * may quote hashes and keys, and quotas. `needs` names the privilege that would show more.
- * The page has older names: `findings` for the faults, and `warnings` for the other findings.
+ * As over gRPC, the member list requires a user. Store hashes, quotas and repair events (which may
+ * quote hashes and keys) require root. `needs` names the privilege that would show more. For
+ * compatibility, the JSON keeps its older field names: `findings` for the faults, and `warnings`
+ * for the other findings.
  */
 export function detailsOf(
   member: Member,

@@ -1,4 +1,7 @@
-/** GET /health/load: this member's load by client or by prefix. It names users and keys. */
+/**
+ * GET /health/load: this member's load by client or by prefix. It reveals user names and key
+ * prefixes.
+ */
 import { type ClientLoad, HISTORY_SECONDS } from "#load";
 import { type HttpResponse, plainResponse } from "#io";
 

@@ -9,7 +9,7 @@ export interface MemberMetricsOptions {
   readonly serverVersion: string;
 }
 
-/** Call it once for each scrape. */
+/** Collects the member's metric sources. Call it again for each scrape. */
 export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts): MetricSource[] {
   return [...serverMetrics(options), ...options.member.metrics(), ...checkMetrics(checks)];
 }

@@ -6,7 +6,7 @@ import type { PeerMetrics } from "#peer-api";
 import { healthProblem } from "./health.ts";
 import { confirmedRead, type Probe } from "./probe.ts";
 
-/** A report waits this long for its probe, and then has the result of the one before. */
+/** A report waits this long for its probe, and then falls back to the previous probe's result. */
 const PROBE_WAIT_MS = 1_000;
 
 export interface MemberStateOptions extends Probe {
@@ -27,7 +27,7 @@ export class MemberStateReader {
   async read(): Promise<MemberState> {
     const options = this.#options;
     const { member, timers } = options;
-    // It reads no key, which would count as a client's request.
+    // The probe does not read a key, because that would be counted as a client request.
     this.#probing ??= healthProblem(member, [], () => confirmedRead(options))
       .then((failure) => void (this.#failure = failure))
       .finally(() => (this.#probing = undefined));
@@ -35,7 +35,7 @@ export class MemberStateReader {
     return this.current();
   }
 
-  /** With the result of the last probe. */
+  /** Returns the state at once, using the result of the last probe. */
   current(): MemberState {
     const { member, serverVersion, electionTimeoutMs, peers } = this.#options;
     const status = member.status();

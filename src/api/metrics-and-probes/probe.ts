@@ -8,7 +8,10 @@ import { type AlarmMember, emptyRangeRequest } from "#wire";
 /** A read that hangs is reported as a timeout before the HTTP client gives up. */
 const READ_TIMEOUT_MS = 5_000;
 
-/** The member's own read is pending already. The other states have checks of their own. */
+/**
+ * The states in which a probe fails at once, because the member already knows that a linearizable
+ * read would stall. Other unhealthy states are covered by other checks.
+ */
 const STALL_TEXTS: Partial<Record<ServingState, string>> = {
   "cut off": "this member hears neither a leader nor a quorum",
   "reads unconfirmed": "the leader does not confirm this member's reads",
@@ -27,7 +30,7 @@ export function alarmsOf(member: Member): readonly AlarmMember[] {
     .filter(({ isScoped, memberId }) => isScoped !== true || memberId === member.id);
 }
 
-/** Its data is intact, but another side of the cluster serves the clients. */
+/** Whether the member is fenced: its data is intact, but another timeline serves the clients. */
 export function isFenced(member: Member): boolean {
   return member.isQuarantined && member.faults().some(({ state }) => state === "fenced");
 }

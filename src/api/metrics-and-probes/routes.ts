@@ -52,7 +52,7 @@ export interface MonitoringOptions {
   readonly clusterReport?: ClusterReportSource;
   /** Served on /health/load. */
   readonly load?: ClientLoad;
-  /** Serves /debug/pprof and all below it. It gets only the requests of root. */
+  /** Serves /debug/pprof and the paths below it. Only requests by root reach this handler. */
   readonly profiles?: HttpHandler | undefined;
 }
 
@@ -62,7 +62,7 @@ const WRONG_CREDENTIALS: ReadonlySet<EtcdError> = new Set([
   errors.InvalidAuthToken,
 ]);
 
-/** The one route that also has the paths below it. */
+/** The only route that also matches the paths below it. */
 const PPROF = "/debug/pprof";
 
 const CHECK_PAGES: readonly (readonly [string, Checks])[] = [

@@ -6,7 +6,7 @@ import type { ProfileSample, SampledProfile, Stack } from "./pprof.ts";
 /** 100 samples a second, as in Go. */
 const PERIOD_MICROSECONDS = 10_000;
 
-/** Samples until `wait` settles, and rejects if that does. */
+/** Samples until `wait` settles. Rejects if `wait` rejects. */
 export async function profileCpu(wait: () => Promise<void>): Promise<SampledProfile> {
   const session = new Session();
   session.connect();
@@ -36,7 +36,7 @@ export async function profileCpu(wait: () => Promise<void>): Promise<SampledProf
 /** One sample for each stack, without those that V8 took while the thread was idle. */
 export function* cpuSamplesOf({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile) {
   const totals = new Map<number, { count: number; microseconds: number }>();
-  // The first sample is taken by the profiler's own start, and its time is that of the start.
+  // Skip the first sample, which measures the profiler's own startup.
   for (let at = 1; at < samples.length; at += 1) {
     const id = samples[at] as number;
     const total = totals.get(id) ?? { count: 0, microseconds: 0 };
@@ -44,7 +44,7 @@ export function* cpuSamplesOf({ nodes, samples = [], timeDeltas = [] }: Profiler
     total.microseconds += Math.max(timeDeltas[at] ?? 0, 0);
     totals.set(id, total);
   }
-  // V8 lists a node before its children, and the root, which is no function, first.
+  // V8 lists each node before its children. The first node is the root, which is not a function.
   const callers = new Map<number, Stack>();
   for (const { id, callFrame: frame, children = [] } of nodes.slice(1)) {
     const stack = { frame, caller: callers.get(id) };

@@ -14,7 +14,7 @@ class HeapSampler {
   #users = 0;
   #startMs = 0;
 
-  /** Starts to sample live objects, until as many calls of `release`. */
+  /** Starts sampling live objects. Sampling stops when every `acquire` has had its `release`. */
   async acquire(): Promise<void> {
     this.#users += 1;
     if (this.#users === 1) await this.#restart(false);
@@ -25,14 +25,15 @@ class HeapSampler {
     if (this.#users === 0) this.#stop();
   }
 
-  /** The sampled objects that are still alive. V8 runs a full garbage collection for it. */
+  /** The sampled objects that are still alive. V8 runs a full garbage collection to find them. */
   inUse(): Promise<SampledProfile> {
     return this.#read("inuse_space");
   }
 
   /**
-   * All that is allocated until `wait` settles. Sampling cannot always work like this, because the
-   * samples of dead objects would pile up. `inUse` forgets the objects from before.
+   * Profiles all allocations until `wait` settles, including objects that are collected meanwhile.
+   * This mode is temporary, because samples of dead objects pile up. It restarts the sampler, so
+   * `inUse` no longer reports objects that were allocated earlier.
    */
   async allocations(wait: () => Promise<void>): Promise<SampledProfile> {
     try {

@@ -20,9 +20,12 @@ Only Go programs have: ${GO_ONLY.join(", ")}
 `;
 
 interface Kind {
-  /** Absent for a profile of one moment. V8 keeps every sample in memory, hence the maximum. */
+  /**
+   * The default and maximum duration; absent for a point-in-time profile. There is a maximum
+   * because V8 keeps every sample in memory.
+   */
   readonly seconds?: { readonly usual: number; readonly max: number };
-  /** Each kind has V8 walk the whole heap in one step. Estimates that pause for a heap's size. */
+  /** Estimates how long the member pauses while V8 walks the whole heap for this profile. */
   readonly pauseMs: (heapMiB: number) => number;
   readonly take: (wait: () => Promise<void>) => Promise<SampledProfile>;
 }
@@ -43,7 +46,10 @@ const KINDS: ReadonlyMap<string, Kind> = new Map([
   ],
 ]);
 
-/** The samplers in use, which all members of a process share. `heap` and `allocs` have one. */
+/**
+ * The samplers in use, which all members of a process share. `heap` and `allocs` use the same
+ * sampler.
+ */
 const busy = new Set<"CPU" | "heap">();
 
 /** Ends a request with this status and text. */

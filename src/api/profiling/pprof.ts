@@ -73,7 +73,7 @@ class SliceEncoder {
       period,
       timeNanos: BigInt(Math.round(startMs)) * 1_000_000n,
       durationNanos: BigInt(Math.round(durationMs)) * 1_000_000n,
-      // These tell pprof not to look for a binary with symbols.
+      // The `has...` flags tell pprof not to look for a binary with symbols.
       mapping: [{ id: 1, filename, hasFunctions: true, hasFilenames: true, hasLineNumbers: true }],
     });
   }

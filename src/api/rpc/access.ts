@@ -1,5 +1,5 @@
 /**
- * Who is calling, and whether they may. Writes also carry the caller into the log, and are
+ * Authenticates and authorizes callers. Writes also carry the caller into the log, and are
  * authorized again when they are applied. Denials are thrown as EtcdErrors.
  */
 import { ANONYMOUS, type Caller } from "#auth";

@@ -29,7 +29,7 @@ import { asRoot, type Declaration, type Service } from "./service.ts";
 const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
-/** The handlers check the caller against the current users and roles, after a ReadIndex round. */
+/** The handlers check the caller against the latest users and roles, after a ReadIndex round. */
 const POLICY = {
   ...ROOT_ONLY,
   caller: "handler",
@@ -43,7 +43,7 @@ export const AUTH: Service = {
     Authenticate: {
       ...POLICY,
       hasPassword: true,
-      // An operator logs in to examine the member.
+      // An operator must be able to log in to examine a quarantined member.
       inQuarantine: "served",
       handle: (context, call, bytes) =>
         attempt(context, call, () => authenticate(context, call, bytes)),
@@ -105,7 +105,8 @@ function reading(read: Read, path: string): Declaration {
 async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
   const token = await context.member.auth.login(name, password, () => call.isOver, call);
-  // The member that forwarded the login may apply nothing, and needs the token for its own calls.
+  // Tell the forwarding member who owns the token. It needs that for the calls that it serves
+  // itself, and may be unable to apply the log entry that issued the token.
   const owner = originOf(call) && context.member.auth.ownerOf(token);
   if (owner && !call.isOver) call.addHeader(SESSION_FIELD, encodeField({ token, owner }));
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));

@@ -39,7 +39,10 @@ export interface WatchedRange {
   readonly rangeEnd: Key;
 }
 
-/** A step of a client's call. It does not count toward the client's request rate. */
+/**
+ * A call that a lock or election handler makes as one step of a client's call. It does not count
+ * toward the client's request rate.
+ */
 export class InternalCall extends LocalCall {
   /** If this step is refused, the client may repeat its whole call. */
   isRepeatable = false;
@@ -47,7 +50,7 @@ export class InternalCall extends LocalCall {
 
 /** Every method rejects with an EtcdError that has the text that the client would have got. */
 export class CallerClient {
-  /** When the client may repeat its call, so that a step of it may be redirected. */
+  /** When it is safe for the client to retry its whole call. Only then may a step be redirected. */
   repeatable: "always" | "until it writes" | "never" = "until it writes";
   #hasWritten = false;
   #isDetached = false;
@@ -82,7 +85,7 @@ export class CallerClient {
     return decodeTxnResponse(await answer);
   }
 
-  /** Like `txn`, but it is also made if the client has gone. No other call may follow. */
+  /** Like `txn`, but runs even if the client has disconnected. It must be the last call. */
   cleanUp(request: TxnRequest): Promise<TxnResponse> {
     this.#isDetached = true;
     this.repeatable = "never";

@@ -144,12 +144,13 @@ async function contend(
       if (!turn.wasShared) break;
     } catch (error) {
       const txn = queue.withdrawal(place);
-      // A member that is stopping cannot wait to see whether the caller returns.
+      // A redirected client may retry and adopt its key, so delay the deletion. A member that is
+      // stopping cannot wait for that.
       const mayReturn = failedWith(error, errors.NoConnection) && !context.failover.isClosed;
       if (mayReturn) withdrawLater(context, place.key, txn);
       else if (context.failover.linkFor(call) === undefined)
         await withdraw(context, place.key, txn);
-      // This member's own proposal may not reach the leader.
+      // Delete through the peer, since this member's own proposal may not reach the leader.
       else await client.cleanUp(txn).catch(() => withdraw(context, place.key, txn));
       throw error;
     }
@@ -186,7 +187,10 @@ async function withdraw(
   logger.warn("could not delete a waiter's key; it stays until its lease ends", fields);
 }
 
-/** Leaves a waiter that was redirected the time to adopt its key, even if it returns here. */
+/**
+ * Deletes the key of a redirected waiter only after this member has recovered, so that the waiter's
+ * retry has time to adopt the key on any member.
+ */
 function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
   context.failover.afterRecovery(() => void withdraw(context, key, txn));
 }

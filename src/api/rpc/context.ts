@@ -80,7 +80,7 @@ export function attempt(
   }
 }
 
-/** Runs a small `step` once it is linearizable. Reads of keys use `serveRead` instead. */
+/** Runs a short `step` after a ReadIndex round. Reads of keys use `serveRead` instead. */
 export function afterReadIndex(context: RpcContext, call: ServerCall, step: () => void): void {
   context.member.readIndex(answering(context, call, step), call);
 }

@@ -19,8 +19,9 @@ const ELECTIONS_WITHOUT_LEADER = 3;
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
 /**
- * After this many, such a stream is no longer redirected. The others may have lost the leader
- * at the same moment, and would refuse it for good before this one does.
+ * After this many election timeouts without a leader, require-leader streams are no longer
+ * redirected. Other members may have lost the leader at the same moment. Their grace period would
+ * then be about to end, and they would fail the reopened stream permanently.
  */
 const REOPEN_ELECTION_TIMEOUTS = 1.5;
 const NO_REQUEST: Buffer = Buffer.alloc(0);
@@ -40,7 +41,7 @@ export class Gate {
   #isClosed = false;
   readonly #unsubscribe: () => void;
   #noLeaderTimer: Timer | undefined = undefined;
-  /** A member that has never had a leader gives no grace. */
+  /** When the leader was lost. A member that has never had a leader has no grace period. */
   #leaderLostMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: GateOptions) {
@@ -74,7 +75,8 @@ export class Gate {
   }
 
   #streamRefusalOf(call: ServerCall, policy: Policy, request: Buffer): EtcdError | undefined {
-    // Clients give up a stream after a learner's own error, and reopen it after Unavailable.
+    // Return Unavailable, after which clients reopen a stream. After NotSupportedForLearner they
+    // would abandon it.
     const isEarly = this.#options.member.serving.state === "catching up";
     if (isEarly && policy.duration === "endless") return errors.NoConnection;
     const isLeaderless = this.#isLeaderlessFor(GRACE_ELECTION_TIMEOUTS) && wantsLeader(call);
@@ -134,7 +136,10 @@ export class Gate {
     this.#endLeaderlessLater();
   }
 
-  /** It repeats, since a stream that a peer serves now may lose that peer. */
+  /**
+   * Schedules the end of require-leader streams. The timer repeats, because a forwarded stream is
+   * spared but may lose its peer later.
+   */
   #endLeaderlessLater(): void {
     const { timers, failover, electionTimeoutMs } = this.#options;
     this.#noLeaderTimer = timers.after(ELECTIONS_WITHOUT_LEADER * electionTimeoutMs, () => {

@@ -24,13 +24,13 @@ const POLICY = {
 
 /** A check waits for half of its deadline, but at most this long, for a stall to end. */
 const CHECK_WAIT_MS_MAX = 15_000;
-/** If exceeded: further checks are answered at once. */
+/** The most health checks that may wait for a stall to end. Further checks are answered at once. */
 const WAITING_CHECKS_MAX = 1_000;
 
 export interface HealthOptions {
   /** Whether the member believes that it can serve clients. */
   readonly isHealthy: () => boolean;
-  /** It cannot, but that may end at any moment, as just after a partition. */
+  /** Whether the member cannot serve now but may recover at any moment, as after a partition. */
   readonly isStalled: () => boolean;
   readonly clock: Clock;
 }

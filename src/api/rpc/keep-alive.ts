@@ -1,4 +1,7 @@
-/** Lease.LeaseKeepAlive. A renewal may be made twice, so one that waits is also sent to a peer. */
+/**
+ * Lease.LeaseKeepAlive. Renewing twice is harmless, so during an outage a pending renewal is also
+ * forwarded to a peer.
+ */
 import { Code, type EtcdError } from "#errors";
 import type { ClientCall, ServerStream } from "#grpc";
 import {
@@ -75,7 +78,8 @@ class KeepAliveCall implements MovableStream {
     const call = this.#call;
     for (const renewal of [...this.#pending])
       attempt(this.#context, call, () => this.#ask(renewal));
-    // The leader answers renewals even if this member's disk hangs.
+    // Redirect only if a renewal is overdue: the leader can still answer renewals while this
+    // member's disk hangs.
     const overdueMs = clock.monotonicMs() - member.serving.thresholdTicks * heartbeatMs;
     const isOverdue = this.#pending.some(({ sinceMs }) => sinceMs <= overdueMs);
     if (isOverdue && retriesNoConnection(call)) failover.redirectStream(call, true);

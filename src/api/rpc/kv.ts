@@ -1,6 +1,6 @@
 /**
- * etcdserverpb.KV: decode, validate, propose or read, encode. A write makes one small object and
- * nothing else. Range and RangeStream are in range.ts.
+ * etcdserverpb.KV: decode, validate, propose or read, encode. A write allocates only one small
+ * object to await its result. Range and RangeStream are in range.ts.
  */
 import { type EtcdError, errors } from "#errors";
 import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
@@ -219,7 +219,7 @@ function* finishTxn(
 ): Read {
   try {
     let outcome: ReadTxnOutcome | undefined;
-    // Only a transaction that has filled a slice is large, not one that waits for the disk.
+    // Report memory growth only after a full slice. Waiting for the disk does not grow the result.
     do yield task.wait ?? { growthBytes: TXN_SLICE_BYTES };
     while ((outcome = task.step()) === undefined);
     answerTxn(context, call, outcome);

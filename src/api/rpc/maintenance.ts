@@ -37,7 +37,10 @@ import { ROOT_ONLY } from "./policy.ts";
 import type { Handler, Service } from "./service.ts";
 import { checkAlarm } from "./validate.ts";
 
-/** A snapshot may have its own thread, and keeps the store from reusing old pages. */
+/**
+ * Limit on concurrent snapshots: each may have its own thread, and keeps the store from reusing old
+ * pages.
+ */
 const SNAPSHOTS_MAX = 16;
 /** Limit on concurrent hashes: each holds a read transaction, even after its client gives up. */
 const HASHES_MAX = 16;

@@ -1,14 +1,14 @@
-/** What open streams, watches and waiting calls count toward their client's share of memory. */
+/** Charges open streams, watches and waiting calls to their client's share of memory. */
 import { TOO_MANY_OPEN } from "#errors";
 import { LocalCall, type ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
 import type { RpcOptions } from "./options.ts";
 import type { WatchedKeys } from "./watch-permissions.ts";
 
-/** Measured as the growth of the process, without keys and metadata. */
+/** Memory per stream and per watch, measured as process growth. Excludes keys and metadata. */
 const STREAM_BYTES = 4_096;
 const WATCH_BYTES = 1_024;
-/** What a call of the JSON gateway takes in addition, or a lock's call of Watch. */
+/** Additional memory of an in-process call: a JSON gateway call, or the watch of a lock waiter. */
 const LOCAL_CALL_BYTES = 4_096;
 
 const UNLIMITED: Holding = { take: () => true, give() {}, close() {} };

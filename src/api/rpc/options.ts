@@ -17,7 +17,7 @@ export interface RpcOptions {
   /** Streams that require a leader end after three election timeouts without one (FR-21). */
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
-  /** Those of the client port. They also apply to calls that other members forward. */
+  /** The limits of the client port. They also apply to calls that other members forward. */
   readonly grpcLimits?: GrpcLimits;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;

@@ -10,52 +10,56 @@ import type { Method, ServerCall } from "#grpc";
 type Requirement = "handler" | "user" | "root";
 
 /**
- * What a call needs, and so whether another member can serve it. One that can must have no effect
- * before its last proposal or linearizable read, since it may start over from there.
+ * What a call needs, and so whether another member can serve it. A call that can be forwarded must
+ * have no effect before its last proposal or linearizable read, since it may start over from there.
  */
 export type Scope =
-  /** It concerns the member that was dialed, or is administration. It stays there. */
+  /** The call is administrative, or concerns the member that was dialed. It is never forwarded. */
   | "member"
-  /** Any store can answer it, without a quorum. */
+  /** Any member can answer the call from its own store, without a quorum. */
   | "store"
-  /** It needs a quorum, and may run twice. */
+  /** The call needs a quorum, and is safe to run twice. */
   | "read"
   | "write";
 
 export interface Policy {
-  /** Who may call it while authentication is on. */
+  /** Who may call the method while authentication is on. */
   readonly caller: Requirement | ((request: Buffer) => Requirement);
   /** As in etcd, a learner serves almost nothing (FR-25). */
   readonly isServedByLearner: boolean | ((request: Buffer) => boolean);
   /**
-   * "served" only if it is needed to examine or repair a member whose data is in doubt.
-   * "served if cluster-wide": refused only where the client can turn to a healthy member.
+   * Whether a quarantined member serves the method. "served" is only for methods that are needed to
+   * examine or repair the member. "served if cluster-wide" methods are served under a cluster-wide
+   * alarm, when the client has no healthy member to turn to.
    */
   readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
   readonly scope: Scope | ((request: Buffer) => Scope);
-  /** It is made of other calls. It stays on this member, and those are forwarded. */
+  /**
+   * The handler makes internal calls. It always runs on this member; only its calls are forwarded.
+   */
   readonly hasSteps?: boolean;
-  /** If it arrived over TLS, it is not forwarded without TLS. */
+  /** The request contains a password. If it arrived over TLS, it is forwarded only over TLS. */
   readonly hasPassword?: boolean;
   /**
-   * Counts toward its user's request rate. Not for a method that keeps or releases what a client
-   * holds, nor for administration.
+   * Whether calls count toward the user's request rate. False for administration, and for methods
+   * that renew or release something, such as a lease or a lock.
    */
   readonly isRateLimited: boolean;
   /** Waits for its client's turn while the member is busy. Not for probes or administration. */
   readonly isScheduled: boolean;
   /**
-   * "short": its time counts as load, and a slow call is logged. "long": it waits for another
-   * client, or for as long as its own likes, so its time is no load. "endless": as "long", and
-   * only its client ends it, so a stopping member must.
+   * How long a call may stay open:
+   * - "short": its duration counts as load, and a slow call is logged.
+   * - "long": its duration depends on clients, as for a lock, and does not count as load.
+   * - "endless": like "long", but it never finishes by itself, so a stopping member must end it.
    */
   readonly duration: "short" | "long" | "endless";
   readonly audit: MethodAudit;
-  /** Its paths in the JSON gateway, without the version prefix: "kv/put". */
+  /** The method's paths in the JSON gateway, without the version prefix: "kv/put". */
   readonly gateway: readonly string[];
 }
 
-/** The policy of administration, which allows the least. A method overrides what differs. */
+/** The most restrictive policy, used for administration. Other methods override parts of it. */
 export const ROOT_ONLY = {
   kind: "unary",
   caller: "root",
@@ -82,9 +86,9 @@ export const ENDLESS_STREAM = {
   duration: "endless",
 } as const;
 
-/** A method behind its guards. */
+/** A method whose handler is wrapped in the checks that its policy requires. */
 export type ServedMethod = Method & { readonly policy: Policy };
-/** By full path. */
+/** Methods by their full gRPC path. */
 export type ServedMethods = ReadonlyMap<string, ServedMethod>;
 
 export function wantsLeader(call: ServerCall): boolean {
@@ -95,13 +99,13 @@ export function scopeOf({ scope }: Policy, request: Buffer): Scope {
   try {
     return typeof scope === "string" ? scope : scope(request);
   } catch (error) {
-    // The handler reports it.
+    // Serve a malformed request locally, so that the handler reports the error.
     if (error instanceof MalformedError) return "member";
     throw error;
   }
 }
 
-/** Whether the handler runs even on a member that forwards, and passes its work on. */
+/** Whether the handler always runs locally, and itself forwards its work during an outage. */
 export function forwardsItself({ duration, hasSteps }: Policy): boolean {
   return duration === "endless" || hasSteps === true;
 }

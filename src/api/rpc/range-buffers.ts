@@ -43,8 +43,8 @@ export class RangeBuffers {
 }
 
 /**
- * The buffers of one response. A read must not put one into a variable of its own: a paused
- * generator would keep it alive after its release, beyond the limit.
+ * The buffers of one response. A read must not keep a buffer in a local variable: a paused
+ * generator would keep it alive after its release, outside the memory limit.
  */
 export class HeldBuffers {
   readonly #pool: RangeBuffers;

@@ -24,7 +24,10 @@ import type { Read } from "./turns.ts";
 
 /** The most records encoded or measured in one slice: about a millisecond of work. */
 const RECORDS_PER_SLICE = 512;
-/** LMDB copies a record to tell its size, which takes about half as long as to encode it. */
+/**
+ * The most bytes measured in one slice. LMDB must copy a record to report its size, which takes
+ * about half as long as encoding it.
+ */
 const MEASURED_BYTES_PER_SLICE = 2 * RANGE_BUFFER_BYTES;
 /** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
 const HELD_MAX: Amount = { records: Number.POSITIVE_INFINITY, bytes: 4 * 1024 * 1024 };
@@ -34,7 +37,7 @@ const FIRST_MESSAGE_RECORDS = 10;
 export interface OpenRange {
   readonly request: RangeRequest;
   readonly header: ResponseHeader;
-  /** Prepared for its first batch. */
+  /** The cursor, already prepared to read its first batch. */
   readonly cursor: RangeCursor;
   /** Keys in the whole range, whatever the limit and the filters. */
   readonly count: number;
@@ -83,7 +86,8 @@ export function* sendInOneMessage(context: RpcContext, call: ServerStream, open:
       return call.respond(held.last.view());
     }
     if (!held.mayGrow) {
-      // Any number of ranges can start at once, so these must not even keep their first slice.
+      // The buffer pool is exhausted. Release even the first slice, because there is no limit on
+      // how many ranges start at once.
       held.release();
       start = { records: 0, bytes: 0 };
       cursor.restart();
@@ -189,7 +193,10 @@ function* encodeMessage(
   return message;
 }
 
-/** Adds slices to `held`, and counts them in `sum`. Short of buffers, it stops before `limit`. */
+/**
+ * Adds slices to `held`, and counts them in `sum`. Stops at `limit`, or earlier if the buffer pool
+ * is exhausted.
+ */
 function* encodeAhead(
   cursor: RangeCursor,
   held: HeldBuffers,

@@ -65,7 +65,9 @@ function checkStreamable(request: RangeRequest): EtcdError | undefined {
   return hasRevisionFilter(request) ? errors.RangeStreamFilter : undefined;
 }
 
-/** Makes no generator unless it has to wait, because most reads are of one key. */
+/**
+ * Reads one key or a count. This is the hot path, so it creates a generator only if it must wait.
+ */
 function readShort(
   context: RpcContext,
   call: ServerStream,
@@ -83,7 +85,7 @@ function* readShortAfter(
   wait: Wait,
 ): Read {
   yield wait;
-  // It reads the newest revision, which the caller may no longer be permitted to see.
+  // Authorize again: the read sees the newest revision, and permissions may have changed meanwhile.
   context.access.requireRange(call, request);
   respondShort(context, call, request);
 }

@@ -25,7 +25,7 @@ export interface Service {
   readonly methods: Readonly<Record<string, Declaration>>;
 }
 
-/** A unary handler that runs `respond` on the current state, in which the caller must be root. */
+/** Makes a unary handler that waits for a ReadIndex round, requires root, and calls `respond`. */
 export function asRoot(
   respond: (
     context: RpcContext,

@@ -186,7 +186,8 @@ function callServer(
         : gate.stream(call, method, request);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);
-      // A member that forwards may never apply the entry that issued a simple token.
+      // Leave a simple token for the peer to resolve: a forwarding member may never apply the entry
+      // that issued the token.
       const isResolvedThere = gate.isForwarded(call, method) && !isSigned(tokenOf(call));
       const preparing = isResolvedThere ? undefined : access.prepare(call);
       if (preparing === undefined) admit(call, request);
@@ -203,7 +204,8 @@ function streamServer(
 ): LocalMethod["serve"] {
   const { access, gate } = context;
   return (call) => {
-    // It has waited in vain for the entry that issued its token. A peer resolves the token instead.
+    // The stream is already set up, and was routed again while it waited for the entry that issued
+    // its token. Resume it, and let the peer resolve the token.
     if (call.onMessage !== undefined) return call.resumeMessages();
     const refusal = gate.stream(call, method);
     if (refusal !== undefined) return failCall(call, refusal);

@@ -28,7 +28,7 @@ export function isClusterCorrupt(member: Member): boolean {
 /** The member gives a call back with this, for it to be routed again. No client sees it. */
 export const WITHDRAWN = new EtcdError("Withdrawn", Code.UNAVAILABLE, errors.NoConnection.message);
 
-/** Tells a client that asks for it which bootstrap of the cluster answers its call. */
+/** Adds the cluster's incarnation to the response headers, if the client asked for it. */
 export function addIncarnation({ member }: RpcOptions, call: ServerCall): void {
   if (call.metadata(INCARNATION_FIELD) === undefined) return;
   call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");

@@ -1,7 +1,7 @@
 /**
  * Runs the work of a call in its client's turns, and drives every read of keys.
  *
- * A read is a generator that only says why it pauses. Before its first slice it is made
+ * A read is a generator that yields the reason for each pause. Before its first slice it is made
  * linearizable and authorized. Before each slice it is stopped if the call is over or the member is
  * quarantined. However it stops, its `finally` blocks run, and an exception fails only its call.
  */
@@ -67,7 +67,8 @@ function drive(context: RpcContext, call: ServerStream, read: Read): void {
   const { memory, scheduler } = context.member;
   let pause: Pause;
   let isRunning = false;
-  // A generator cannot be stopped from inside, so a slice that ends its call is stopped after it.
+  // A running generator cannot be stopped. If a slice ends its own call, `slice` stops the
+  // generator afterwards.
   const stop = (): void => void (isRunning || read.return());
   const refuseIfShort = (): void => {
     if (typeof pause !== "object" || pause instanceof Promise) return;
@@ -91,7 +92,8 @@ function drive(context: RpcContext, call: ServerStream, read: Read): void {
     }
     if (next.done === true || call.isOver) return stop();
     pause = next.value;
-    // Also after a slice, or each read of a flood would keep one until its next turn.
+    // Check memory after the slice too. Otherwise each read in a flood would hold a slice of
+    // results until its next turn.
     refuseIfShort();
     if (pause === "drain") call.onDrain = later;
     else if (pause instanceof Promise) void pause.then(later);
@@ -123,7 +125,9 @@ class CallJob implements Job, Waiter<void> {
     this.#step = step;
   }
 
-  /** A round confirms many reads at once, so each takes a turn. */
+  /**
+   * A ReadIndex round confirms many reads at once, so each is queued instead of run immediately.
+   */
   done(): void {
     this.submit(0);
   }

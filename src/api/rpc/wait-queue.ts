@@ -121,7 +121,8 @@ export class WaitQueue {
 
   /**
    * The transaction that takes a call out of the queue; safe at any later time, and repeatable. A
-   * key that already existed stays if it heads the queue: an earlier call may hold the lock by it.
+   * key that already existed stays if it heads the queue: an earlier call may hold the lock through
+   * that key.
    */
   withdrawal({ key, createRevision, modRevision }: Joined): TxnRequest {
     const isFirst: Compare = {

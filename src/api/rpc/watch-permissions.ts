@@ -6,7 +6,10 @@ import type { WatchId } from "#wire";
 export interface Watcher {
   /** The user who opened the watch; empty if authentication was off then. */
   readonly username: string;
-  /** The auth revision that allowed it. A store that is older, after forwarding, cannot deny it. */
+  /**
+   * The auth revision at which the watch was authorized, possibly by a peer. An auth store that has
+   * not reached this revision must not cancel the watch.
+   */
   readonly authRevision: number;
 }
 

@@ -26,9 +26,9 @@ import { isDenied, type WatchedKeys, type Watcher, WatchPermissions } from "./wa
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
-/** How often a stream that serves a peer reports how far its watches are. */
+/** How often a stream that a peer forwarded here reports its cursors, in election timeouts. */
 const CURSOR_ELECTION_TIMEOUTS = 0.5;
-/** Stands in until the serving member has named the user. It is allowed nothing. */
+/** A placeholder without permissions, used until the serving member reports the watch's user. */
 const NOBODY: Watcher = { username: "", authRevision: 0 };
 
 /**
@@ -118,7 +118,8 @@ class WatchCall implements MovingSink {
   #create(request: WatchCreateRequest): void {
     const { failover, member } = this.#context;
     const { isLocal, stream } = this.#source;
-    // Otherwise the client would later resume from a revision of the wrong history.
+    // A quarantined member must not create a watch: the client would later resume from a revision
+    // that may belong to another timeline.
     if (isLocal && quarantineErrorOf(member) === errors.MemberQuarantined) return this.ended();
     const range = rangeOf(request);
     this.#call.meter?.keys(range.key, range.rangeEnd);
@@ -130,7 +131,7 @@ class WatchCall implements MovingSink {
     this.#creating = { request, watcher };
     if (this.#call instanceof ForwardedCall) this.#call.send(encodeNote({ watcher }));
     if (!isLocal) this.#call.pauseMessages();
-    // "From now on" begins after every revision that the client may have seen.
+    // A watch without a start revision begins after every revision that the client may have seen.
     const own = member.isQuarantined ? 0 : member.currentRevision;
     stream.create(request, Math.max(own, failover.forwarder.revisionSeenBy(this.#call)));
   }
@@ -185,7 +186,10 @@ class WatchCall implements MovingSink {
 
   /* While this stream serves a peer */
 
-  /** A quiet watch could otherwise not return, once its last event has been compacted. */
+  /**
+   * Periodically tells the forwarding member how far the watches have advanced. Otherwise an idle
+   * watch could not move back to that member once its last event had been compacted.
+   */
   #reportCursors(): void {
     const { timers, electionTimeoutMs } = this.#context;
     const timer = timers.every(CURSOR_ELECTION_TIMEOUTS * electionTimeoutMs, () => {
@@ -204,7 +208,7 @@ class WatchCall implements MovingSink {
       return this.#source.stream.resume(position);
     const { create } = request;
     const watched = { ...rangeOf(create), ...resume.watcher };
-    // The peer then keeps the stream, where the watch can still go on later.
+    // Fail the whole stream, so that the forwarding member takes it back and can resume it later.
     if (create.startRevision <= member.compactRevision) throw errors.Compacted;
     if (!this.#holding.take(watchBytesOf(watched))) throw TOO_MANY_OPEN;
     this.#permissions.add(create.watchId, watched);

@@ -5,17 +5,20 @@ import type { SampledParent } from "./sampling.ts";
 
 /** Spans that wait for the collector. Beyond this, the spans of further calls are dropped. */
 export const QUEUED_SPANS_MAX = 4_096;
-/** A batch is copied to the thread in one step. Its last call may exceed this. */
+/**
+ * Spans per batch, which is copied to the thread in one step. A call's spans are never split, so a
+ * batch can be slightly larger.
+ */
 const BATCH_SPANS = 256;
 /** How long a span waits for a batch to fill, as in etcd. */
 const BATCH_DELAY_MS = 5_000;
 const WARNING_PERIOD_MS = 60_000;
 const TOO_SLOW = "the collector takes spans more slowly than they are made";
-/** The wall clock has whole milliseconds, so a smaller difference is no sign that it was set. */
+/** The smallest change that is treated as a step of the wall clock, whose resolution is 1 ms. */
 const CLOCK_STEP_MS_MIN = 2;
 
 export interface TracedCall extends RecordedCall {
-  /** The gRPC method's. */
+  /** The path of the gRPC method. */
   readonly path: string;
   readonly parent: SampledParent;
   /** The wall time at which the monotonic clock read 0. */

@@ -2,7 +2,7 @@
 import type { CallStage, CallTrace, Clock } from "#io";
 import type { LogTimeline } from "./log-timeline.ts";
 
-/** A call that passes through more stages is recorded without the rest. */
+/** The most stages recorded for one call. Later stages are omitted. */
 export const STAGES_MAX = 16;
 
 /** Times are monotonic milliseconds. */
@@ -51,7 +51,8 @@ export class CallRecorder implements CallTrace {
     const last = this.#stages.at(-1);
     // A write waits for the main thread and then for a Raft batch, which is shown as one wait.
     if (last?.name === name && !this.#isEnded) this.#current = last;
-    // The first wait includes that behind the other requests of the same socket read.
+    // Start the first wait at the call's arrival, to include the time spent behind other requests
+    // from the same socket read.
     else if (last === undefined && name === "queue") this.#open(name, this.#options.startMs);
     else this.#open(name, nowMs);
   }

@@ -15,7 +15,7 @@ export interface ExporterThreadData {
   readonly isDirect: boolean;
 }
 
-/** Sent at each start: "ready", or why nothing can ever be sent. */
+/** Sent whenever the thread starts: "ready", or the invalid setting that prevents any export. */
 export type ExporterNotice = "ready" | { readonly settingError: string };
 
 export type ExporterMethods = {
@@ -25,7 +25,10 @@ export type ExporterMethods = {
 
 const settings = workerData as ExporterThreadData;
 
-/** A pipe without a writer would hold this thread, and with it the exit of the process. */
+/**
+ * Opening a named pipe that has no writer would block this thread, and keep the process from
+ * exiting.
+ */
 function readWithoutBlocking(path: string): Buffer {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {

@@ -18,7 +18,7 @@ export function openExporter(address: string, read: ReadFile): OTLPTraceExporter
   try {
     return new OTLPTraceExporter(options);
   } catch (error) {
-    // grpc-js quotes the header, which may be a secret.
+    // Replace an error about headers: grpc-js quotes the header, which may be a secret.
     if (!/metadata|-bin/i.test(errorText(error))) throw error;
     throw new ExporterSettingError(
       `${PREFIX}HEADERS or ${PREFIX}TRACES_HEADERS has a name or value that gRPC does not allow`,

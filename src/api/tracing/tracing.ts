@@ -36,7 +36,7 @@ export interface TracingEnvironment {
 }
 
 export class Tracing {
-  /** Give it to the member's `observeLog`. */
+  /** Pass this to the member's `observeLog`, which fills it in. */
   readonly timeline: LogTimeline;
   readonly #environment: TracingEnvironment;
   readonly #samplesPerMillion: number;
@@ -63,7 +63,7 @@ export class Tracing {
         else this.#giveUp(notice.settingError);
       },
     });
-    // A variable that cannot be used is reported now, and not with the first span.
+    // Start now, so that an invalid environment variable is reported at startup.
     this.#thread.start();
   }
 
@@ -76,7 +76,7 @@ export class Tracing {
     return this.#settingError ?? this.#queue.problem;
   }
 
-  /** The same methods, which now give each sampled call a `trace`. */
+  /** Wraps `methods` so that each sampled call gets a `trace`. */
   traced<M extends Method>(methods: ReadonlyMap<string, M>): ReadonlyMap<string, M> {
     const traced = (method: M): M => ({
       ...method,
@@ -108,7 +108,7 @@ export class Tracing {
       .catch((error) => this.#settingError ?? errorText(error));
   }
 
-  /** As in etcd, a bad variable does not stop the member. */
+  /** Turns tracing off. As in etcd, an invalid environment variable does not stop the member. */
   #giveUp(error: string): void {
     this.#environment.logger.warn("no traces are sent; correct the variable and restart", {
       error,
@@ -132,7 +132,7 @@ export class Tracing {
     }
     timer.cancel();
     this.#queue.clear();
-    // The thread may be in a name lookup, which nothing can interrupt.
+    // Do not wait: the thread may be in a name lookup, which nothing can interrupt.
     void this.#thread.close();
   }
 }

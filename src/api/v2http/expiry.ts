@@ -3,7 +3,9 @@ import { StoreStats } from "./stats.ts";
 import type { V2Options } from "./types.ts";
 import { V2Writer } from "./writer.ts";
 
-/** In place of the v2 API: serves nothing, and only expires keys while this member leads. */
+/**
+ * Used while the v2 API is off. It serves no requests, but expires v2 keys if this member leads.
+ */
 export function openV2Expiry(options: V2Options): V2Api {
   const writer = new V2Writer(options, false);
   const counts = new StoreStats().counts(0);

@@ -28,7 +28,7 @@ const METHODS = ["HEAD", "GET", "PUT", "POST", "DELETE"];
 const CHECK_PERIOD_MS = 500;
 const ATTEMPTS_MAX = 3;
 
-/** The memory of a waiting request, without its key, of which it holds a few copies. */
+/** Estimated memory of a waiting request, excluding the copies of its key. */
 const WAIT_BYTES = 6_144;
 
 type Result = HttpResponse | V2Failure | EtcdError;
@@ -120,7 +120,8 @@ export class KeysApi {
   ): Promise<Result> {
     const { method } = http;
     for (let attempt = 1; ; attempt += 1) {
-      // If this error comes, the auth settings changed meanwhile and nothing was applied, so retry.
+      // The error `outdated` means that the auth settings changed meanwhile and nothing was
+      // applied, so retry.
       const { isEnabled } = this.#options.member.auth.store;
       const outdated = isEnabled ? errors.AuthOldRevision : errors.UserEmpty;
       const caller = await this.#access.callerOf(http);
@@ -272,7 +273,8 @@ export class KeysApi {
 
   /**
    * Ends the waits if a snapshot skipped events, if the member is quarantined, or if users changed:
-   * a password may no longer be valid. Also when forwarding begins, so that they are forwarded.
+   * a password may no longer be valid. Also ends them when forwarding begins, so that the clients'
+   * retries are forwarded.
    */
   #followStore(): void {
     const { member } = this.#options;

@@ -3,7 +3,7 @@ import type { Key } from "#base";
 import { Code } from "#errors";
 import type { CallMeter, HttpChannel, HttpResponse } from "#io";
 
-/** A recursive request counts under the directory that it names, not under that one's parent. */
+/** A recursive request is counted under the requested directory, not under its parent. */
 export function meteredKeyOf({ key, recursive }: { key: Key; recursive: boolean }): Key {
   return recursive && key !== "/" ? `${key}/` : key;
 }
@@ -15,7 +15,7 @@ export function meteredResponse(response: HttpResponse, meter: CallMeter): HttpR
     return { ...response, stream: (channel) => stream(meteredChannel(channel, meter)) };
   }
   meter.sent(Buffer.byteLength(body));
-  // A missing key or a failed comparison is an answer, as in the v3 API.
+  // A missing key or a failed comparison is not counted as a failure, as in the v3 API.
   meter.ended(status < 400 || status === 404 || status === 412 ? Code.OK : Code.UNKNOWN);
   return response;
 }

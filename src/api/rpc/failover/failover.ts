@@ -18,13 +18,13 @@ import { Redirects, SETTLE_MS } from "./redirects.ts";
 import { retriesNoConnection } from "./retries.ts";
 import { type Reach, type CallRoute, routeOf, wantsPeer } from "./route.ts";
 
-/** Memory of the calls that wait or are forwarded. If exceeded: calls are served as on etcd. */
+/** Memory limit for calls that wait or are forwarded. Further calls get no failover, as in etcd. */
 export const TAKEN_BYTES_MAX = 32 * 1024 * 1024;
 const TAKEN_CALL_BYTES = 4_096;
-/** Watches and streams that change their source in one iteration of the event loop. */
+/** The most watches and streams that move between members in one event-loop iteration. */
 const MOVES_PER_SLICE = 500;
 
-/** A method, as far as this member serves it itself. */
+/** A method's policy, and the handler that serves it on this member. */
 export interface LocalMethod {
   readonly policy: Policy;
   /** A bidirectional stream has an empty `request`. */
@@ -35,7 +35,7 @@ export interface LocalMethod {
 export interface MovableStream {
   /** Called at each check during an outage and after it. Returns how many watches it has moved. */
   check(): number;
-  /** A peer serves it, or is about to. */
+  /** Whether a peer serves the stream, or is about to. */
   readonly isForwarded: boolean;
 }
 
@@ -58,7 +58,10 @@ export class Failover {
   readonly #search: PeerSearch;
   readonly #taken = new Map<ServerStream, Taken>();
   #takenBytes = 0;
-  /** A stall routes the queued calls at every heartbeat, but decodes each request only once. */
+  /**
+   * Caches the scope of queued calls. During a stall they are routed again at every heartbeat, and
+   * finding the scope means decoding the request.
+   */
   readonly #admitted = new WeakMap<ServerCall, Taken>();
   readonly #streams = new Map<ServerCall, MovableStream>();
   #redirects: Redirects | undefined;
@@ -82,14 +85,20 @@ export class Failover {
     this.#route(call, this.#takenOf(method, request));
   }
 
-  /** Starts a call over that has had no effect, if it is better off elsewhere. Returns whether. */
+  /**
+   * Routes an admitted call again if this member should no longer serve it, and returns true if so.
+   * The call must not have had any effect yet.
+   */
   takesBack(call: ServerCall): boolean {
     if (this.#routeOfAdmitted(call) === "serve") return false;
     this.restart(call);
     return true;
   }
 
-  /** The same for a call that has met corruption. If it is a write, it may have been applied. */
+  /**
+   * Like `takesBack`, for a call that failed on corrupt data. Only reads are routed again, because
+   * a write may already have been applied.
+   */
   takesBackRead(call: ServerCall): boolean {
     const [method, request] = [this.methods.get(call.path), call.keptRequest];
     if (method === undefined || request === undefined) return false;
@@ -98,7 +107,7 @@ export class Failover {
     return isRead && this.takesBack(call);
   }
 
-  /** Routes a call again that the member has given back, but not from inside the member's loop. */
+  /** Routes a withdrawn call again. This is deferred, so that it runs outside the member's loop. */
   restart(call: ServerCall): void {
     const [method, request] = [this.methods.get(call.path), call.keptRequest];
     assert(method !== undefined && request !== undefined, "only a kept call can start over");
@@ -128,7 +137,10 @@ export class Failover {
     return this.#reachOf(call) === "searching" || stream.isForwarded;
   }
 
-  /** See `Redirects.redirectStream`. It does nothing unless this member reaches nobody. */
+  /**
+   * See `Redirects.redirectStream`. Applies only if this member is stalled and can reach neither a
+   * serving peer nor a quorum.
+   */
   redirectStream(call: ServerCall, isHarmless: boolean): void {
     if (!isStall(this.#options.member.serving.state) || this.#reachOf(call) !== "nobody") return;
     if (originOf(call) !== undefined) {
@@ -143,7 +155,7 @@ export class Failover {
 
   /* Checks */
 
-  /** Call it at each of the member's checks. */
+  /** Must be called each time the member checks its serving state. */
   check(isHeartbeat: boolean): void {
     const { member, timers, electionTimeoutMs } = this.#options;
     const { state } = member.serving;
@@ -158,7 +170,7 @@ export class Failover {
       this.#search.heartbeat();
       this.#redirects?.heartbeat();
     }
-    // A member that stops refuses what is still queued as soon as this returns.
+    // Withdraw queued calls now: a stopping member fails them as soon as this method returns.
     if (state === "stopping") this.#withdraw();
     this.#reviewSoon();
   }
@@ -225,8 +237,9 @@ export class Failover {
   #updateSearch(): void {
     const { member } = this.#options;
     const { state } = member.serving;
-    // A learner that an operator added serves nothing, as on etcd. A slow replica keeps its
-    // clients, since it could not serve them its older data if its link then failed altogether.
+    // A learner that an operator added serves no clients, as in etcd. A slow replica does not
+    // forward: its clients would see newer revisions than its store has, and it could then not
+    // serve them if its link failed completely.
     const hasClients = (): boolean =>
       !member.isLearner ||
       (member.replica.isServing && state !== "slow") ||
@@ -236,7 +249,10 @@ export class Failover {
     );
   }
 
-  /** A call is forwarded at most once, and takes no secret out of TLS. */
+  /**
+   * Where this call can be forwarded. A call is forwarded at most once, and a secret that arrived
+   * over TLS is never forwarded without TLS.
+   */
   #reachOf(call: ServerCall): Reach {
     this.#updateSearch();
     if (call.peer.isTls && this.#search.link?.isTls === false && this.#hasSecret(call))
@@ -244,7 +260,10 @@ export class Failover {
     return originOf(call) === undefined ? this.#search.reach : "nobody";
   }
 
-  /** A password or a JWT. A simple token is no secret to the peer network: the log carries it. */
+  /**
+   * Whether the call carries a password or a JWT. Simple tokens are exempt, because the Raft log
+   * already carries them over the peer network.
+   */
   #hasSecret(call: ServerCall): boolean {
     const token = tokenOf(call) ?? "";
     if (isSigned(token) || parseBasicAuth(token) !== undefined) return true;
@@ -282,7 +301,7 @@ export class Failover {
       state: member.serving.state,
       reach: hasSpace ? this.#reachOf(call) : "nobody",
       scope,
-      // A watch can begin ahead of the store.
+      // Streams need not wait for the store to catch up: a watch can start at a future revision.
       isBehind: policy.duration !== "endless" && this.#isBehind(call),
       mayMove: hasSpace && this.#mayMove(call, policy),
     });
@@ -295,16 +314,19 @@ export class Failover {
   #mayMove(call: ServerCall, { inQuarantine }: Policy): boolean {
     const { member } = this.#options;
     if (originOf(call) !== undefined) return retriesNoConnection(call);
-    // A client that requires a leader has asked to be told, as on etcd.
+    // A client that requires a leader expects the "no leader" error, as in etcd.
     if (member.leader === 0n && wantsLeader(call)) return false;
-    // An operator must still be able to log in to such a member, and examine it.
+    // An operator must still be able to log in to a quarantined or halted member to examine it.
     const needsOperator = member.isQuarantined || member.serving.state === "halted";
     if (needsOperator && inQuarantine === "served") return false;
     if (this.#refusesAtOnce(call)) return retriesNoConnection(call);
     return this.#redirects?.mayMove(call) ?? call.connection !== undefined;
   }
 
-  /** Waiting gains nothing, or a retry could not be told from a new call and would get an error. */
+  /**
+   * Whether to redirect the call by failing it immediately, without `Redirects`. That is done if
+   * waiting would gain nothing, or if the call has no deadline by which to recognize its retry.
+   */
   #refusesAtOnce(call: ServerCall): boolean {
     const { state } = this.#options.member.serving;
     if (originOf(call) !== undefined || state === "stopping" || this.isClosed) return true;

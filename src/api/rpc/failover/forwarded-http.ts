@@ -15,7 +15,7 @@ import { originOf } from "./protocol.ts";
 
 export const HTTP_PATH = "/holdfastpb.Forwarding/Http";
 
-/** A line of JSON, before the body. */
+/** A forwarded request starts with this line of JSON, followed by the body. */
 const REQUEST_HEAD = object({ method: string, target: string, path: string, contentType: string });
 /** Without `body`, the response is streamed. */
 const RESPONSE_HEAD = object({ status: count, headers: record(string), body: string.optional() });
@@ -56,7 +56,7 @@ export function forwardHttp(
   };
   const onStatus = (code: Code, text: string): void => {
     body?.end(code === Code.OK);
-    // The other member says so too, if it runs without the API.
+    // UNIMPLEMENTED means "serve it locally". A peer without the v2 API also returns it.
     /**
      * A v2 request could not be forwarded to another member. Sent as v2 error 300, with the message
      * of the underlying failure.
@@ -74,7 +74,7 @@ export function forwardHttp(
   return promise;
 }
 
-/** Keeps what arrives until the client's response has been opened. */
+/** Buffers the chunks of a forwarded response until the client's response stream is open. */
 class StreamedBody {
   readonly #call: LocalCall;
   readonly #early: (() => void)[] = [];
@@ -105,7 +105,7 @@ class StreamedBody {
   }
 }
 
-/** The serving member's side. */
+/** The gRPC method with which the serving member handles a forwarded HTTP request. */
 export function httpMethod({ member, serveHttp }: RpcOptions): Method {
   const handle = (call: ServerStream, bytes: Buffer): void => {
     if (member.serving.state !== "serving") return failCall(call, errors.NoConnection);

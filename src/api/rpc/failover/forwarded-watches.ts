@@ -1,6 +1,7 @@
 /**
- * The watches of one client stream while another member serves them. It follows their cursors, so
- * that they can move again at any time without a gap or a repeat.
+ * The watches of one client stream while another member serves them. Each watch's next revision
+ * (its cursor) is tracked, so that the watches can move again at any time without missing or
+ * repeating an event.
  */
 import { assert } from "#base";
 import type { ClientCall } from "#grpc";
@@ -92,7 +93,7 @@ export class ForwardedWatches {
     return lowest;
   }
 
-  /** The sink must pass on no further request until this one is answered. */
+  /** Creates a watch. The caller must hold back further requests until the peer has responded. */
   create(create: WatchCreateRequest, seenRevision: number): void {
     assert(this.#creating === undefined, "forwarded watches are created one at a time");
     this.#creating = create;

@@ -1,7 +1,8 @@
 /**
  * Makes a client's call on another member, in that client's name.
  *
- * Invariant: a write is handed back only if the other member has proved that it had no effect.
+ * Invariant: a forwarded write is retried only if the other member has confirmed that the write had
+ * no effect.
  */
 import { Code, errors } from "#errors";
 import type { ClientCall, ServerCall, ServerStream } from "#grpc";
@@ -25,7 +26,7 @@ import { ResponseRelay } from "./response-relay.ts";
 const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
 /** Keeps a client from exceeding the link's limit on headers. No valid token is longer. */
 const FIELD_BYTES_MAX = 16 * 1024;
-/** If exceeded: every client counts as one whose calls were forwarded. */
+/** The most clients to track. Beyond it, all are assumed to have seen forwarded responses. */
 const CLIENTS_MAX = 10_000;
 
 export class Forwarder {
@@ -34,14 +35,17 @@ export class Forwarder {
   readonly #options: RpcOptions;
   /** The highest revision in a forwarded response. */
   #revision = 0;
-  /** The certificates or hosts of the clients that may have seen it. */
+  /** The certificates or hosts of the clients that may have seen `#revision`. */
   readonly #clients = new Set<string>();
 
   constructor(options: RpcOptions) {
     this.#options = options;
   }
 
-  /** The call's client may have seen this revision, although the store does not have it yet. */
+  /**
+   * The highest revision that the call's client may have seen through forwarding. The local store
+   * may not have reached it yet.
+   */
   revisionSeenBy(call: ServerCall): number {
     const { size } = this.#clients;
     const isAmong =
@@ -49,7 +53,7 @@ export class Forwarder {
     return originOf(call)?.revision ?? (isAmong ? this.#revision : 0);
   }
 
-  /** Call it only while nothing is forwarded. */
+  /** Forgets the clients once the store has caught up. No forwarded call may be in progress. */
   forgetClientsIfCurrent(): void {
     const isCurrent = this.#options.member.currentRevision >= this.#revision;
     if (isCurrent && this.#clients.size > 0) this.#clients.clear();
@@ -82,7 +86,8 @@ export class Forwarder {
       // HTTP/2 forbids these characters in a field, but the JSON gateway's tokens can hold them.
       if (value !== undefined) metadata.push(name, value.replace(/[^ -~]/g, "?").trim());
     }
-    // A step may create a key. Its handler must learn of that, also after the client has given up.
+    // An internal call has no deadline: it may create a lock's key, and the handler needs the
+    // response to delete that key, even after the client has given up.
     const deadlineMs = call instanceof InternalCall ? Number.POSITIVE_INFINITY : call.deadlineMs;
     const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
     this.count += 1;
@@ -91,8 +96,8 @@ export class Forwarder {
   }
 
   /**
-   * Forwards a call with one request. `again` is called instead of ending it, if it can start over.
-   * A read can also be made to start over, by canceling the result.
+   * Forwards a call that has a single request. If forwarding fails and a retry is safe, `again` is
+   * called and the client's call stays open. Canceling the returned call also retries a read.
    */
   relay(
     link: PeerLink,

@@ -14,7 +14,10 @@ const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREA
 
 export class PeerLink {
   readonly id: bigint;
-  /** "unsupported": it is etcd or an older release. "ended": calls that are open may finish. */
+  /**
+   * "unsupported": the peer is etcd or an older release. "ended": the link accepts no new calls,
+   * but open calls may finish.
+   */
   phase: "dialing" | "open" | "unsupported" | "ended" = "dialing";
   status: PeerStatus | undefined;
   /** Heartbeats since the last status or change of phase. */
@@ -73,12 +76,12 @@ export class PeerLink {
     this.#onChange();
   }
 
-  /** Only while the link is open. */
+  /** Opens a call to the peer. The link must be open. */
   stream(path: string, options: Parameters<GrpcClient["stream"]>[1]): ClientCall {
     return (this.#client as GrpcClient).stream(path, options);
   }
 
-  /** The member has refused a call, so it does not count as serving until its next status. */
+  /** Records that the peer refused a call. It is treated as not serving until its next status. */
   refused(): void {
     if (this.status?.isServing !== true) return;
     this.status = { ...this.status, isServing: false };

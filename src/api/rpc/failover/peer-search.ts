@@ -1,6 +1,7 @@
 /**
  * Finds a member to forward to, by connecting to all voters. A healthy member has no such
- * connection. Time is counted in heartbeats, so that a pause of this process is no evidence.
+ * connection. Time is counted in heartbeats, so that a pause of this process is not mistaken for a
+ * silent peer.
  */
 import { ClientGroup } from "#grpc";
 import { isReady, isStall } from "#member";
@@ -9,13 +10,19 @@ import type { RpcOptions } from "../options.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { Reach } from "./route.ts";
 
-/** All in election timeouts. */
+/** Durations, in election timeouts. */
 const TIMES = {
-  /** How long calls wait for a search. In a repair, they would otherwise fail at once. */
+  /**
+   * How long calls wait for a peer to be found. The wait is longer during a repair, when the
+   * alternative is to fail them at once.
+   */
   search: { stall: 0.4, repair: 2 },
   /** A member that has sent no status for this long gets no more calls. */
   silent: 1,
-  /** After this long, its open calls fail too. It is also when an older release is asked again. */
+  /**
+   * After this much silence the link is closed, which fails its open calls. A peer that does not
+   * support forwarding is also dialed again after this time.
+   */
   dead: 5,
   redial: 0.3,
   /** Links outlast a recovery by this long, since a slow member needs them on and off. */
@@ -124,7 +131,8 @@ export class PeerSearch {
     const mayServe = links.some(({ phase }) => phase === "dialing" || phase === "open");
     const limit = isStall(serving.state) ? TIMES.search.stall : TIMES.search.repair;
     if (mayServe && !this.#isPast(this.#ticks, limit)) return "searching";
-    // An older release does not say whether it serves. It does not during an election.
+    // A peer of an older release does not report its status. If an election may be in progress,
+    // assume that the peer is alive and also waiting for a leader.
     const mayBeElection = serving.state === "cut off" && isReady(serving);
     const waiting = links.filter((one) =>
       one.phase === "unsupported" ? mayBeElection : this.isHeard(one),

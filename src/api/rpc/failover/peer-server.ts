@@ -29,17 +29,19 @@ const KEEPALIVE_ELECTION_TIMEOUTS = 5;
 const UNREAD_CHECKS = 5;
 
 interface Forwarding extends CallingPeer {
-  /** How far this member is in proving that it serves, and has that peer's writes. */
+  /**
+   * Progress of the check that this member can serve reads and has the forwarding peer's writes.
+   */
   proof: "due" | "pending" | "given";
 }
 
 export class PeerServer {
   readonly #options: RpcOptions;
   readonly #methods: ServedMethods;
-  /** By connection. */
+  /** The forwarding peer of each connection. */
   readonly #peers = new WeakMap<PeerInfo, Forwarding>();
   readonly #statusCalls = new Set<ServerStream>();
-  /** Made for the first connection. */
+  /** Created when the first peer connects. */
   #server: GrpcServer | undefined;
   #checks = 0;
 
@@ -53,7 +55,7 @@ export class PeerServer {
     };
   }
 
-  /** Call it at each of the member's checks. */
+  /** Must be called each time the member checks its serving state. */
   check(): void {
     if (this.#server === undefined) return;
     this.#checks += 1;
@@ -83,7 +85,8 @@ export class PeerServer {
     }
     methods.set(STATUS_PATH, { kind: "stream", handle: (call) => this.#openStatus(call) });
     const given = this.#options.grpcLimits ?? GRPC_LIMITS_DEFAULT;
-    // One connection carries many clients. The other member has applied the limits of each.
+    // One connection carries the calls of many clients, so relax the per-connection limits. The
+    // forwarding member has already applied them to each client.
     const http2 = {
       ...given.http2,
       concurrentStreamsMax: GRPC_LIMITS_DEFAULT.http2.concurrentStreamsMax,
@@ -91,7 +94,7 @@ export class PeerServer {
       rapidResetsMax: Number.POSITIVE_INFINITY,
       overheadFramesMax: Number.POSITIVE_INFINITY,
     };
-    // A resumed watch comes in base64.
+    // Double the limit, because the request of a resumed watch is encoded in base64.
     const receiveMessageBytesMax = 2 * (requestBytesMax + GRPC_OVERHEAD_BYTES);
     const limits = { ...given, http2, receiveMessageBytesMax };
     const timeMs = KEEPALIVE_ELECTION_TIMEOUTS * electionTimeoutMs;
@@ -108,7 +111,10 @@ export class PeerServer {
     };
   }
 
-  /** This member may have lost the leader at the same moment as its peer, and not know it yet. */
+  /**
+   * Runs a ReadIndex round before accepting a peer's calls. This member may have lost the leader at
+   * the same moment as its peer, and not know it yet.
+   */
   #prove(call: ServerStream): void {
     const peer = this.#peers.get(call.peer);
     if (peer?.proof !== "due") return;
@@ -168,7 +174,8 @@ export class PeerServer {
       },
     );
     call.identity = origin.identity;
-    // The last chunk of a unary response ends the outer call first.
+    // Do not cancel on OK: the last chunk of a unary response ends the outer call before the inner
+    // call has ended.
     outer.onStatus = (code) => void (code === Code.OK || call.cancel());
     outer.onDrain = () => call.drained();
     call.start();

@@ -16,12 +16,15 @@ export const SESSION_FIELD = "holdfast-session";
 export const PEER_STATUS = object({
   isServing: boolean,
   compactRevision: number,
-  /** By the serving member's monotonic clock. */
+  /** When the status was sent, on the serving member's monotonic clock. */
   sentMs: number,
 });
 export type PeerStatus = Infer<typeof PEER_STATUS>;
 
-/** A simple token that the sender accepts. Each member keeps a token's idle time by itself. */
+/**
+ * A simple token that the sender considers valid, and its owner. Each member tracks a token's idle
+ * time separately, so the receiver may have expired it.
+ */
 export const SESSION = object({
   token: string,
   owner: object({ username: string, passwordHash: string }),
@@ -33,15 +36,17 @@ export const ORIGIN = object({
   address: string,
   isTls: boolean,
   commonName: string.optional(),
-  /** The forwarding member takes a certificate's common name for a user. */
+  /** Whether the forwarding member accepts a certificate's common name as a user name. */
   trustsCertificate: boolean,
   identity: string,
   session: SESSION.optional(),
-  /** It is a step of a lock's call, which has been counted toward the request rate already. */
+  /**
+   * The call is part of a lock or election call, which was already counted toward the rate limit.
+   */
   isStep: boolean,
   /** The client may have seen this revision. */
   revision: count,
-  /** `sentMs` of the last status, from which the serving member tells a call that was delayed. */
+  /** `sentMs` of the last status received. The serving member uses it to detect a delayed call. */
   statusMs: number,
 });
 export type Origin = Infer<typeof ORIGIN>;
@@ -71,13 +76,13 @@ const WATCHER = object({ username: string, authRevision: count });
 
 /** A message between the requests or responses of a forwarded Watch stream. */
 const WATCH_NOTE = object({
-  /** To the serving member: where the stream stands. */
+  /** To the serving member: the stream's next watch ID and last sent revision. */
   stream: object({ nextId: count, sentRevision: count }).optional(),
   /** To the serving member: a watch that the client already has, as a WatchRequest in base64. */
   resume: object({ request: string, watcher: WATCHER }).optional(),
-  /** From it: who was allowed the watch that the next response creates. */
+  /** From the serving member: the user authorized for the watch that the next response creates. */
   watcher: WATCHER.optional(),
-  /** From it: all of its watches have been sent their events below this revision. */
+  /** From the serving member: all watches have been sent their events below `nextRevision`. */
   cursor: object({ watchCount: count, nextRevision: count }).optional(),
 });
 export type WatchNote = Infer<typeof WATCH_NOTE>;

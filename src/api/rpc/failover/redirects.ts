@@ -1,9 +1,11 @@
 /**
- * Moves clients away from a member that reaches nobody. It lives for one such outage.
+ * Redirects clients away from a member that can neither serve nor forward their calls. An instance
+ * lasts for one outage.
  *
- * A connection gets GOAWAY, and its waiting calls are refused so that their client repeats them.
- * The next handshake is delayed, so a client with another member takes that one. A call that comes
- * back shows that its client has none: it is not refused again, and waits as on etcd.
+ * A connection gets GOAWAY, and its waiting calls are refused so that the client retries them. The
+ * next handshake is delayed, so a client that knows another member uses that member. If a refused
+ * call comes back, its client has no alternative: the call is not refused again, and waits as it
+ * would in etcd.
  *
  * Invariant: only a call that can never take effect is refused.
  */
@@ -15,13 +17,22 @@ import { failCall } from "../status.ts";
 import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
 import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
 
-/** Longer than the skew, so that a new call on the next connection does not look like a retry. */
+/**
+ * Longer than `DEADLINE_SKEW_MS`, so that a new call on the next connection does not look like a
+ * retry.
+ */
 const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
-/** A new connection gets this long after its first call, for the retries to arrive. */
+/**
+ * A connection is not redirected for this long after its first call, so that retries can arrive and
+ * be recognized.
+ */
 export const SETTLE_MS = 30;
-/** A client that came back stays for as long as the outage has lasted, within these bounds. */
+/**
+ * A client that came back is not redirected again for as long as the outage has lasted, within
+ * these bounds.
+ */
 const STAY_MS = { min: 500, max: 30_000 } as const;
-/** A client that repeats nothing gets GOAWAY at most this often, for a balancer to move it. */
+/** A client that does not retry gets GOAWAY at most this often, so a load balancer can move it. */
 const GOAWAY_PERIOD_MS = 5_000;
 
 /** What is known of one connection. */
@@ -53,7 +64,7 @@ export class Redirects {
     this.#refusals.expire(this.#clock.monotonicMs());
   }
 
-  /** Call it once for each new call. */
+  /** Must be called once for each new call. Detects the retry of a call that was refused here. */
   arrived(call: ServerCall, request: Buffer): void {
     const { connection } = call;
     if (connection === undefined) return;
@@ -95,7 +106,8 @@ export class Redirects {
       this.#batch?.set(call, request);
       return "later";
     }
-    // A later retry may find this member's next connection ready, and so proves nothing.
+    // Track the call only if its retry is informative. After the handshake delay, the client may
+    // have reconnected here, so a retry would not show that it has no other member.
     if (means === "reset" || nowMs - client.goAwayMs < HANDSHAKE_DELAY_MS) {
       this.#remember(call, request, client);
     }
@@ -105,8 +117,8 @@ export class Redirects {
   }
 
   /**
-   * One GOAWAY refuses many calls, so `pass` must offer all waiting ones to `redirect`. Returns how
-   * many were refused afterwards.
+   * Runs `pass`, which must call `redirect` for every waiting call, and then refuses the collected
+   * calls with one GOAWAY per connection. Returns how many calls the GOAWAYs refused.
    */
   inOnePass(pass: () => void): number {
     const batch = (this.#batch = new Map<ServerCall, Buffer>());
@@ -130,8 +142,9 @@ export class Redirects {
   }
 
   /**
-   * Ends a stream for its client to open it elsewhere, and returns whether it did. Unless
-   * `isHarmless` says that it could as well be reopened here, the client must have left already.
+   * Ends a stream so that its client reopens it on another member. Returns true if it was ended.
+   * `isHarmless` means that reopening the stream on this member would also work. Otherwise the
+   * stream is ended only if the client's other calls have already moved away.
    */
   redirectStream(call: ServerCall, isHarmless: boolean): boolean {
     if (call.connection === undefined) return false;
@@ -143,7 +156,11 @@ export class Redirects {
     return true;
   }
 
-  /** A second reset, by another member in the same state, would fail a write of etcd's client. */
+  /**
+   * Chooses how to refuse a call so that its client retries it. Writes get an error status where
+   * possible: gRPC retries a reset only once, so a second reset by another stalled member would
+   * fail the write.
+   */
   #meansOf(
     call: ServerCall,
     request: Buffer,
@@ -158,8 +175,9 @@ export class Redirects {
   }
 
   /**
-   * A short stall is sat out. Resets come first, since they cost a client none of its own attempts,
-   * and show whether it has another member.
+   * Whether it is time to refuse the call. Calls wait out a short stall. Resets are sent earlier
+   * than error statuses, because they do not use up the client's own retries, and they reveal
+   * whether the client knows another member.
    */
   #isDue(
     call: ServerCall,

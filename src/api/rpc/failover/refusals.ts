@@ -1,14 +1,20 @@
 /**
- * Recognizes a refused call that has come back. A retry has no mark, but it has the same host,
- * method, bytes and deadline. Taking two calls for one only leaves a client where it is.
+ * Recognizes the retry of a refused call. Retries are not marked, but have the same host, method,
+ * bytes and deadline. A false match is harmless: the client is just not redirected.
  */
 import { crc32c } from "#base";
 import type { ServerCall } from "#grpc";
 import { identityOfPeer } from "#io";
 
-/** The deadline is sent as a timeout, so each attempt's differs by the delay on its way. */
+/**
+ * Tolerance for comparing deadlines. gRPC sends a deadline as a timeout, so the deadline computed
+ * for each attempt varies with the network delay.
+ */
 export const DEADLINE_SKEW_MS = 250;
-/** How long a refusal is kept. Without a deadline, all equal calls look like its retry. */
+/**
+ * How long a refusal is remembered. The time is shorter for a call without a deadline, because
+ * every identical call looks like its retry.
+ */
 const KEPT_MS = { withDeadline: 10_000, without: 2_000 } as const;
 const REFUSALS_MAX = 50_000;
 
@@ -25,7 +31,10 @@ export class Refusals<Connection> {
   readonly #byCall = new Map<number, Map<Connection, Refused>>();
   #size = 0;
 
-  /** No more can be remembered, so no more calls may be refused. */
+  /**
+   * Whether the table is full. No more calls may then be refused, since their retries would not be
+   * recognized.
+   */
   get isFull(): boolean {
     return this.#size >= REFUSALS_MAX;
   }

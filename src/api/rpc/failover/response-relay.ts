@@ -1,6 +1,6 @@
 /**
- * Passes the responses of a forwarded call to its client as they arrive, so that no large one is in
- * memory whole. Each header gets the ID of the member that the client dialed.
+ * Passes the responses of a forwarded call to its client as they arrive, so that a large response
+ * is never held in memory whole. Each header gets the ID of the member that the client dialed.
  */
 import { ByteReader, ByteWriter } from "#base";
 import { MESSAGE_PREFIX_BYTES, type ServerCall } from "#grpc";
@@ -9,7 +9,7 @@ import { decodeHeaderOf, encodeHeaderField } from "#wire";
 /** A response's header is its first field, and ends within this many bytes. */
 const HEAD_BYTES = 64;
 const FIRST_FIELD_TAG = 10;
-/** Its messages wrap a RangeResponse, of which only the last has a header. */
+/** Each message of this method wraps a RangeResponse. Only the last message has a header. */
 const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
 const EMPTY: Buffer = Buffer.alloc(0);
 

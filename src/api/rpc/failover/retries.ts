@@ -9,7 +9,7 @@ const RETRIED_BYTES_MAX = 250 * 1024;
 /** A reset with REFUSED_STREAM, or a GOAWAY whose last stream ID is below the call's. */
 export type StreamRefusal = "reset" | "goaway";
 
-/** Versions, as major and minor, from which on transparent retries are on by default. */
+/** The first major and minor version of each gRPC library that retries transparently by default. */
 const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, StreamRefusal])[] = [
   [/\bgrpc-go\/(\d+)\.(\d+)/, 1, 26, "reset"],
   [/\bgrpc-java-\w+\/(\d+)\.(\d+)/, 1, 40, "reset"],
@@ -29,13 +29,14 @@ export function retriedRefusalOf(call: ServerCall, request: Buffer): StreamRefus
 }
 
 /**
- * The client repeats even a write after `NoConnection`. A forwarding member does. So do etcd's Go
- * client and Holdfast's, which alone send this field, unless their retries are turned off.
+ * Whether the client retries the call after `NoConnection`, even if it is a write. Forwarding
+ * members do. So do etcd's Go client and the Holdfast client, unless their retries are turned off.
+ * Only those two send `client-api-version`.
  */
 export function retriesNoConnection(call: ServerCall): boolean {
   if (call instanceof InternalCall && !call.isRepeatable) return false;
   if (originOf(call) !== undefined) return true;
-  // etcd's Go client repeats neither of these.
+  // etcd's Go client does not retry these two methods.
   if (call.path.endsWith("/RangeStream") || call.path.endsWith("/Observe")) return false;
   return call.metadata("client-api-version") !== undefined;
 }

@@ -2,12 +2,12 @@
 import { isStall, type ServingState } from "#member";
 import type { Scope } from "../policy.ts";
 
-/** Whom a member that cannot serve has found. */
+/** The result of the search for a peer by a member that cannot serve its clients. */
 export type Reach =
   /** A member that serves, and accepts forwarded calls. */
   | "peer"
   | "searching"
-  /** A quorum, none of which serves. No member is better off, as in an election. */
+  /** A quorum is reachable, but no member serves, as during an election. Redirecting is useless. */
   | "quorum"
   | "nobody";
 
@@ -38,7 +38,10 @@ export function routeOf({ state, reach, scope, isBehind, mayMove }: RouteFacts):
   return mayMove ? "redirect" : "serve";
 }
 
-/** In the other states the member serves, is leaving, or may hold writes that its peers lack. */
+/**
+ * Whether a member in this state should forward calls. In the remaining states it is serving, is
+ * leaving, or may hold writes that its peers lack.
+ */
 export function wantsPeer(state: ServingState): boolean {
   return isStall(state) || state === "slow" || state === "catching up" || isUnderRepair(state);
 }

@@ -15,14 +15,17 @@ import { retriesNoConnection } from "./retries.ts";
 
 /** A slow member keeps its watches for this many election timeouts, since moving them is costly. */
 const SLOW_AGE_MAX = 1;
-/** After this many, a stream that cannot move is ended: its client's other calls hide the fault. */
+/**
+ * After a stall of this many election timeouts, a stream that cannot move to the peer is ended. Its
+ * client would not otherwise notice the stall, because its other calls are forwarded.
+ */
 const SILENT_AGE_MAX = 30;
 
 export interface MovingSink extends ForwardedSink, Omit<WatchSink, "canceled"> {
   canceled(...response: [...Parameters<WatchSink["canceled"]>, reason?: string]): boolean;
   /** The last fragment of a response is still to come. */
   readonly isInFragments: boolean;
-  /** The stream has a new source, which lacks the request for a watch that was being created. */
+  /** Called after the stream has moved. A pending create request must be sent to the new source. */
   moved(): void;
 }
 
@@ -33,7 +36,7 @@ export class WatchSource implements MovableStream {
   readonly #sink: MovingSink;
   /** Undefined while this member serves the stream. */
   #link: PeerLink | undefined;
-  /** After a peer has ended the stream, none is asked again before this time. */
+  /** After a peer has ended the stream, the stream is not forwarded again before this time. */
   #retryMs = 0;
 
   constructor(context: RpcContext, call: ServerStream, sink: MovingSink) {
@@ -71,7 +74,10 @@ export class WatchSource implements MovableStream {
     this.#move(undefined);
   }
 
-  /** A watch never moves to where its next revision is compacted: it would end there. */
+  /**
+   * Returns the link that should serve the stream, or undefined for this member. A stream never
+   * moves to a member that has compacted its next revision, since that would cancel a watch.
+   */
   #choose(hasRequest: boolean): PeerLink | undefined {
     const { failover, member, clock } = this.#context;
     const link = failover.linkFor(this.#call);
@@ -116,8 +122,8 @@ export class WatchSource implements MovableStream {
   }
 
   /**
-   * A member that reaches nobody cannot know whether a watch could resume elsewhere. So it moves
-   * only the streams that require a leader, which etcd would end, and the waiters for a lock.
+   * An isolated member cannot know whether a watch could resume elsewhere. So it redirects only the
+   * streams that require a leader, which etcd would end, and the waiters for a lock.
    */
   #redirect(): void {
     const { failover, gate, member } = this.#context;
