@@ -54,8 +54,8 @@ nameProcess(program === undefined ? process.argv.slice(2) : undefined);
 const running =
   program === undefined ? server(process.argv.slice(2), false) : program(process.argv.slice(3));
 
-// The bundle is CommonJS, which has no top-level await. As with that, a program that is left
-// waiting for nothing must not exit with 0.
+// The bundle is CommonJS, which has no top-level await. If the event loop empties while the program
+// is still pending, exit with the code that Node.js uses for an unsettled top-level await.
 const UNFINISHED_EXIT_CODE = 13;
 process.once("beforeExit", () => {
   if (process.exitCode !== undefined) return;

@@ -88,7 +88,7 @@ export class AuditLog {
 
   /** Why no lines are being written. */
   get #failure(): string | undefined {
-    const stall = `its output has taken no line for over ${STALL_MS / 1000} s`;
+    const stall = `its output has been blocked for over ${STALL_MS / 1000} s`;
     return this.#options.sink.error?.message ?? (this.#isStalled ? stall : undefined);
   }
 
@@ -102,7 +102,7 @@ export class AuditLog {
       ),
       counter(
         "holdfast_audit_suppressed_denials_total",
-        "Denials that the audit log counted, but gave no line of their own.",
+        "Denials that were counted but not logged, because of the rate limit.",
         () => this.#suppressed,
       ),
       gauge("holdfast_audit_failing", "1 if the audit log cannot be written or rotated.", () =>

@@ -279,7 +279,7 @@ test("audit: an output that takes no line → failing; one that is idle or slow 
     sink.writtenBytes += 1;
   }
   time.advance(30_000);
-  assert.match(audit.log.problem ?? "", /has taken no line/);
+  assert.match(audit.log.problem ?? "", /has been blocked/);
   assert.equal(failingOf(audit), 1);
   sink.pendingBytes = 0;
   time.advance(1_000);

@@ -26,7 +26,8 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const PREFIXES = ["/v3/", "/v3beta/", "/v3alpha/"];
 const TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" };
 const COMMON_NAME_IGNORED =
-  "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
+  "CommonName of client sending a request against gateway " +
+  "will be ignored and not used as expected\n";
 
 export interface JsonGatewayOptions {
   readonly methods: ServedMethods;

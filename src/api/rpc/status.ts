@@ -25,7 +25,10 @@ export function isClusterCorrupt(member: Member): boolean {
   return quarantineErrorOf(member) === errors.Corrupt;
 }
 
-/** The member gives a call back with this, for it to be routed again. No client sees it. */
+/**
+ * Internal: the member withdraws a queued call with this error, so that the call is routed again.
+ * No client sees it.
+ */
 export const WITHDRAWN = new EtcdError("Withdrawn", Code.UNAVAILABLE, errors.NoConnection.message);
 
 /** Adds the cluster's incarnation to the response headers, if the client asked for it. */

@@ -51,7 +51,8 @@ export function eventJson(event: V2Event, nowMs: number): string {
     return `{"action":"${action}","node":${nodeJson(node, nowMs)}${previous}}\n`;
   const dir = prevNode?.value === undefined ? '"dir":true,' : "";
   const indexes = `"modifiedIndex":${index},"createdIndex":${prevNode?.createdIndex}`;
-  return `{"action":"${action}","node":{"key":${stringJson(event.key)},${dir}${indexes}}${previous}}\n`;
+  const key = stringJson(event.key);
+  return `{"action":"${action}","node":{"key":${key},${dir}${indexes}}${previous}}\n`;
 }
 
 /** Yields a listing's JSON in chunks, and returns the last. `nodes` is in depth-first order. */

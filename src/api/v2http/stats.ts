@@ -1,4 +1,4 @@
-/** /v2/stats: counts of this member since it started. */
+/** /v2/stats: this member's statistics since it started. */
 import type { HttpResponse } from "#io";
 import { jsonResponse } from "./render.ts";
 import type { V2Options } from "./types.ts";

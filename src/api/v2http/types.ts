@@ -6,7 +6,7 @@ import type { Member } from "#member";
 import type { PeerTraffic } from "#peer-api";
 import type { ClientMemory } from "#scheduler";
 
-/** Has another member serve a request. Resolves to undefined if this one should. */
+/** Forwards a request to another member. Resolves to undefined if it should be served locally. */
 export type Forward = (
   request: HttpRequest,
   scope: "store" | "read" | "write",

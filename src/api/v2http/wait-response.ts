@@ -14,7 +14,9 @@ export class WaitResponse {
   #hasCapacity = true;
   #isEnding = false;
 
-  /** `onGone` is called when the response has ended or the client has left, maybe for both. */
+  /**
+   * `onGone` is called when the response has ended or the client has left. It may be called twice.
+   */
   constructor(isStream: boolean, onGone: () => void) {
     this.#isStream = isStream;
     this.#onGone = onGone;

@@ -78,7 +78,10 @@ export class V2Writer {
     return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
   }
 
-  /** Proposes a SYNC entry, which expires keys by the leader's clock. The first activates v2. */
+  /**
+   * Proposes a SYNC entry, which expires keys by the leader's clock. The first SYNC entry activates
+   * v2.
+   */
   #sync(): void {
     const { member, clock, logger } = this.#options;
     if (this.#isSyncing || member.isQuarantined) return;

@@ -19,9 +19,12 @@ export interface FlagSpec {
   readonly isPath?: boolean;
   /** The command fails if this flag is missing. */
   readonly isRequired?: boolean;
-  /** A second, different value is refused. Otherwise the last one counts, or a list grows. */
+  /**
+   * Whether a second, different value is an error. Otherwise the last value wins, or is appended if
+   * the flag is a list.
+   */
   readonly isSingle?: boolean;
-  /** A duration takes only Go's units, which end at hours. */
+  /** Whether the duration accepts only Go's units, and so no days, weeks or years. */
   readonly hasGoUnits?: boolean;
 }
 
@@ -50,8 +53,8 @@ export function countFlag(name: string, initial: number, help: string): FlagSpec
 }
 
 /**
- * For a flag that names what the command acts on. Someone who repeats it means both values, while
- * a repeated setting overrides the earlier one.
+ * Makes it an error to repeat `flag` with another value. Use it for a flag that selects what the
+ * command acts on: a user who repeats it means both values, so dropping one would be a surprise.
  */
 export function singleFlag(flag: FlagSpec): FlagSpec {
   return { ...flag, isSingle: true };
@@ -62,7 +65,10 @@ export function durationFlag(name: string, initial: string, help: string): FlagS
   return { name, kind: "duration", initial, help };
 }
 
-/** For etcd's own flags, so that a script that uses them also works with etcd's tools. */
+/**
+ * A duration flag limited to Go's units. It is used for flags that etcd has too, so that a script
+ * that uses them also works with etcd's tools.
+ */
 export function goDurationFlag(name: string, initial: string, help: string): FlagSpec {
   return { ...durationFlag(name, initial, help), hasGoUnits: true };
 }

@@ -66,7 +66,9 @@ export class Flags {
     return this.#value(name, "repeated") as readonly string[];
   }
 
-  /** Throws if `text` is no value of the flag's kind, or a second value of a single flag. */
+  /**
+   * Throws if `text` is invalid for the flag's kind, or is a second value for an `isSingle` flag.
+   */
   set(spec: FlagSpec, text: string): void {
     const value = read(spec, text);
     const earlier = this.#values.get(spec.name);

@@ -109,7 +109,8 @@ function footer(program: Program<never>, hint: string): string {
     (hasOptionsCommand ? `Use "${name} options" for the options that every command takes.\n` : "") +
     (envPrefix === undefined
       ? ""
-      : `Options can also be set in the environment: ${variableOf(envPrefix, "some-name")} sets --some-name.\n`);
+      : "Options can also be set in the environment: " +
+        `${variableOf(envPrefix, "some-name")} sets --some-name.\n`);
   return (
     (isListed ? `\nGlobal options:\n${flagList(globalFlags, program.syntax)}` : "") +
     (hints === "" ? "" : `\n${hints}`)

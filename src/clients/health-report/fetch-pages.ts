@@ -1,4 +1,7 @@
-/** Fetches a member's pages: the picture that it has collected from its peers, and its details. */
+/**
+ * Fetches a member's pages: the cluster report that it has collected from its peers, and its
+ * details.
+ */
 import { assess, CLUSTER_REPORT_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
@@ -16,7 +19,7 @@ interface Reader {
   readonly get: (url: string) => Promise<string>;
 }
 
-/** Never rejects. The member waits for its peers for half of the time that the reader allows. */
+/** Never rejects. The member waits for its peers for half of `reader.timeoutMs`. */
 export async function fetchClusterReport(reader: Reader, url: string): Promise<Fetched> {
   try {
     const waitMs = Math.ceil(reader.timeoutMs / 2);
@@ -27,7 +30,10 @@ export async function fetchClusterReport(reader: Reader, url: string): Promise<F
   }
 }
 
-/** The findings in the picture of a member that has a leader, or else of any. Undefined if none. */
+/**
+ * The findings in the cluster report of the first endpoint that has a leader, or else of any
+ * endpoint. Undefined if no endpoint returns a report.
+ */
 export async function findingsAt(
   reader: Reader,
   endpoints: readonly string[],
@@ -38,7 +44,7 @@ export async function findingsAt(
     const found = clusterReport && assess(clusterReport);
     if (found?.leader !== undefined) return found.findings;
     leaderless ??= found?.findings;
-    throw new Error(`${url} gives no picture with a leader`);
+    throw new Error(`${url} did not return a cluster report with a leader`);
   });
   return await Promise.any(asked).catch(() => leaderless);
 }

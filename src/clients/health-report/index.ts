@@ -1,4 +1,4 @@
-/** Fetches a cluster's picture through its client URLs: what `holdfast health` prints. */
+/** Fetches the cluster report, which `holdfast health` prints, through the client URLs. */
 export { fetchDetails, findingsAt, isDetailsUrl } from "./fetch-pages.ts";
 export {
   type ClusterReader,

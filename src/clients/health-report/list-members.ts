@@ -36,7 +36,10 @@ export interface ClusterReader {
   alarms(endpoint: string): Promise<readonly MemberAlarm[]>;
 }
 
-/** A member with --tls-transition advertises http, but an https endpoint for it wins. */
+/**
+ * Switches a member's client URLs to https where the user gave that form as an endpoint. A member
+ * with --tls-transition advertises http, but accepts both.
+ */
 export function preferringTls<Host extends Pick<ClusterMember, "clientUrls">>(
   member: Host,
   endpoints: readonly string[],
@@ -146,7 +149,8 @@ export async function waitingMembers(
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
     const faults = report?.faults.map(findingText) ?? [];
     if (faults.length > 0) return faults;
-    // A member's reasons are in capitals, as etcd's. An agent's is a sentence with its own advice.
+    // A member gives its reason in capitals, as etcd does. An agent gives a lowercase sentence that
+    // already includes advice.
     if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
     // After a disk rollback, starting other members may not help: they may all be running already.
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";

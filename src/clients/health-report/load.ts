@@ -23,14 +23,17 @@ export interface LoadRates {
   readonly eventsPerSecond: number;
   /** The watches that are open now; 0 for a period in the past. */
   readonly watches: number;
-  /** The time from arrival to response, summed over the requests. 1 000: one is always open. */
+  /**
+   * The time from arrival to response, summed over the requests. A value of 1000 means that one
+   * request is in progress on average.
+   */
   readonly timeMsPerSecond: number;
   /** The part of that time which the requests spent in the queue. */
   readonly waitMsPerSecond: number;
 }
 
 export interface LoadRow extends LoadRates {
-  /** Printable. */
+  /** The client or prefix, without unprintable characters. */
   readonly name: string;
 }
 
@@ -44,7 +47,7 @@ export interface MemberLoad {
 
 export interface ClusterLoad {
   readonly rows: readonly LoadRow[];
-  /** The sum of all that have no row. */
+  /** The combined load of everything that is not in `rows`. */
   readonly other: LoadRates;
   readonly total: LoadRates;
   readonly members: readonly MemberLoad[];
@@ -183,7 +186,10 @@ export function heaviest(load: ClusterLoad, field: keyof LoadRates, count: numbe
   };
 }
 
-/** Members escape names themselves. This holds even if something else answers in their place. */
+/**
+ * Replaces control characters. Members already escape names, but the response may come from a
+ * server that is not a member.
+ */
 function printable(text: string): string {
   return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "\ufffd");
 }

@@ -1,6 +1,6 @@
 /**
- * Polls a cluster once. Any member gives the picture of all, so one reachable endpoint is enough.
- * Every member is also asked directly, because a partition may hide it from the others.
+ * Polls a cluster once. Any member returns a report on the whole cluster, so one reachable endpoint
+ * is enough. Every member is also asked directly, because a partition may hide it from the others.
  */
 import type { ClusterReport } from "#assessment";
 import { codeOf } from "#base";
@@ -41,7 +41,10 @@ export async function pollCluster(
   };
 }
 
-/** If a fenced side has listed the members: the picture of an endpoint that serves in its place. */
+/**
+ * If the member list came from a fenced timeline, returns the cluster report of an endpoint on the
+ * timeline that serves clients.
+ */
 function servingSide({ polls, others }: Answers): ClusterReportPage | undefined {
   const isFenced = ({ collector, members }: ClusterReportPage): boolean =>
     members.some(
@@ -77,7 +80,8 @@ async function fetchAnswers(
     .flatMap(({ clusterReport }) => clusterReport ?? [])
     .filter(({ clusterId }) => clusterId === listed.clusterId.toString(16));
   const reached = first.filter(({ status }) => status !== undefined);
-  // A caller that reaches a member beyond its endpoints is behind no tunnel, and should reach all.
+  // If we reach a member that is not among our endpoints, we are not behind a tunnel, and should be
+  // able to reach every member.
   const isInside = reached.some(
     ({ member }) => !member.clientUrls.some((url) => endpoints.includes(url)),
   );
@@ -115,7 +119,7 @@ async function pollMember(
   return memberPollOf({ checked, isTimedOut, status, metrics, fetched, detailsText }, listed);
 }
 
-/** The first URL that responds decides. */
+/** Asks all of the member's client URLs, and uses the first response. */
 async function firstClusterReport(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
   const all = member.clientUrls.map((url) => fetchClusterReport(reader, url));
   const answers = all.map(async (one) => {
@@ -128,8 +132,9 @@ async function firstClusterReport(reader: ClusterReader, member: ClusterMember):
 }
 
 /**
- * A member waits half of the timeout for a silent host, and on a busy machine the many handshakes
- * can take the other half. One member alone may then still give its picture in time.
+ * Polls one member again after no cluster report arrived in time. A member waits half of the
+ * timeout for a silent host, and on a busy machine the concurrent handshakes can take the other
+ * half. Polling a single member may still succeed.
  */
 async function withOneRetried(
   reader: ClusterReader,
@@ -166,7 +171,7 @@ async function pollElsewhere(
       .find(({ peerUrls }) => peerUrls.some((url) => member.peerUrls.includes(url)));
     return known === undefined ? poll : await pollMember(reader, { ...member, ...known }, listed);
   }
-  // Without a picture, only its Status says which member is at the far end of a tunnel.
+  // Without a cluster report, only a Status call shows which member is at the end of a tunnel.
   if (clusterReports.length > 0 || poll.absence?.kind !== "silent") return poll;
   const asked = others.map(async (url) => {
     if ((await reader.status(url)).header.memberId === member.id) return url;
@@ -181,7 +186,7 @@ async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoi
   const { clusterReport } = await fetchClusterReport(reader, url);
   if (clusterReport === undefined || hasLeader(clusterReport))
     return { url, clusterReport, faults: [] };
-  // It may have been stopped since it gave its picture.
+  // The member may have stopped since it returned its cluster report.
   const text = await fetchDetails(reader.get, url).catch(() => "");
   return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
 }

@@ -1,4 +1,4 @@
-/** Colours, where there is a terminal to show them. */
+/** Colors for terminal output. */
 import { styled, type TextStyle } from "#base";
 
 export type TokenKind = "key" | "name" | "text" | "number" | "note";

@@ -32,7 +32,10 @@ export interface StoreEvent {
 export interface WatchHandler {
   /** The events of one or more whole revisions. */
   events(events: readonly StoreEvent[]): void;
-  /** No more events will come: the history was compacted or replaced, or the watch failed. */
+  /**
+   * No more events will come: the revision was compacted, the cluster was wiped or restored, or the
+   * watch failed.
+   */
   ended(reason: string): void;
 }
 

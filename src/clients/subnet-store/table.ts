@@ -11,7 +11,10 @@ export const GRACE_KEY = "_meta/grace";
 /** A period in which etcd lost no data. A host that notices a data loss starts a new epoch. */
 export interface Epoch {
   readonly id: string;
-  /** Counts data losses: above that of any epoch known to the host that began this one, or 0. */
+  /**
+   * Counts data losses. It is higher than every generation known to the host that began this epoch,
+   * or 0 if that host knew none.
+   */
   readonly generation: number;
   /** The cluster's incarnation ID when this epoch began, if the server reports one. */
   readonly incarnation?: string | undefined;

@@ -4,7 +4,7 @@ import { REGISTRY_PREFIX_DEFAULT, registryKeys } from "#client/guard";
 import type { Pair, Rules, SkipReason, UndoStep } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
-/** kube-apiserver's compactors agree through this key on what has been compacted. */
+/** kube-apiserver instances coordinate their compactions through this key. */
 const COMPACT_REV_KEY = "compact_rev_key";
 const GUARD_KEYS = registryKeys(REGISTRY_PREFIX_DEFAULT);
 const PROTECTED_KEYS: ReadonlySet<Key> = new Set([
@@ -18,7 +18,10 @@ const PROTECTED_KEYS: ReadonlySet<Key> = new Set([
 export interface KeyHistory {
   readonly key: Key;
   readonly earlier: Pair | undefined;
-  /** Its mod revision at `keepAfter`: 0 if it was missing, undefined if that is compacted. */
+  /**
+   * The key's mod revision at `keepAfter`: 0 if the key was missing, undefined if that revision is
+   * compacted.
+   */
   readonly keptModRevision: number | undefined;
   readonly now: Pair | undefined;
 }

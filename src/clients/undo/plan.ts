@@ -14,14 +14,14 @@ import {
   UndoRefused,
 } from "./types.ts";
 
-/** Leases whose state is remembered. If exceeded: all are forgotten, and asked for again. */
+/** The most leases whose state is cached. The cache is cleared when it is full. */
 const LEASES_MAX = 100_000;
 
 export interface PlanOptions extends Rules {
   readonly cluster: Cluster;
   readonly span: UndoRange;
   readonly earlier: EarlierState;
-  /** `keepAfter` is compacted, so keys that were deleted after it will be restored too. */
+  /** Called if `keepAfter` is compacted. Keys that were deleted after it will be restored too. */
   readonly onDeletesUnknown?: () => void;
 }
 
@@ -44,7 +44,10 @@ export async function* planUndo(options: PlanOptions): AsyncGenerator<UndoStep, 
   }
 }
 
-/** A key that was last written before the earlier state must be the same in both. */
+/**
+ * Checks that the earlier state is from this cluster's past: a key that has not been written since
+ * that state's revision must be identical in the state and in the cluster.
+ */
 function checkCommonPast(state: EarlierState, key: Key, earlier?: Pair, now?: Pair): void {
   if (state.isForeign || now === undefined || now.modRevision > state.revision) return;
   if (earlier?.modRevision === now.modRevision && earlier.value.equals(now.value)) return;

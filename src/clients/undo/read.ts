@@ -14,7 +14,7 @@ export interface Cluster {
   readonly options: CallOptions;
 }
 
-/** Which history a cluster has, and how far it has come. */
+/** A cluster's identity, incarnation and current revision. */
 export interface Position {
   readonly revision: number;
   readonly clusterId: bigint;
@@ -43,7 +43,7 @@ export async function positionOf({ client, options }: Cluster, span: UndoRange):
   return { revision, clusterId, incarnation: incarnation || undefined };
 }
 
-/** Throws UndoRefused unless the cluster still has the history in which it was at `before`. */
+/** Throws UndoRefused if the cluster was wiped or restored between `before` and `now`. */
 export function checkSameTimeline(before: Position, now: Position): void {
   const isSame =
     now.clusterId === before.clusterId &&
@@ -53,7 +53,10 @@ export function checkSameTimeline(before: Position, now: Position): void {
   throw new UndoRefused("the cluster was wiped or restored since the preview; start again");
 }
 
-/** Iterating its pairs rejects with the error Compacted once the revision is compacted. */
+/**
+ * The cluster's own state at `revision`. Iterating its pairs rejects with the error Compacted once
+ * the revision is compacted.
+ */
 export function stateInHistory(cluster: Cluster, span: UndoRange, revision: number): EarlierState {
   return { revision, isForeign: false, pairs: () => readPairs(cluster, span, { revision }) };
 }

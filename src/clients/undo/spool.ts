@@ -87,7 +87,10 @@ export class Spool {
   }
 }
 
-/** The file holds values. Without a name, it is gone when the process ends, however it ends. */
+/**
+ * Opens a temporary file and unlinks it, so that the values in it are gone however the process
+ * ends.
+ */
 function openNameless(): number {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-undo-"));
   try {

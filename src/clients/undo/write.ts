@@ -1,6 +1,7 @@
 /**
- * Makes the changes of a plan in transactions. Each change has its own guard, so a concurrent write
- * costs only its key. Servers do not tell their limits: a refused transaction is split in two.
+ * Applies a plan in transactions. Each change has its own guard (a comparison), so a concurrent
+ * write causes only that key to be skipped. Servers do not publish their limits, so a refused
+ * transaction is split in two and retried.
  */
 import { assert, bytesFromLatin1 as bytesOf } from "#base";
 import { ClientError, compare, isRefusal, op, type TxnParts } from "#client";
@@ -11,7 +12,7 @@ import type { UndoChange, SkipReason, UndoStep } from "./types.ts";
 /** Within etcd's default --max-txn-ops (128, one of them for nesting) and --max-request-bytes. */
 const CHANGES_MAX = 127;
 const BYTES_MAX = 1024 * 1024;
-/** The encoding of a change's guard and operation, apart from key and value. */
+/** The encoded size of a change's guard and operation, apart from key and value. */
 const CHANGE_OVERHEAD_BYTES = 64;
 
 export class UndoWriter {
@@ -90,7 +91,10 @@ export class UndoWriter {
     }
   }
 
-  /** A guard also fails when an earlier attempt of the same transaction has made the change. */
+  /**
+   * Whether the key already has the intended state. A guard also fails when an earlier attempt of
+   * the same transaction has made the change.
+   */
   async #isInPlace({ action, key, value, lease }: UndoChange): Promise<boolean> {
     const { client, options } = this.#cluster;
     const [now] = (await client.kv.get(bytesOf(key), options)).kvs;
@@ -109,7 +113,10 @@ function sizeOf({ key, value }: UndoChange): number {
   return 2 * key.length + value.length + CHANGE_OVERHEAD_BYTES;
 }
 
-/** The errors that a part of a transaction can cause, and that leave all of it undone. */
+/**
+ * Returns the skip reason for an error with which a single change can fail a whole transaction.
+ * Rethrows any other error.
+ */
 function refusalOrThrow(error: unknown): SkipReason {
   if (isRefusal(error, "PermissionDenied")) return "denied";
   if (isRefusal(error, "LeaseNotFound")) return "lease-gone";

@@ -8,13 +8,16 @@ export function fishCompletion(table: CompletionTable): string {
     [...words].map((word) => {
       const name = path === "" ? word : `${path} ${word}`;
       const says = summaries.get(name) ?? `${word} commands`;
-      return `complete -c ${table.name} -f -n '__${table.name}_at "${path}"' -a ${word} -d ${quoted(says)}`;
+      const condition = `__${table.name}_at "${path}"`;
+      return `complete -c ${table.name} -f -n '${condition}' -a ${word} -d ${quoted(says)}`;
     }),
   );
   const own = table.commands.flatMap(({ entry, flags }) =>
     flags.map((flag) => flagLine(table, flag, ` -n '__${table.name}_at "${entry.name}"'`)),
   );
   const globals = table.globals.map((flag) => flagLine(table, flag, ""));
+  const paths = [...partsOf(table).keys()].map((path) => `"${path}"`).join(" ");
+  const names = table.commands.map(({ entry }) => `"${entry.name}"`).join(" ");
   return `# fish completion for ${table.name}; load it with: ${table.name} completion fish | source
 function __${table.name}_at
     set -l path
@@ -32,7 +35,7 @@ function __${table.name}_at
                 set -a path $word
         end
     end
-    set -l names ${[...partsOf(table).keys()].map((path) => `"${path}"`).join(" ")} ${table.commands.map(({ entry }) => `"${entry.name}"`).join(" ")}
+    set -l names ${paths} ${names}
     while test (count $path) -gt 0; and not contains -- "$path" $names
         set -e path[-1]
     end

@@ -1,14 +1,20 @@
-/** Puts connection flags, as variables, before the `holdfast ctl` commands in advice. */
+/**
+ * Prefixes each `holdfast ctl` command in advice with the ETCDCTL_* variables that it needs to
+ * connect, so that the operator can paste it.
+ */
 import { mapStrings, shellLine } from "#base";
 import { variableOf } from "../environment.ts";
 
 /**
- * The start of a command, alone or quoted in a text, and the endpoints that it needs. One that is
- * to run "against" certain members is left as it is.
+ * Matches the start of a command, alone or quoted in a text, and captures the endpoints that it
+ * already specifies. A command followed by "against" (certain members) is not matched.
  */
 const COMMAND = /(?<=^|[`"])(?:ETCDCTL_ENDPOINTS=(\S+) )?(?=holdfast ctl (?![^`]*` against ))/g;
 
-/** `endpoints` are the caller's, and `flags` has the values that each command gets. */
+/**
+ * `endpoints` are the endpoints that the user gave. `flags` has the flag values to put before each
+ * command.
+ */
 export function withConnection<T>(
   advice: T,
   endpoints: readonly string[],
@@ -17,7 +23,7 @@ export function withConnection<T>(
   const variables = (_: string, needed: string | undefined): string => {
     const values = new Map(Object.entries(flags).map(([name, value]) => [name, shellLine(value)]));
     if (needed !== undefined) {
-      // Behind a tunnel, only one of the caller's endpoints reaches the member.
+      // Keep the user's endpoints too: behind a tunnel, the member's own URL is unreachable.
       const others = endpoints.filter((url) => !needed.split(",").includes(url));
       values.set("endpoints", [needed, ...others.map((url) => shellLine(url))].join());
       values.delete("discovery-srv");

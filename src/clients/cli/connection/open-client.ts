@@ -15,7 +15,9 @@ export { secretCredentials };
  * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.
  */
 const KEEPALIVE_MS_MIN = 10_000;
-/** What grpc-go waits for a connection, or for the response to a ping, when given no timeout. */
+/**
+ * How long grpc-go waits for a connection, or for the response to a ping, when given no timeout.
+ */
 const GRPC_GO_TIMEOUT_MS = 20_000;
 
 /** Sends nothing yet. `overrides` take precedence over the flags. Throws CliError. */

@@ -7,8 +7,9 @@ type Credentials = Pick<TlsOptions, "ca" | "cert" | "key">;
 type Source = () => Promise<Credentials>;
 
 /**
- * Certificates for `user`, who may be "". Those of `files` that are set take precedence. The file
- * is first read when the function is called, which rejects with CliError if that fails.
+ * Returns a function that issues certificates for `user`, which may be "". Any field set in `files`
+ * takes precedence. The function reads the secret on its first call, and rejects with CliError if
+ * that fails.
  */
 export function secretCredentials(path: string, user: string, files: Credentials): Source {
   let opened: Promise<Source> | undefined;

@@ -7,7 +7,7 @@ import { readableText } from "../bytes.ts";
 import { DEPTH_MAX, type RawField, readFields, type Value } from "../protobuf.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "./schema.ts";
 
-/** Keys that are numbers are those of fields without a name. */
+/** Decoded fields by name. A field that the schema does not describe is keyed by its number. */
 export type TreeMap = Map<string | number, DecodedValue>;
 export type DecodedValue = null | boolean | number | bigint | string | DecodedValue[] | TreeMap;
 
@@ -51,7 +51,7 @@ function addField(tree: TreeMap, field: FieldSchema, value: Value, depth: number
     if (Array.isArray(earlier)) earlier.push(decoded);
     else tree.set(name, [decoded]);
   } else if (name === "" && decoded instanceof Map) {
-    // The numbers of an inlined struct would be mistaken for those of the outer message.
+    // Prefix an inlined struct's field numbers, which could collide with the outer message's.
     for (const [key, it] of decoded) tree.set(typeof key === "number" ? `${type}.${key}` : key, it);
   } else if (form !== "?" || Boolean(decoded)) {
     tree.set(name, decoded);
@@ -138,7 +138,7 @@ function guess(value: Value, depth: number): DecodedValue {
   if (value.kind === "number") return value.value;
   const { bytes } = value;
   if (value.kind === "fixed") return `0x${Buffer.from(bytes).reverse().toString("hex")}`;
-  // A message that starts with a string in field 1 starts with a line feed.
+  // A leading line feed (0x0a) is also the tag of a string in field 1, so try a message first.
   const text = readableText(bytes);
   if (text !== undefined && !text.startsWith("\n")) return text;
   return decodeMessage(bytes, NO_FIELDS, depth) ?? text ?? `0x${bytes.toString("hex")}`;

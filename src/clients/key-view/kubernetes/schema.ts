@@ -8,7 +8,10 @@
 import { KINDS, MESSAGES } from "./schema-table.ts";
 
 export interface FieldSchema {
-  /** The JSON name. "" for an inlined struct; "=" for a list that JSON shows as the message. */
+  /**
+   * The JSON name. "" for an inlined struct; "=" for a list that replaces its wrapper message in
+   * JSON.
+   */
   readonly name: string;
   /** The name of a message, or one of the lower-case types that decode.ts knows. */
   readonly type: string;

@@ -1,9 +1,12 @@
-/** Prints a decoded object in the layout of `kubectl get -o yaml`, with colours. */
+/** Prints a decoded object in the layout of `kubectl get -o yaml`, with colors. */
 import { quote } from "#base";
 import type { Paint } from "../paint.ts";
 import type { DecodedValue } from "./decode.ts";
 
-/** ASCII text without YAML's indicators at its start, or those of a key or comment inside. */
+/**
+ * ASCII text that needs no quotes: it does not start with a YAML indicator, and contains nothing
+ * that would end a key or start a comment.
+ */
 const PLAIN = /^(?!.*(?::$|: | #| $))(?:[\w/$(.]|--?[\w-])[ -~]*$/;
 /** What YAML 1.1 or 1.2 would read as something other than a string. */
 const NOT_TEXT = [
@@ -11,10 +14,13 @@ const NOT_TEXT = [
   /^-?(?:0[box]\w+|[\d_:]*(?:\.[\d_]*)?(?:e[-+]?\d+)?)$/i,
   /^\d{4}-\d\d?-\d\d?(?:[t ]|$)/i,
 ];
-/** Printable lines, of which the first is not indented, and at most one final line feed. */
+/**
+ * Text that fits a block scalar: printable, with an unindented first line and at most one final
+ * line feed.
+ */
 const BLOCK = /^(?![ \n])(?![^]*\n *\n$)(?![^]*\n +$)[ \n\p{L}\p{M}\p{N}\p{P}\p{S}]*$/u;
 
-/** The lines have no line feeds. */
+/** Renders `tree` as lines of YAML, without line feeds. */
 export function yamlLines(tree: DecodedValue, paint: Paint): string[] {
   if (Array.isArray(tree)) {
     if (tree.length === 0) return ["[]"];

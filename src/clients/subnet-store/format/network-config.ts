@@ -78,7 +78,8 @@ function parsePool(fields: JsonFields, family: Family): Pool {
     fields.integer(`${prefix}SubnetLen`, lengthMax) || Math.max(usualLength, lengthMin);
   if (subnetLength < lengthMin) {
     throw new FormatError(
-      `${name} ${network.text} must hold at least four subnets: set ${prefix}SubnetLen to ${lengthMin} or more`,
+      `${name} ${network.text} must hold at least four subnets: ` +
+        `set ${prefix}SubnetLen to ${lengthMin} or more`,
     );
   }
   const size = blockSize(family, subnetLength);
