@@ -9,7 +9,7 @@ const DENIAL_PERIOD_MS = 60_000;
 const KIB = 1024;
 /** How long `problem` reports a loss after it has ended. */
 const LOSS_SHOWN_MS = 3_600_000;
-/** An output that takes no line for this long counts as failing. */
+/** An output that has not accepted a line for this long is reported as failing. */
 const STALL_MS = 20_000;
 const CLOSE_WAIT_MS = 1_000;
 /** JSON allows these unescaped, but some tools take them for line breaks or terminal commands. */

@@ -6,6 +6,6 @@ export function warnOfCarriageReturn(password: string, io: Pick<CliOutput, "stde
   if (!password.endsWith("\r")) return;
   io.stderr(
     "Warning: the password ends with a carriage return, which counts as part of it; " +
-      "if it comes from a file, save that with LF line ends\n",
+      "if it comes from a file, save the file with LF line ends\n",
   );
 }

@@ -60,7 +60,7 @@ export async function pause(timers: Timers, delayMs: number, signal?: AbortSigna
 
 /**
  * Makes `aborted` and `throwIfAborted` call `check` first. After a pause of the process or a
- * blocked event loop, the holder's code may run before any timer does.
+ * blocked event loop, a lock holder's code may run before the timer that would abort its signal.
  */
 export function checkedOnRead(signal: AbortSignal, check: () => void): AbortSignal {
   const isAborted = (): boolean => {

@@ -34,7 +34,7 @@ export class Balancer implements LinkEvents {
   readonly #waiters = new Set<Waiter>();
   readonly #backingOff = new Set<Waiter>();
   #nextIndex: number;
-  /** Counts the turns among the nearest links, apart from the turns among all. */
+  /** The round-robin position among the nearest links. `#nextIndex` is the position among all. */
   #nearTurn: number;
   #isStarted = false;
   #hasWarnedOfClusters = false;
@@ -110,8 +110,9 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Returns the next connected link, or that of `endpoint`; undefined if not connected. A stream
-   * stays where it is opened, so it also avoids an endpoint that so far only seems far.
+   * Returns the next connected link, or the link to `endpoint`; undefined if not connected. A
+   * stream stays where it is opened, so it also avoids an endpoint that seems far but has too few
+   * samples to be sure.
    */
   pick(endpoint?: string, prefersNearest = true, isStream = false): Link | undefined {
     if (endpoint !== undefined) {
@@ -136,7 +137,8 @@ export class Balancer implements LinkEvents {
         this.#nextIndex = at + 1;
         return link;
       }
-      // A member that has refused a call may serve the next, while a silent one would swallow it.
+      // If all links are suspect, prefer a member that refused a call over a silent member, which
+      // would leave the call unanswered.
       if (second < 0 || this.#links[second]?.client?.isLate === true) second = at;
     }
     if (second < 0) return undefined;
@@ -169,7 +171,8 @@ export class Balancer implements LinkEvents {
     this.#hasWarnedOfClusters = true;
     const both = [other, link].map((one) => `${one.endpoint} to ${one.clusterId?.toString(16)}`);
     this.#options.warn?.(
-      `the client's endpoints belong to different clusters, ${both.join(" and ")}, and calls go to both; list only those of one cluster`,
+      `the client's endpoints belong to different clusters, ${both.join(" and ")}, ` +
+        "and calls go to both; list only those of one cluster",
     );
   }
 

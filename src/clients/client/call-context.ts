@@ -31,7 +31,7 @@ export interface CallContext {
   readonly isClosed: boolean;
   readonly needsLogin: boolean;
   metadata(options: CallOptions, seeksLeader?: boolean): HeaderList;
-  /** Counts the tokens. A call notes it when it is sent, to say which token was refused. */
+  /** Increases with each new token. A call records it, to identify the token if it is refused. */
   readonly tokenNumber: number;
   meaningOf(error: unknown): Meaning;
   login(connected?: string): Promise<void>;

@@ -38,7 +38,9 @@ export const FREE: Claim = {
   isCreator: false,
 };
 
-/** The claim after `event`. One that has just become free still describes the key to withdraw. */
+/**
+ * The claim after `event`. A claim that has just become free still describes the key to withdraw.
+ */
 export function nextClaim(claim: Claim, event: ClaimEvent): Claim {
   const needsWaiter = event.kind !== "entered" && event.kind !== "released";
   assert(!needsWaiter || claim.waiters > 0, "a call acted on a lock that it does not wait for");
@@ -63,7 +65,8 @@ function changeOf(claim: Claim, event: ClaimEvent): Partial<Claim> {
       return { modRevision: "unknown", isCreator: isCreator || event.replaces === 0 };
     case "wrote": {
       const { replaces, modRevision, createRevision } = event;
-      // A late response says nothing of a key granted since. Revisions alone mislead at a restore.
+      // Ignore a late response if a newer key has been granted since the write was sent. Comparing
+      // revisions is not enough, because a restore can lower them.
       const isOvertaken = event.sentIn.createRevision !== claim.createRevision;
       if (state === "held" && isOvertaken && modRevision <= claim.createRevision) return {};
       if (replaces === 0) return { state: "waiting", modRevision, createRevision, isCreator: true };

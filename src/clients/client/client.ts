@@ -119,7 +119,7 @@ export interface ClientSeams {
   readonly entropy: Entropy;
   /** Opens a connection to an endpoint, including its TLS handshake. */
   readonly open: (endpoint: string, timeoutMs: number, signal: AbortSignal) => Promise<Opened>;
-  /** Reports a mistake in the configuration that fails no call. */
+  /** Reports a configuration mistake that does not make any call fail. */
   readonly warn?: (text: string) => void;
 }
 
@@ -294,7 +294,7 @@ export class Client {
    */
   guard(options: GuardOptions): Promise<Guard> {
     if (this.#core.isClosed) return Promise.reject(closing());
-    // A switchover knows no namespace, so the guard registers with whole keys.
+    // Switchovers are unaware of namespaces, so the guard uses a client without one and full keys.
     const core = this.#core;
     const client = {
       get endpoints() {
@@ -324,7 +324,8 @@ export class Client {
    */
   close(): void {
     this.#core.close();
-    // The core is closed first, so the guards' leases expire unrevoked: their work may still run.
+    // The core is closed first, so the guards cannot revoke their leases. That is intended: their
+    // work may still be running.
     for (const guard of this.#guards) void guard.close();
   }
 

@@ -55,7 +55,10 @@ export class Contender {
   readonly #id: string;
   readonly #checkAhead: ((pair: KeyValue) => void) | undefined;
 
-  /** `checkAhead` sees a key before this one waits for it, and may throw to leave the queue. */
+  /**
+   * `checkAhead` is called with a key that is ahead in the queue, before waiting for that key. It
+   * may throw to leave the queue.
+   */
   constructor(
     client: RecipeClient,
     session: Session,
@@ -71,8 +74,8 @@ export class Contender {
   }
 
   /**
-   * Joins the queue and resolves at its head. On failure it leaves the queue. Without a `value`, a
-   * key that exists keeps its own.
+   * Joins the queue and resolves at its head. On failure it leaves the queue. Without a `value`, an
+   * existing key keeps its value.
    */
   async acquire(
     value: Bytes | undefined,

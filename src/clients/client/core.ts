@@ -100,7 +100,7 @@ export class Core implements CallContext {
           await backoff.take();
           continue;
         }
-        // As for a unary read, but only once for each endpoint.
+        // Fail over as a unary read does, but try each endpoint only once.
         if (remedy === "failover" && options.endpoint === undefined && moves < this.balancer.size) {
           moves += 1;
           this.streamFailed(error, stream);
@@ -147,7 +147,8 @@ export class Core implements CallContext {
 
   /**
    * Fetches an auth token if there is none. Concurrent callers share one request, so it goes to any
-   * connected endpoint. Only if there is none does it use `connected`, the caller's endpoint.
+   * connected endpoint. If no configured endpoint is connected, it uses `connected`, the caller's
+   * endpoint.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {

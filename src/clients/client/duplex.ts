@@ -13,7 +13,7 @@ import type { StreamMethod } from "./method.ts";
 import type { CallOptions, Duplex } from "./types.ts";
 
 export interface StreamOptions extends CallOptions {
-  /** The caller resumes it on another endpoint, so it ends when its server falls silent. */
+  /** The caller can resume the stream on another endpoint, so end it if its server goes silent. */
   readonly isResumed?: boolean;
 }
 

@@ -57,7 +57,7 @@ export class EndpointReader {
   }
 }
 
-/** The path of a socket may contain a comma. */
+/** Splits an entry at commas, except those inside the path of a Unix socket. */
 function partsOf(entry: unknown): string[] {
   if (typeof entry !== "string") {
     throw new TypeError(`each endpoint must be a string, not ${shown(entry)}`);

@@ -11,7 +11,7 @@ import { ClientError } from "./error.ts";
 export type Remedy =
   /** Get a new token, and send the request again. A call gives up if new ones are refused too. */
   | "login"
-  /** The same, as often as needed: any change to any user or role outdates a token. */
+  /** Like "login", but without a limit, because any change to a user or role outdates a token. */
   | "refresh"
   /** Try another member. A call does so if the request had no effect or is repeatable. */
   | "failover"
@@ -19,7 +19,9 @@ export type Remedy =
   | "wait"
   /** A call fails, so that it adds no load. Watches and patterns try again after a pause. */
   | "later"
-  /** A call or `withLock` fails. What runs for good tries again, since an operator may fix it. */
+  /**
+   * A call or `withLock` fails. Long-running operations retry, since an operator may fix the cause.
+   */
   | "report"
   /** The request or its user is at fault, or the caller has ended it. Everything gives up. */
   | "stop";
@@ -33,7 +35,7 @@ export interface Meaning {
 const refused = (remedy: Remedy): Meaning => ({ effect: "none", remedy });
 const unknown = (remedy: Remedy): Meaning => ({ effect: "possible", remedy });
 
-/** By how the text begins. */
+/** Meanings by the prefix of the error message. */
 const BY_TEXT: readonly (readonly [string, Meaning])[] = [
   [errors.InvalidAuthToken.message, refused("login")],
   [errors.UserEmpty.message, refused("login")],
@@ -109,7 +111,7 @@ export function needsToken(remedy: Remedy): boolean {
   return remedy === "login" || remedy === "refresh";
 }
 
-/** Whether the error passes without anyone's help. */
+/** Whether the error goes away without intervention. */
 export function isTransient(remedy: Remedy): boolean {
   return remedy !== "report" && remedy !== "stop";
 }
@@ -121,8 +123,8 @@ export function isOverRate(error: unknown): boolean {
 
 /**
  * The error for a call that the server has ended. etcd cancels a call that reaches its deadline
- * there, or whose member stops, and etcd 3.4 gives both the code UNKNOWN. Neither must pass for the
- * caller's own cancellation.
+ * there, or whose member stops, and etcd 3.4 gives both the code UNKNOWN. Neither may be mistaken
+ * for the caller's own cancellation.
  */
 export function receivedError(
   code: Code,

@@ -6,7 +6,8 @@
  * `lost` fires before another client can acquire a lock that depends on the lease.
  *
  * The server ends the stream when it denies a renewal, and does not say which. The leases that were
- * unanswered are then renewed by calls of their own, each until that succeeds.
+ * unanswered are then renewed by separate calls, and each returns to the stream once such a call
+ * succeeds.
  */
 import { errorText } from "#base";
 import { Code, errors } from "#errors";
@@ -57,7 +58,7 @@ class Keeper implements LeaseKeeper {
   /** Monotonic times at which to send the next renewal, and to declare the lease lost. */
   askMs: number;
   deadlineMs: number;
-  /** How often it must be checked, so that a short TTL leaves time for its renewal. */
+  /** How often the lease must be checked, so that a short TTL leaves time for its renewal. */
   tickMs: number;
   /** A renewal was sent on the current stream and has no response yet. */
   isOwed = false;
@@ -100,7 +101,7 @@ class Keeper implements LeaseKeeper {
   }
 }
 
-/** A lease lasts at least a second, whatever the caller says is left of it. */
+/** The check interval for a TTL. A TTL of less than a second is treated as one second. */
 function tickMsOf(ttlSeconds = Number.POSITIVE_INFINITY): number {
   return Math.min(LEASE_TICK_MS, (Math.max(ttlSeconds, 1) * 1000) / LEASE_TICKS_MIN);
 }
@@ -195,7 +196,8 @@ export class KeepAliveHub {
     while (this.#keepers.size > 0) {
       await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
-      // Whatever the error, only the end of its TTL or the server's word loses a lease.
+      // A stream error does not lose a lease. It is lost only when its TTL ends, or when the server
+      // reports it missing.
       if (this.#keepers.size === 0) break;
       await this.#backoff.take(this.#abort.signal);
     }

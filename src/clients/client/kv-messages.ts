@@ -55,7 +55,10 @@ export function checkTimeout(timeoutMs: number | undefined): void {
   throw new TypeError(`timeoutMs must be a number of milliseconds, not ${shown(timeoutMs)}`);
 }
 
-/** A wrong argument, for an error. It names the type where the text would look like a right one. */
+/**
+ * Describes an invalid argument for an error message. Includes its type, since "5" and 5 would
+ * otherwise look the same.
+ */
 export function shown(given: unknown): string {
   if (typeof given === "string") return `the string "${given}"`;
   if (typeof given === "number" || typeof given === "bigint") return `the ${typeof given} ${given}`;

@@ -94,7 +94,8 @@ export class Kv {
   /** Creates a key, or replaces its value. */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
     if (options.ttlSeconds !== undefined) {
-      // The bytes are sent only after the grant, when the caller may have reused them.
+      // Copy the key and value: they are sent only after the grant, when the caller may have reused
+      // its buffers.
       const [name, bytes] = [Buffer.from(valueOf(key)), Buffer.from(valueOf(value))];
       return putExpiring(this.#context, name, options, (leased) => this.put(name, bytes, leased));
     }

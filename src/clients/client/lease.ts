@@ -46,7 +46,7 @@ export class Lease {
 
   /** Creates a lease, without renewing it. The server raises a TTL that is below its minimum. */
   grant(ttlSeconds: number, options: GrantOptions = {}): Promise<LeaseGrantResponse> {
-    // The server would take a missing TTL for 0, and grant its minimum.
+    // The server would treat a missing TTL as 0, and grant its minimum.
     if (Number.isNaN(Number(ttlSeconds ?? Number.NaN))) {
       return Promise.reject(
         new TypeError(`a lease needs a TTL in seconds, not ${shown(ttlSeconds)}`),

@@ -21,7 +21,10 @@ export const SILENT_MS = 1_000;
  */
 export const NEAR_FACTOR = 1.5;
 export const NEAR_MARGIN_MS = 10;
-/** An endpoint's round-trip time is the least of its last samples. It takes a few to be far. */
+/**
+ * An endpoint's round-trip time is the minimum of its last ROUND_TRIPS_KEPT samples. It is not
+ * classified as far until it has ROUND_TRIPS_MIN samples.
+ */
 export const ROUND_TRIPS_KEPT = 6;
 export const ROUND_TRIPS_MIN = 3;
 /** Interval of probes: the minimum for a new or unhealthy endpoint, otherwise the maximum. */
@@ -31,7 +34,7 @@ export const PROBE_MS_MAX = 10_000;
 export const PROBE_TIMEOUT_MS = 3_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
-/** Logins after which a call's token is still called invalid. If exceeded: the call fails. */
+/** How often a call logs in again after its token is refused. If exceeded: the call fails. */
 export const LOGINS_MAX = 2;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
@@ -77,7 +80,10 @@ export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
 /** Bytes buffered of a fragmented watch response. If exceeded: whole revisions go out early. */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
-/** Interval of the check for leases that are due for renewal, and the checks in a shorter TTL. */
+/**
+ * How often leases are checked for renewal. A lease with a short TTL is checked more often: at
+ * least LEASE_TICKS_MIN times per TTL.
+ */
 export const LEASE_TICK_MS = 250;
 export const LEASE_TICKS_MIN = 8;
 /** Default TTL of a session's lease, the same as in etcd's clients. */

@@ -162,7 +162,8 @@ export class Link {
       ...(keepalive && { keepalive }),
       silence: {
         awaited: () => this.#awaited(),
-        // The connection stays: a write cannot move, and succeeds if the server has only paused.
+        // Keep the connection open: a write in flight cannot be retried elsewhere, and still
+        // succeeds if the server has only paused.
         onSilent: () => {
           if (this.#events.hasReadyAlternativeTo(this)) client.endMovableCalls();
         },

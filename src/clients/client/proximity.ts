@@ -51,7 +51,7 @@ function isServing(response: Buffer): boolean {
 }
 
 export class Proximity {
-  /** Some endpoint is far. Until then, distance plays no part in the choice of an endpoint. */
+  /** Whether some endpoint is confirmed to be far. If not, calls ignore distance. */
   hasFarEndpoint = false;
   /** Some endpoint seems far, perhaps only by a single sample. */
   mayHaveFarEndpoint = false;
@@ -157,7 +157,10 @@ function distanceOf({ handshakeMs }: Link, isFar: boolean): Distance {
   };
 }
 
-/** Half of PROBE_MS_MIN means at the next tick, however early or late the last one was. */
+/**
+ * The time between probes. Half of PROBE_MS_MIN makes a probe due at the next tick, even if the
+ * timer fires slightly early.
+ */
 function probeIntervalMs({ samples, isHealthy }: Distance): number {
   if (isHealthy && samples.length < ROUND_TRIPS_MIN) return 0;
   const isSettled = isHealthy && samples.length === ROUND_TRIPS_KEPT;

@@ -8,7 +8,7 @@ export interface Sender {
   readonly bytes: number;
   /** A call that has ended in the queue is skipped. */
   readonly isDone: boolean;
-  /** Its turn has come. Unless it calls `began` before it returns, it gives up that turn. */
+  /** Called when the call may be sent. It loses its turn unless it calls `began` synchronously. */
   resume(): void;
 }
 
@@ -37,7 +37,7 @@ export class SendQueue {
 
   ended(bytes: number): void {
     this.#bytesInFlight -= bytes;
-    // On a closed connection a resumed call ends at once, which must not nest.
+    // Prevent recursion: on a closed connection, a resumed call ends at once and calls this again.
     if (this.#isDraining || this.#waiting.length === 0) return;
     this.#isDraining = true;
     while (this.#head < this.#waiting.length && this.#bytesInFlight < SEND_BYTES_IN_FLIGHT_MAX) {

@@ -86,7 +86,10 @@ export class Session {
   }
 }
 
-/** Not a field: it stays out of the public type, and a session may come from the other package. */
+/**
+ * The key of a session's claims. A symbol keeps them out of the public type, and unlike a private
+ * field it works on a session from another copy of the library.
+ */
 const CLAIMS = Symbol("claims");
 
 /** The session's claims that are not free, by key. */

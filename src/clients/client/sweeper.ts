@@ -1,8 +1,9 @@
 /**
- * A request to join a lock's queue can be applied at any time after it has timed out, even after
- * a later call has acquired and released the lock. The key that it creates has the session's lease,
- * and would hold the lock for nobody. No request can prevent that, so once one is in doubt, the
- * key is watched until the session ends, and deleted whenever its claim (claim.ts) is free.
+ * A request to join a lock's queue can be applied at any time after it has timed out, even after a
+ * later call has acquired and released the lock. The key that it creates has the session's lease,
+ * and would hold the lock for nobody. No request can prevent that, so once a join has an unknown
+ * outcome, the key is watched until the session ends, and deleted whenever its claim (claim.ts) is
+ * free.
  */
 import { bytesFromLatin1, type Key, withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
@@ -19,7 +20,10 @@ interface Sweeper {
   nudge: PromiseWithResolvers<void>;
 }
 
-/** A client's sweepers. They yield to other users of a lease, whose keys look like late ones. */
+/**
+ * A client's sweepers. A lease that is shared with another session is not swept, because that
+ * session's key would look like a late write.
+ */
 export class Sweepers {
   readonly #client: PatternContext;
   readonly #kv: Kv;
@@ -40,7 +44,9 @@ export class Sweepers {
     void this.#run(id, sweeper).then(() => this.#entries.get(id) === sweeper && this.#stop(id));
   }
 
-  /** Another session's sweeper would not see this claim. */
+  /**
+   * Stops the key's sweeper if it belongs to another session, since it would not see this claim.
+   */
   claimedBy(id: Key, session: Session): void {
     if (this.#entries.get(id)?.session !== session) this.#stop(id);
   }
@@ -80,7 +86,7 @@ export class Sweepers {
     const { header, kvs } = await this.#kv.get(key, { signal });
     if (claimsOf(session).has(id) || signal.aborted) return;
     if (kvs[0] !== undefined) {
-      // A call that claims the key from now on writes it again, which defeats this deletion.
+      // A call that claims the key from now on writes it again, which makes this comparison fail.
       const isUnchanged = compare.modRevision(key, "=", kvs[0].modRevision);
       const txn = { compare: [isUnchanged], success: [op.delete(key)], failure: [] };
       await this.#kv.commit(txn, { signal, isRepeatable: true });

@@ -178,7 +178,7 @@ export class TxnBuilder implements TxnParts {
   }
 }
 
-/** JavaScript callers have no type check, and the server would take a missing result for "=". */
+/** JavaScript callers have no type check, and the server would treat an unknown operator as "=". */
 function resultOf(relation: Relation): number {
   if (Object.hasOwn(RESULTS, relation)) return RESULTS[relation];
   throw new TypeError(`a compare takes "=", "!=", ">" or "<", not ${JSON.stringify(relation)}`);

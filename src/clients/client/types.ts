@@ -155,7 +155,7 @@ export interface UpdateResponse<V> {
 
 /** The result of a read. */
 export interface RangeResponse {
-  /** The member that responded, and the store's revision. */
+  /** The member that responded. The revision is not set. */
   readonly header: ResponseHeader;
   /** The matching key-value pairs. Empty if no key matches. */
   readonly kvs: readonly KeyValue[];

@@ -26,7 +26,10 @@ import type { UnaryMethod } from "./method.ts";
 import type { Sender } from "./send-queue.ts";
 import type { CallOptions, MaybeHeaderResponse } from "./types.ts";
 
-/** Writes that get "no leader" only on arrival. Others may get it after they were forwarded. */
+/**
+ * Writes for which "no leader" proves that they had no effect, because they get that error only on
+ * arrival. Other writes may get it after being forwarded to the leader.
+ */
 const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Put",
   "/etcdserverpb.KV/DeleteRange",
@@ -56,10 +59,13 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   readonly #reject: (error: unknown) => void;
   readonly #timeoutMs: number;
   #deadlineMs: number;
-  /** Without those that a rate quota refused. */
+  /** The attempts so far, excluding those that a rate quota refused. */
   #attempts = 0;
   #rateRefusals = 0;
-  /** Silent servers that it has left. Limited, since the call itself may be what stalls them. */
+  /**
+   * How often the call has moved away from a silent server. This is limited, since the call itself
+   * may be what stalls the servers.
+   */
   #moves = 0;
   #quotaEndMs = Number.POSITIVE_INFINITY;
   /** The attempt in flight asks a member without a leader to refuse it. */
@@ -224,7 +230,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     if (!isEnded) this.#call = call;
   }
 
-  /** A member without a leader would hold the call until it times out, while others could serve. */
+  /**
+   * Whether to ask the member to refuse this attempt if it has no leader. It would otherwise hold
+   * the call until it times out, although another member could serve it.
+   */
   #maySeekLeader(link: Link, nowMs: number): boolean {
     const { balancer } = this.#core;
     return (
@@ -243,7 +252,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     return this.#method.repeat !== "write" || this.#options.isRepeatable === true;
   }
 
-  /** No write is, even a repeatable one: a server that has only paused would apply it late. */
+  /**
+   * Whether the call may leave a silent server for another. Writes may not, even repeatable ones: a
+   * server that has only paused would apply the write late.
+   */
   get #isMovable(): boolean {
     if (this.endpoint !== undefined || this.#moves >= this.#core.balancer.size - 1) return false;
     return this.#method.repeat === "read" || this.#isLogin;
@@ -302,7 +314,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   #failOver(error: ClientError): void {
     const { balancer, clock } = this.#core;
     const width = this.endpoint === undefined ? balancer.size : 1;
-    // Waiting fixes neither of these, so only another member can help.
+    // Waiting does not help with a learner or with data loss. Only another member can.
     const isOnlyLearner = error.id === "NotSupportedForLearner" && width === 1;
     this.#dataLossCount = error.code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
     const isLate = error.code === Code.DEADLINE_EXCEEDED && clock.monotonicMs() >= this.#deadlineMs;
@@ -359,7 +371,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     );
   }
 
-  /** The shared login may have begun long before this call, which may have time for another. */
+  /**
+   * Retries after a transient login failure. The login is shared and may have begun long before
+   * this call, so the call may still have time left.
+   */
   #loginFailed(error: unknown): void {
     if (this.#isDone || this.#core.meaningOf(error).remedy !== "failover") return this.#fail(error);
     this.#lastError = error as ClientError;
@@ -377,7 +392,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   #fail(error: unknown): void {
     if (this.#isDone) return;
     this.#end();
-    // That the last attempt was not processed says nothing about the earlier ones.
+    // Clear `isUnprocessed` if an earlier attempt may have taken effect.
     const isMisleading = this.#mayBeApplied && error instanceof ClientError && error.isUnprocessed;
     if (!isMisleading) return this.#reject(error);
     const { code, message, endpoint, detail, connectionCodes } = error;

@@ -45,7 +45,9 @@ export class ClientWatchHub implements WatchHost {
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
   #progressPoll: Timer | undefined = undefined;
-  /** Who sent the last progress request, and whether a caller's is unanswered. */
+  /**
+   * Who sent the last progress request. "waiting caller": the caller's request is still unanswered.
+   */
   #progressFor: "hub" | "caller" | "waiting caller" = "caller";
   #abort = new AbortController();
   #isRunning = false;
@@ -168,8 +170,8 @@ export class ClientWatchHub implements WatchHost {
   }
 
   /**
-   * Whether `error` ends the watch. One that has worked before tries new tokens for ever: what
-   * refuses them then is a restart or a change to authentication, and not the configuration.
+   * Whether `error` ends the watch. An established watch retries with new tokens indefinitely: its
+   * credentials have worked, so a refused token is due to a restart or an auth change.
    */
   #isFinal(subscription: Subscription, error: unknown): boolean {
     const { remedy } = this.#core.meaningOf(error);
@@ -179,8 +181,9 @@ export class ClientWatchHub implements WatchHost {
   }
 
   /**
-   * A quiet watch that leaves a silent host must not resume from a revision that was compacted.
-   * Only Holdfast's progress responses can be relied on for that, so on etcd the stream stays.
+   * Polls for progress, so that an idle watch can leave a silent host without resuming from a
+   * compacted revision. etcd's progress responses are not reliable enough for that, so a stream to
+   * etcd stays on its host.
    */
   #prepareToMove(stream: WatchStream): void {
     if (stream.incarnation === undefined) return stream.stayOnSilentHost();
@@ -290,20 +293,24 @@ export class ClientWatchHub implements WatchHost {
     }
   }
 
-  /** The token is sent when a stream opens, so a new token needs a new stream. */
+  /**
+   * Handles a watch that the server refused. The token is sent when a stream opens, so a new token
+   * needs a new stream.
+   */
   async #refused(subscription: Subscription, error: ClientError): Promise<void> {
     const core = this.#core;
     const stream = this.#stream as WatchStream;
     const { remedy } = core.meaningOf(error);
     if (remedy === "report" && subscription.isEstablished) {
-      // Such as a member's limit. The stream's other watches go on meanwhile.
+      // The cause, such as a member's watch limit, may go away. Retry only this watch.
       await pause(core.timers, core.options.jitter(RETRY_MS_MAX), this.#abort.signal);
       const isIdle = subscription.watchId === 0 && !subscription.isParked && !subscription.isOver;
       if (this.#stream === stream && isIdle) this.#create(subscription);
       return;
     }
-    // Holdfast up to 0.4 says this to a watch from before `auth enable`, and etcd 3.5.0 to one
-    // whose token has expired. So it is believed only once a new token has been tried.
+    // Holdfast up to 0.4 sends "permission denied" to a watch from before `auth enable`, and etcd
+    // 3.5.0 to a watch whose token has expired. So the denial is final only after a new token has
+    // been tried.
     const isDoubtful =
       isRefusal(error, "PermissionDenied") &&
       core.options.credentials !== undefined &&
@@ -313,7 +320,8 @@ export class ClientWatchHub implements WatchHost {
     }
     if (isDoubtful) subscription.logins += 1;
     try {
-      // A token that replaced the stream's earlier may have expired too.
+      // In that case discard the current token, even if it is newer than the stream's token: it may
+      // have expired too.
       if (isDoubtful) core.discardToken(core.tokenNumber);
       else if (needsToken(remedy)) core.discardToken(stream.tokenNumber);
       await core.login();

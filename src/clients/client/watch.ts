@@ -38,9 +38,10 @@ export interface WatchOptions extends KeySpan {
 
 export interface FollowOptions extends WatchOptions {
   /**
-   * Asks the server for one revision more than is delivered. etcd before 3.5.16 omits a deletion at
-   * exactly the compacted revision, and this turns that loss into a CompactedError. etcd serves a
-   * watch of the past up to 100 ms late, which "resumed" avoids until the first reconnect.
+   * Starts the watch one revision early, and drops that revision's events. etcd before 3.5.16 omits
+   * a deletion at exactly the compacted revision, and this turns that loss into a CompactedError.
+   * etcd serves a watch of the past up to 100 ms late, which "resumed" avoids until the first
+   * reconnect.
    */
   readonly overlap?: "always" | "resumed";
 }
@@ -124,9 +125,9 @@ export class Subscription implements Watch {
   /** The watch ID on the current stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
-  /** The server has accepted it at least once. */
+  /** The server has accepted the watch at least once. */
   isEstablished = false;
-  /** How often a new token was tried since the server last accepted it. */
+  /** How often a new token was tried since the server last accepted the watch. */
   logins = 0;
   readonly resetDetector: ResetDetector;
   readonly #host: WatchHost;

@@ -51,7 +51,7 @@ export const SKIP_REASONS = {
   "written-later": "a later write is kept",
   leased: "it has or had a lease",
   "lease-gone": "its lease has expired or was revoked",
-  protected: "it is bookkeeping that must not go back",
+  protected: "it is a coordination key that must not be reverted",
   denied: "this user may not write it",
   "too-large": "it exceeds the request size limit",
   "over-quota": "its prefix has reached its quota",

@@ -347,7 +347,10 @@ export function describeFailure(error: unknown): string {
   return error instanceof Error ? error.message : JSON.stringify(error);
 }
 
-/** Whether the cluster refuses the request until an operator acts. The call has tried to log in. */
+/**
+ * Whether the cluster refuses the request until an operator acts. That includes a refused token,
+ * because the call has already tried to log in again.
+ */
 function isRejection(error: ClientError): boolean {
   return error.code !== Code.CANCELLED && meaningOf(error, false).remedy === "stop";
 }

@@ -84,7 +84,10 @@ export interface Settled {
   readonly ageMs: number;
 }
 
-/** The time without a wipe or restore that `kv` records; 0 if missing or written before one. */
+/**
+ * The time without a wipe or restore that `kv` records. 0 if the key is missing or was written in
+ * another incarnation.
+ */
 export function settledMsOf(kv: KeyValue | undefined, incarnation: string | undefined): number {
   const settled = kv && parseRecord<Settled>(kv.value, { incarnation: "string", ageMs: "number" });
   return settled !== undefined && settled.incarnation === incarnation ? settled.ageMs : 0;

@@ -84,14 +84,14 @@ async function grant(
   return id;
 }
 
-/** Leaves a lease that has keys. Waits only briefly, and then goes on in the background. */
+/** Revokes a lease unless it has keys. Waits only briefly, then continues in the background. */
 async function revokeUnused({ core }: PatternContext, id: bigint, { endpoint }: CallOptions) {
   const scope = scopeOf(core, undefined);
   const { signal } = scope;
   const endMs = core.clock.monotonicMs() + REVOKE_RETRY_MS_MAX;
   const backoff = core.backoff();
   const revoke = async (): Promise<void> => {
-    // etcd holds a request that it has forwarded to a dead leader for 7 s, so one call is too few.
+    // Retry, because etcd stalls a request for 7 s if it forwarded the request to a dead leader.
     for (; !signal.aborted && core.clock.monotonicMs() < endMs; await backoff.take(signal)) {
       try {
         const options = { endpoint, timeoutMs: TIMEOUT_MS_DEFAULT, isRepeatable: true };

@@ -100,7 +100,7 @@ class Tenure {
     const keeper = await context.lease.grantKept(ttlSeconds, { signal, isRepeatable: true });
     const tenure = new Tenure(context, name, keeper);
     try {
-      // Revoking the lease also defeats a write that is still on its way, so none is awaited.
+      // On abort, do not wait for a write in flight: revoking the lease undoes or prevents it.
       await untilAborted(tenure.#contender.acquire(value, options), signal);
       tenure.#check();
       if (tenure.loss !== undefined) throw tenure.loss;
@@ -115,7 +115,9 @@ class Tenure {
     }
   }
 
-  /** Runs `work`, and then releases. `stop` aborts its signal without a loss. */
+  /**
+   * Runs `work`, then releases the lock. `stop` aborts the work's signal without reporting a loss.
+   */
   async run<T>(work: Work<T>, stop?: AbortSignal): Promise<T> {
     const { key, revision } = this.#contender;
     assert(revision > 0 && !this.#isOver, "a function was run without its lock");
@@ -174,10 +176,15 @@ class Tenure {
   }
 }
 
-/** Every contender's key has a lease. One without is data, and would never leave the queue. */
+/**
+ * Throws if a key in the queue has no lease. Such a key is ordinary data, not a contender, and
+ * would block the queue forever.
+ */
 function refuseData(name: Bytes, { key, lease }: KeyValue): void {
   if (lease !== 0n) return;
-  const problem = `cannot acquire "${String(valueOf(name))}": the key "${String(key)}" is under its name and never expires`;
+  const problem =
+    `cannot acquire "${String(valueOf(name))}": ` +
+    `the key "${String(key)}" is under its name and never expires`;
   throw new ClientError(
     Code.INVALID_ARGUMENT,
     `${problem}; use a name with no other keys under it, or delete the key`,

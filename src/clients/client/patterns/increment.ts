@@ -31,7 +31,7 @@ interface Increment {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   timer: Timer;
-  /** What it comes to in the transaction that is being written, if there is one. */
+  /** This call's result in the transaction that is being written, if there is one. */
   result: number | RangeError | undefined;
   handleEvent(): void;
   resolve(sum: number): void;
@@ -176,7 +176,10 @@ class Batch {
     for (const call of this.#calls) if (call.deadlineMs <= startMs) this.#leave(call, errorOf());
   }
 
-  /** The requests have the longest timeout of all calls, so a call with less counts by itself. */
+  /**
+   * Handles a call's timeout. The batch's requests use the longest timeout of its calls, so once
+   * the batch has begun, a call with a shorter timeout needs its own timer.
+   */
   #expire(call: Increment): void {
     if (!this.#hasBegun) this.#leave(call, timedOutInQueue([this.#key]));
     else if (call.timeoutMs < this.#run.timeoutMs) {

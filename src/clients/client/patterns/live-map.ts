@@ -212,7 +212,8 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   #set(key: string, value: Buffer | undefined): void {
     for (const { changed } of this.#readers) {
       const existed = changed.get(key) ?? this.#values.has(key);
-      // Forgetting a key that came and went bounds a reader by the map's old and new size.
+      // Forget a key that was created and deleted between two reads. That limits `changed` to the
+      // keys of the old and the new map.
       if (value === undefined && !existed) changed.delete(key);
       else changed.set(key, existed);
     }

@@ -20,15 +20,19 @@ export class OutcomeUnknownError extends ClientError {
 
 shareAcrossCopies(OutcomeUnknownError, "OutcomeUnknownError");
 
-/** The error for a pattern's caller, who must not take a write that `mayBeApplied` for failed. */
+/**
+ * Wraps `error` in OutcomeUnknownError if the write may have been applied, so that the caller does
+ * not assume that it failed.
+ */
 export function failureOf(error: unknown, mayBeApplied: boolean): unknown {
   const isMisleading = error instanceof ClientError && !(error instanceof OutcomeUnknownError);
   return mayBeApplied && isMisleading ? new OutcomeUnknownError(error) : error;
 }
 
 /**
- * Makes one write. Rejects with OutcomeUnknownError unless a failure is certain. `NoSpace` is the
- * server's last word on a write, but may follow its effect, so `isUnchanged` is asked then.
+ * Makes one write. Rejects with OutcomeUnknownError unless a failure is certain. The server may
+ * return `NoSpace` after applying the write, but never applies it later, so in that case
+ * `isUnchanged` is called to find out.
  */
 export async function write<R>(
   options: UnaryOptions,

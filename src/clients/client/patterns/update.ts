@@ -1,10 +1,11 @@
 /**
- * Read, compute, and write unless a key has changed meanwhile.
+ * Optimistic updates: read the keys, compute new values, and write unless a key has changed.
  *
- * A write whose response is lost is settled by its anchor: a key that it changes and that existed
- * when it was read. The anchor's mod revision never returns, so the transaction can succeed only
- * once and may be sent again. If the copy fails, the anchor's next change shows whether another
- * writer came first. A change that equals ours proves nothing: two increments write the same value.
+ * If a write's response is lost, its outcome is determined through an anchor: a key that the write
+ * changes and that existed when it was read. The anchor never gets its old mod revision back, so
+ * the transaction can succeed only once and is safe to send again. If that retry fails, the
+ * anchor's first change after the read shows whether another writer came first. If that change
+ * equals ours, the outcome stays unknown: two increments write the same value.
  */
 import { Code } from "#errors";
 import { backoffMs, sleep } from "#io";
@@ -104,7 +105,7 @@ export class Updater {
       withIncarnation: true,
     });
     const pairs = pairsOf(read);
-    // Copies, since the function may change them in place.
+    // Pass copies of the values, since `change` may modify them in place.
     const values = pairs.map((pair) => pair && Buffer.from(pair.value));
     const changed = await untilAborted(Promise.resolve(change(values)), run.signal);
     const steps = stepsOf(keys, pairs, changed);
@@ -155,7 +156,8 @@ export class Updater {
     ]);
     if (again.status === "rejected") return false;
     const now = pairsOf(again.value);
-    // A key that is still absent may have come and gone, unless the whole store has stood still.
+    // A key that is still absent may have been created and deleted, so it proves nothing unless the
+    // store's revision is unchanged.
     if (again.value.header.revision === read.header.revision) return true;
     return steps.some(
       (step, at) => isAnchor(step) && step.before?.modRevision === now[at]?.modRevision,
@@ -173,7 +175,8 @@ export class Updater {
     const changed = steps.filter(
       ({ before }, at) => before !== undefined && before.modRevision !== now[at]?.modRevision,
     );
-    // If only absent keys have appeared, they can vanish again and let a delayed copy succeed.
+    // The retry failed only because missing keys were created. If those keys are deleted again, the
+    // delayed first attempt can still succeed.
     if (changed.length === 0) return "unknown";
     if (!changed.includes(anchor)) return "conflict";
     const next = await this.#nextChange(anchor.key, read, options);
