@@ -43,7 +43,7 @@ function wordsOf(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== "");
 }
 
-/** Reads the configuration anew for each lookup, since DHCP may write resolv.conf after startup. */
+/** Reads the configuration for each lookup, since DHCP may write resolv.conf after startup. */
 function systemConfig(): ResolverConfig {
   // If resolv.conf is missing or unreadable, use the defaults, as the C library does.
   const file = unlessCode(["ENOENT", "EACCES"], () => readFileSync("/etc/resolv.conf", "latin1"));
