@@ -11,7 +11,7 @@ export function loadPage(load: ClientLoad, query: URLSearchParams): HttpResponse
   const seconds = secondsOf(query.get("seconds") ?? "5");
   const ago = secondsOf(query.get("ago") ?? "0");
   if (!(seconds >= 1 && seconds + ago <= HISTORY_SECONDS)) {
-    const rule = `use whole numbers, with seconds at least 1 and a sum of at most ${HISTORY_SECONDS}`;
+    const rule = `use whole numbers, with seconds at least 1 and a sum up to ${HISTORY_SECONDS}`;
     return plainResponse(400, `seconds and ago: ${rule}\n`);
   }
   const body = JSON.stringify(load.report(by, seconds, ago));

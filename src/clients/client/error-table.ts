@@ -11,7 +11,7 @@ import { ClientError } from "./error.ts";
 export type Remedy =
   /** Get a new token, and send the request again. A call gives up if new ones are refused too. */
   | "login"
-  /** Like "login", but without a limit, because any change to a user or role outdates a token. */
+  /** Like "login", but as often as needed: any change to a user or role outdates a token. */
   | "refresh"
   /** Try another member. A call does so if the request had no effect or is repeatable. */
   | "failover"

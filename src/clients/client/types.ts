@@ -155,7 +155,7 @@ export interface UpdateResponse<V> {
 
 /** The result of a read. */
 export interface RangeResponse {
-  /** The member that responded. The revision is not set. */
+  /** The member that responded, and the store's revision. */
   readonly header: ResponseHeader;
   /** The matching key-value pairs. Empty if no key matches. */
   readonly kvs: readonly KeyValue[];
@@ -268,7 +268,7 @@ export interface ClusterMember {
 
 /** The response of member list, remove, update and promote. */
 export interface MemberListResponse {
-  /** The member that responded, and the store's revision. */
+  /** The member that responded. The revision is not set. */
   readonly header: ResponseHeader;
   /** All members of the cluster, after the change if the call made one. */
   readonly members: readonly ClusterMember[];

@@ -320,8 +320,8 @@ export class ClientWatchHub implements WatchHost {
     }
     if (isDoubtful) subscription.logins += 1;
     try {
-      // In that case discard the current token, even if it is newer than the stream's token: it may
-      // have expired too.
+      // To test a denial, discard the current token even if it is newer than the stream's
+      // token, since it may have expired too.
       if (isDoubtful) core.discardToken(core.tokenNumber);
       else if (needsToken(remedy)) core.discardToken(stream.tokenNumber);
       await core.login();
