@@ -18,7 +18,10 @@ import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
 import { areKnownToDiffer, type PeerAgreement, type DigestVerdict, verdictOf } from "./verdict.ts";
 
-/** Append responses report digests only at multiples of this, so that members' indexes match. */
+/**
+ * Append responses report the digest only at indexes that are multiples of this number, so that
+ * different members report digests for the same indexes.
+ */
 export const REPORT_ENTRIES = 64;
 /** Delay before a quarantined member is sent the store again. Doubles with each attempt. */
 export const RESYNC_RETRY_MS = 5_000;
@@ -62,7 +65,10 @@ export interface ConsistencyOptions {
 }
 
 export class Consistency {
-  /** As leader, this member found that a majority has a different digest. It serves no clients. */
+  /**
+   * Set when this member, as leader, finds that a majority has a different digest. It then stops
+   * serving clients.
+   */
   isSuspect = false;
   /** Digest mismatches found since startup. */
   mismatches = 0;
@@ -167,8 +173,9 @@ export class Consistency {
   }
 
   /**
-   * Whether no voter is left that could contradict this member's state at `index`: each voter
-   * except `to` has confirmed it, is quarantined, or needs a snapshot and has reported no mismatch.
+   * Whether no remaining voter could contradict this member's state at `index`. This holds if every
+   * voter except `to` has confirmed the state, is quarantined, or is waiting for a snapshot and has
+   * not reported a mismatch.
    */
   isUncontested(index: number, to: bigint): boolean {
     const { id: self, members, quarantined, needsStore } = this.#options;
@@ -210,8 +217,8 @@ export class Consistency {
       const isMember = others.some((other) => other.id === id);
       if (id !== SOME_LEADER && !isMember) unresolvedMismatches.forget(id);
     }
-    // Which leader wrote the mismatching digest is unknown. If no voter can contest this state,
-    // that leader now agrees, is quarantined, or was removed by an operator.
+    // The record does not say which leader wrote the mismatching digest. But if no voter can
+    // contradict our state, that leader must now agree, be quarantined, or have been removed.
     const isNobodyLeft = (id: bigint, index: number): boolean =>
       id === SOME_LEADER && this.isUncontested(index, NOBODY);
     unresolvedMismatches.settle(
@@ -237,7 +244,10 @@ export class Consistency {
     this.#resumeIfAllAgree();
   }
 
-  /** Every other voter must have confirmed the leader's state since the alarm was raised. */
+  /**
+   * Clears the cluster-wide CORRUPT alarm once every other voter has confirmed the leader's digest
+   * at or after the index at which the leader first saw the alarm.
+   */
   #resumeIfAllAgree(): void {
     const { id: self, isAllStopped, chain, members, unresolvedMismatches, resume } = this.#options;
     if (!isAllStopped() || !chain().isKnown) {
@@ -255,9 +265,9 @@ export class Consistency {
   }
 
   /**
-   * A leader whose digest is unknown adopts that of the majority of the members that know theirs.
-   * If none does, or there is no majority, it starts a new chain. It first waits for all voters to
-   * respond: an absent one with a known digest would differ from the new chain forever.
+   * Gives a digest to a leader that has none. The leader adopts the majority digest among the
+   * members that have one, or starts a new chain if there is no such majority. It first waits for
+   * all voters to respond, because an absent voter's digest would differ from a new chain forever.
    */
   #establishDigest(): void {
     const chain = this.#options.chain();

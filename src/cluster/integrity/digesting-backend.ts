@@ -148,7 +148,7 @@ export class DigestingBackend implements Backend {
   /** An unknown digest is not stored, because any stored digest is trusted when it is read. */
   #writeDigest(): void {
     const { chain } = this;
-    // A digest of another index is ignored at the next start, which would hide a divergence.
+    // The next start would ignore a digest stored for another index, and so miss a divergence.
     assert(chain.index === this.#inner.applied.index, "the digest must follow the applied index");
     this.beforeCommit?.();
     if (!chain.isKnown || chain.index === this.#written) return;

@@ -1,17 +1,17 @@
 /**
- * Keeps two histories of one incarnation apart, as after a majority was rolled back and took
- * writes. Their logs can have different entries at the same term and index, which Raft would not
- * notice.
+ * Blocks Raft traffic between two timelines of one incarnation. Such a fork arises when a majority
+ * of the disks is rolled back and then accepts writes. The two logs can have different entries at
+ * the same term and index, which Raft would not notice.
  *
- * Handshakes, votes and snapshots carry the sender's lineage, and no entry is accepted before a
- * handshake (rollback-detector.ts). A forked peer's messages reach neither Raft nor the rollback
- * detector, whose watermarks would take a working cluster out of service.
+ * Handshakes, votes and snapshots carry the sender's lineage (a summary of its writes), and entries
+ * are accepted only after a handshake (rollback-detector.ts). A forked peer's messages are hidden
+ * from the rollback detector too, because their watermarks would quarantine a working cluster.
  *
- * A member that crashed may not know that its last entries were committed. They make a fork if
- * the cluster that lacks them was rolled back, since it may have acknowledged them.
+ * A member that crashed may not know that its last entries were committed. If the cluster lacks
+ * these entries and was rolled back, it may have acknowledged them, so this is treated as a fork.
  *
- * A returning member may only remember that its peers once had more entries, none of them a write.
- * Peers that have a leader keep it apart too, and it is replaced, since its log may differ.
+ * A returning member may prove that its peers were rolled back although they lost no client write.
+ * Peers that have a leader block this member too, and it is replaced, because its log may differ.
  */
 import { abridged, areForked, coverage, LINEAGE, type Lineage } from "#lineage";
 import { boolean, type Infer, object, parseAs } from "#schema";
@@ -20,27 +20,28 @@ import { MEMBERS_MAX } from "./watermarks.ts";
 
 const { HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP } = MessageType;
 const VOTING: ReadonlySet<number> = new Set([PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP]);
-/** A vote carries no more spans than this, so that it needs no extra round trip. */
+/** Limit on the lineage spans in a vote message, which must fit into one network round trip. */
 const VOTE_SPANS_MAX = 64;
 /**
- * A member that is kept apart waits this many election timeouts. If only a minority was rolled
- * back, it gets a leader meanwhile, and that minority is repaired instead.
+ * Election timeouts for which a member that rolled-back peers have blocked waits before it reports
+ * a fork. If only a minority was rolled back, the member finds a leader in this time, and the
+ * minority is repaired instead.
  */
 const APART_TIMEOUTS = 4;
 
 /** What a member tells its peers about its data. */
 export type TimelineReport = Infer<typeof TIMELINE_REPORT>;
 const TIMELINE_REPORT = object({
-  /** The writes that it knows to be committed. */
+  /** The writes that the sender knows to be committed. */
   lineage: LINEAGE,
   hasLeader: boolean,
-  /** The writes of its whole log, if it has no leader and they are more. */
+  /** All writes in the sender's log. Set only if it has no leader and they exceed `lineage`. */
   logged: LINEAGE.optional(),
-  /** The handshake that this responds to showed that the sender's disk was rolled back. */
+  /** In a handshake response: the request proved that the responder's disk was rolled back. */
   wasRolledBack: boolean.optional(),
 });
 
-/** Undefined for etcd and for releases before 0.6.0, which send none. */
+/** Returns undefined for etcd and for releases before 0.6.0, which do not send a report. */
 export function parseTimelineReport(json: string | undefined): TimelineReport | undefined {
   return json === undefined ? undefined : parseAs(TIMELINE_REPORT, json);
 }
@@ -60,14 +61,14 @@ export interface ForkFilterOptions {
 export class ForkFilter {
   readonly #options: ForkFilterOptions;
   readonly #forked = new Set<bigint>();
-  /** Since when each rolled-back peer has kept this member apart. */
+  /** The time since which each rolled-back peer has been blocking this member. */
   readonly #apartSinceMs = new Map<bigint, number>();
 
   constructor(options: ForkFilterOptions) {
     this.#options = options;
   }
 
-  /** Attaches this member's lineage where it is due. False if the message must not be sent. */
+  /** Attaches this member's lineage to handshakes and votes. Returns false to drop the message. */
   sends(message: Message): boolean {
     const { type, to } = message;
     if (type === HELLO || type === HELLO_RESP) {
@@ -90,7 +91,7 @@ export class ForkFilter {
     const theirs = parseTimelineReport(timeline);
     const lineage = theirs && this.#forkIn(message, theirs);
     if (theirs === undefined || lineage === undefined) {
-      // The peer has started again with other data.
+      // A handshake without a fork unblocks the peer, which must have restarted with other data.
       if (type === HELLO || type === HELLO_RESP) this.#forked.delete(from);
       return !this.#isForked(from);
     }

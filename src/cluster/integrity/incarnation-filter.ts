@@ -39,7 +39,7 @@ const LEADING: ReadonlySet<number> = new Set([
   TIMEOUT_NOW,
   READ_INDEX_RESP,
 ]);
-/** Client requests that a follower forwards to the member that it takes for its leader. */
+/** Client requests that a follower forwards to the member that it believes to be the leader. */
 const FORWARDED: ReadonlySet<number> = new Set([PROP, BOUND_PROP, READ_INDEX, RENEW]);
 const APPLIED = "=";
 const UNDECIDED = "?";
@@ -90,8 +90,8 @@ export class IncarnationFilter {
   takes(message: Message): boolean {
     const { type, from } = message;
     if (CLAIMING.has(type)) this.#record(from, message.incarnation);
-    // A forwarded request can be the first message from a peer. Its claim is not recorded, because
-    // it may have been relayed, and is then not that of `from`.
+    // A forwarded request can be the first message from a peer, so it carries an incarnation claim.
+    // The claim is not recorded for `from`, because it may belong to a member that relayed it.
     const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
@@ -114,7 +114,7 @@ export class IncarnationFilter {
     return own === undefined || incarnation === undefined || incarnation === own;
   }
 
-  /** A member's incarnation never changes while it runs. */
+  /** The claim for the applied incarnation. It is cached, since it cannot change at run time. */
   #appliedClaim(): string | undefined {
     if (this.#ownClaim !== undefined) return this.#ownClaim;
     const own = this.#own();
@@ -127,7 +127,10 @@ export class IncarnationFilter {
     else if (this.#claims.has(id) || this.#claims.size < MEMBERS_MAX) this.#claims.set(id, claim);
   }
 
-  /** Records the incarnation IDs that an append proposes: we may apply one before any heartbeat. */
+  /**
+   * Records the incarnation IDs proposed in an append as the sender's claim. This member may apply
+   * one of them before the next heartbeat updates the claim.
+   */
   #learnProposals({ from, entries }: Message, claim: string | undefined): void {
     if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;
     this.#record(from, UNDECIDED + this.#proposed.join(","));

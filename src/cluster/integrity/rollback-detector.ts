@@ -77,7 +77,7 @@ export interface RollbackDetectorOptions {
   readonly onNewBootEpoch: (id: bigint) => void;
   /** This member has responded to a peer's handshake, so the peer will accept its heartbeats. */
   readonly onAnswered?: () => void;
-  /** This member has lost Raft state. Called at most once. */
+  /** Called at most once, when this member is proven to have lost Raft state. */
   readonly proven: (loss: Loss) => void;
 }
 
@@ -106,10 +106,13 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
   HELLO,
   HELLO_RESP,
 ]);
-/** Ticks between handshake retries, after the first HANDSHAKES_EAGER ticks, which all retry. */
+/** Handshakes are retried at each of the first HANDSHAKES_EAGER ticks, then at this interval. */
 const HANDSHAKE_TICKS = 10;
 const HANDSHAKES_EAGER = 10;
-/** How long a member without a log waits for the best survivor, which may be unable to campaign. */
+/**
+ * Ticks for which a member with an empty log reserves its vote for the most up-to-date surviving
+ * voter. The wait is limited because that voter may be unable to campaign.
+ */
 const SURVIVOR_TICKS = 200;
 
 interface Heard {
@@ -131,7 +134,7 @@ function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
 
-/** A leader counts these toward a quorum. A voter's read request is one of them. */
+/** Whether a leader counts the message toward a quorum. This includes a voter's read request. */
 function isAcknowledgement({ type, readTerm }: Message): boolean {
   return type === APP_RESP || type === HEARTBEAT_RESP || readTerm !== undefined;
 }
@@ -196,7 +199,10 @@ export class RollbackDetector {
     return this.#otherVoters().filter((id) => !this.#compared.has(id));
   }
 
-  /** With `strict`, a member that has joined and has no log yet goes by the list of its join. */
+  /**
+   * The other voters. With `strict` protection, a new member whose log is still empty uses the list
+   * that its peers gave it when it joined.
+   */
   #otherVoters(): readonly bigint[] {
     const { others, protection, view, listedVoters = [] } = this.#options;
     const voters = others().flatMap(({ id, isVoter }) => (isVoter ? id : []));
@@ -252,8 +258,9 @@ export class RollbackDetector {
   /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
     if (this.mayVote) return true;
-    // No peer can check the only voter. Unlike `mayVote` this does not last, since a member that
-    // replays its log from the start has no other voter only for a moment.
+    // A sole voter has no peer to check its disk against, so it may campaign. Unlike `mayVote`,
+    // this result is not cached: a member that replays its log from the start briefly appears to be
+    // alone.
     if (!this.#options.others().some(({ isVoter }) => isVoter)) return !this.#isQuarantined;
     const view = this.#options.view();
     return this.#mayVoteAt({ ...view, term: view.term + 1 });
@@ -264,8 +271,8 @@ export class RollbackDetector {
     const voters = others().filter(({ isVoter }) => isVoter);
     const compared = voters.filter(({ id }) => this.#compared.has(id));
     const isAll = compared.length === voters.length;
-    // A member on its first boot has acknowledged nothing. Nor has one with an empty log whose loss
-    // an operator accepted.
+    // A member has no acknowledgements to lose if this is its first start, or if its log is empty
+    // and an operator has accepted that loss.
     const isNew =
       bootEpoch.epoch === 1 || (bootEpoch.base > 0 && this.#options.view().lastIndex === 0);
     if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
@@ -290,14 +297,21 @@ export class RollbackDetector {
     );
   }
 
-  /** The voters whose logs stand in for this member's, after an operator has accepted its loss. */
+  /**
+   * The voters whose logs a candidate must match to get this member's vote. Empty unless this
+   * member has just started with an empty log, whose loss an operator accepted.
+   */
   #survivors(): readonly bigint[] {
     const { bootEpoch, view, listedVoters = [] } = this.#options;
     const isEmptied = this.#ticks <= SURVIVOR_TICKS && bootEpoch.base > 0 && view().lastIndex === 0;
     return isEmptied ? listedVoters : [];
   }
 
-  /** Raft lets an empty log vote for anyone, so several can outvote the survivor that is ahead. */
+  /**
+   * Whether the candidate's log is as up to date as that of every surviving voter. Raft lets a
+   * member with an empty log vote for anyone, so several such members could elect a lagging
+   * survivor.
+   */
   #isBestSurvivor(candidate: Position): boolean {
     const { nowMs, waitMs } = this.#options;
     return this.#survivors().every((id) => {
@@ -346,8 +360,9 @@ export class RollbackDetector {
     const { id, bootEpoch, view } = this.#options;
     const { isLeader, isLeaderOnDisk, term, committed, applied } = view();
     if (isLeader) this.watermarks.committed(term, committed);
-    // A quarantined member may hold the discarded side of a fork. A new member would pass its
-    // watermarks on to the chosen side, which would then take itself for rolled back.
+    // A quarantined member does not share its watermarks, since they may be from the discarded
+    // timeline of a fork. A new member would pass them to the members of the chosen timeline, which
+    // would wrongly conclude that they were rolled back.
     const shared = this.#isQuarantined ? [] : this.watermarks.all();
     const watermarks = shared.filter((watermark) => watermark.id !== to && watermark.id !== id);
     const own = { ...this.watermarks.of(id), ...bootEpoch };
@@ -360,7 +375,7 @@ export class RollbackDetector {
     return encodePeerNote({ bootEpoch, watermarks, epochs: [] });
   }
 
-  /* Messages in */
+  /** Incoming messages */
 
   /** Processes a message's boot epoch and watermarks. Returns whether Raft may see the message. */
   takes(message: Message): boolean {
@@ -384,7 +399,7 @@ export class RollbackDetector {
     return true;
   }
 
-  /** Whether the boot epochs attached to a message repeat the peer's last, as most appends do. */
+  /** Whether `note` is the same as the last note processed from this peer, as with most appends. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
     if (heard?.epochsVersion !== this.watermarks.epochsVersion) return false;
@@ -429,7 +444,10 @@ export class RollbackDetector {
     this.#options.onNewBootEpoch(id);
   }
 
-  /** Checks our disk against a peer's record. Only one of our current boot ends the handshake. */
+  /**
+   * Checks this member's disk against a peer's watermark of it. The handshake is complete only when
+   * a response carries this member's current boot epoch.
+   */
   #checkOwnWatermark(message: Message, watermark: Watermark): void {
     const { bootEpoch } = this.#options;
     this.#check(watermark);

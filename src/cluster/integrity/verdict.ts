@@ -14,7 +14,7 @@ export interface PeerAgreement {
   readonly isVoter: boolean;
   /** Whether the peer's state digest matches the local one; undefined if not compared yet. */
   readonly agrees: boolean | undefined;
-  /** Its latest reports, oldest first. Used to compare disagreeing members with each other. */
+  /** The peer's latest digests, oldest first. Used to compare disagreeing peers with each other. */
   readonly reports: readonly StateDigest[];
 }
 

@@ -89,7 +89,10 @@ export class Watermarks {
     return this.#superseded.get(id);
   }
 
-  /** The member has checked its disk against its pre-restart watermark, which may be replaced. */
+  /**
+   * Records that the member has checked its disk against its pre-restart watermark, so its next
+   * restart may overwrite that watermark.
+   */
   shown(id: bigint): void {
     if (this.#rows.has(id)) this.#shown.add(id);
   }
@@ -125,7 +128,10 @@ export class Watermarks {
     });
   }
 
-  /** The leader of `term` has committed `index`. Followers do not acknowledge a commit. */
+  /**
+   * Records that the leader of `term` has committed `index`. Followers do not acknowledge commits,
+   * so their `stable` indexes are raised here.
+   */
   committed(term: number, index: number): void {
     for (const { id, ackTerm, match, stable } of this.#rows.values()) {
       if (ackTerm !== term || stable >= match) continue;
@@ -163,7 +169,10 @@ export class Watermarks {
   }
 }
 
-/** A higher `base` resets the promises: an operator has accepted their loss. */
+/**
+ * Whether a watermark has decreased. Terms and indexes may decrease if `base` has risen, which
+ * means that an operator has accepted the member's data loss.
+ */
 function hasFallen(before: Watermark, after: Watermark): boolean {
   if (after.epoch < before.epoch) return true;
   if (after.base > before.base) return false;
@@ -211,7 +220,10 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
   );
 }
 
-/** Describes, for operators, what `durable` lacks of the watermark; undefined if nothing. */
+/**
+ * Checks a member's disk against its watermark. Returns the evidence of a rollback as text for
+ * operators, or undefined if the disk has lost nothing.
+ */
 export function lossOf(durable: DurableState, watermark: Watermark): string | undefined {
   const { bootEpoch, term, votedTerm, lastIndex } = durable;
   // Ignore votes and acknowledgements from before a data loss that an operator accepted.
@@ -241,8 +253,8 @@ export function lossOf(durable: DurableState, watermark: Watermark): string | un
 }
 
 /**
- * Like `lossOf`, for a rollback that later restarts and writes have hidden: checks the watermark
- * against the member's record of its earlier starts, as of the boot epoch that the watermark names.
+ * Like `lossOf`, for a rollback that later restarts and writes have hidden. Checks the watermark
+ * against the member's records of its earlier starts, from the watermark's boot epoch onward.
  */
 export function earlierLossOf(
   bootEpoch: BootEpoch & { readonly boots?: readonly BootRecord[] },

@@ -1,4 +1,4 @@
-/** Reads the facts of a running member. IDs are in hex on this side. */
+/** Describes a running member as `MemberFacts`, in which member IDs are hex strings. */
 import { formatId } from "#datadir";
 import type { StoredWrites } from "#lineage";
 import { NONE } from "#raft";
@@ -34,12 +34,18 @@ interface Known {
   readonly others: readonly HostFacts[];
 }
 
-/** A learner never campaigns, so Raft lets it remember a leader that is long gone. */
+/**
+ * The member's leader, or NONE if a learner has not heard from it for too long. A learner never
+ * campaigns, so Raft would keep reporting a leader that is long gone.
+ */
 export function liveLeaderOf({ leader, isLearner, serving, fleet }: Following): bigint {
   return isLearner && fleet.isCutOff() && serving.age >= SILENT_TIMEOUTS ? NONE : leader;
 }
 
-/** With a leader, the rest of the log is about to be applied, and is not read. */
+/**
+ * The member's writes. While it has a leader, unapplied entries are skipped, since they are about
+ * to be applied.
+ */
 export function storedWritesOf(running: Running): StoredWrites {
   const { fleet } = running;
   if (liveLeaderOf(running) === NONE || fleet.hasLostData()) return fleet.writes.recent();
@@ -55,7 +61,7 @@ export function memberFacts(running: Running, { isPublished, record, others }: K
   const ids = others.flatMap(({ member, stored }) => member?.id ?? stored?.memberId ?? []);
   return {
     id: formatId(running.id),
-    // A member that lost data has left Raft, and only remembers who led then.
+    // A member that lost data has left Raft, so its last known leader is stale.
     leader: leader === NONE || fleet.hasLostData() ? undefined : formatId(leader),
     term: running.raftTerm,
     applied,
@@ -74,12 +80,15 @@ export function memberFacts(running: Running, { isPublished, record, others }: K
   };
 }
 
-/** A restore is at the start of its log, which tells it from a later choice. */
+/**
+ * Whether the cluster was restored and has had no write since. A restore's lineage span is at the
+ * start of the log, unlike the span added when an operator later chooses a timeline.
+ */
 function isJustRestored(running: Running, record: Known["record"]): boolean {
   const { fleet } = running;
   if (!fleet.beganWithRestore() || record?.copiedFrom !== undefined) return false;
   if ((record?.unsettled ?? record?.predecessors ?? []).length > 0) return false;
-  // etcdutl records no lineage.
+  // A store that etcdutl restored has no lineage spans.
   const { spans, unnamedUpTo } = fleet.writes.applied;
   const { writes, index } = spans.at(-1) ?? { writes: 0, index: unnamedUpTo };
   return writes === 0 && index <= running.members().length;

@@ -48,7 +48,7 @@ export interface MemberInfo {
   /** 0n when no leader is known. */
   readonly leader: bigint;
   readonly isLearner: boolean;
-  /** Its state is corrupt, diverged or rolled back: it serves no client until it is repaired. */
+  /** Whether the member refuses clients because it is corrupt, diverged, rolled back or fenced. */
   readonly isQuarantined: boolean;
   /** The evidence of a disk rollback; undefined when there is none. */
   readonly rollbackEvidence: string | undefined;
@@ -72,9 +72,11 @@ export interface MemberInfo {
 /** What the metrics and status pages report. */
 export interface MemberDiagnostics {
   readonly name: string;
-  /** Why it does not take part in the cluster as it should. Anyone may read these. */
+  /**
+   * Problems that keep the member from taking its full part in the cluster. Anyone may read them.
+   */
   faults(): readonly MemberFault[];
-  /** Problems that concern no probe, and that only a user, or only root, may read. */
+  /** Problems that do not affect health probes. Users may read them, but some are for root only. */
   findings(isRoot: boolean): readonly Finding[];
   /** Call it once for each scrape. */
   metrics(): MetricSource[];
@@ -116,5 +118,5 @@ export interface CoreMember extends MemberInfo, MemberDiagnostics {
   reportCorruption(error: Error): void;
 }
 
-/** The core's API, and each feature's under its name, such as `member.quotas`. */
+/** The core's API, plus each feature's service under its name, such as `member.quotas`. */
 export type Member = CoreMember & Services;

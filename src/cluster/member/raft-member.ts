@@ -64,7 +64,7 @@ class RunningMember implements CoreMember {
   readonly cluster: MemberCluster;
   readonly maintenance: Maintenance;
   readonly appliedLog: AppliedLog;
-  /** Both are public for tests and the simulator, which inject faults into single components. */
+  /** `core` and `runner` are public so that tests and the simulator can inject faults. */
   readonly core: Core;
   readonly runner: Runner;
   readonly #features: readonly Feature[];
@@ -139,7 +139,9 @@ class RunningMember implements CoreMember {
     return this.core.state.current.machine.incarnation;
   }
 
-  /** What the cluster was restored from, nearest first, if a restore recorded that. */
+  /**
+   * The incarnations that the cluster was restored from, most recent first, if they were recorded.
+   */
   get ancestors(): readonly string[] | undefined {
     return readAncestors(this.core.state.current.backend, this.clusterId);
   }
@@ -291,8 +293,8 @@ class RunningMember implements CoreMember {
   }
 
   /**
-   * Transfers leadership, completes pending requests, flushes the store and closes all files. The
-   * first two are given up at the monotonic time `untilMs`.
+   * Transfers leadership, completes pending requests, flushes the store and closes all files. It
+   * stops waiting for the transfer and the requests at the monotonic time `untilMs`.
    */
   close(untilMs = Number.POSITIVE_INFINITY): Promise<void> {
     this.#closing ??= this.runner.close(untilMs);

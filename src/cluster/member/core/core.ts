@@ -1,6 +1,7 @@
 /**
- * Builds the core in the order of its dependencies. A component names in its options what it uses
- * of those before it. What it has to tell later ones is an event, to which runner.ts listens.
+ * Builds the member's core components in dependency order. Each component's options list what it
+ * uses from earlier components. It notifies later components through events, which runner.ts
+ * connects.
  */
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { readAncestors } from "#datadir";
@@ -40,7 +41,7 @@ import { StateRef } from "./store/state-ref.ts";
 import { PeerCalls } from "./cluster/peer-calls.ts";
 import type { MemberEnvironment } from "./common/environment.ts";
 
-/** What exists before Raft does. */
+/** The components that are built before the Raft node. */
 interface Base
   extends MemberEnvironment,
     MemberInputs,
@@ -52,7 +53,7 @@ interface Base
   readonly appliedLog: AppliedLog;
   readonly scheduler: Scheduler;
   readonly network: PeerNetwork;
-  /** Both are known even while the store is lost or empty. */
+  /** The cluster's incarnation and origin are known even while the store is lost or empty. */
   readonly incarnation: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
   /** The incarnation that the cluster was recovered or restored from. */
@@ -112,7 +113,8 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     const recentSyncMs = wal.metrics.recentFsyncMs;
     return { syncs: count, syncMs: sum * 1_000, recentSyncMs, reads: reads.ranges };
   });
-  // The WAL may be needed to rebuild a store that is not trusted.
+  // WAL segments are discarded only while the store is trusted, as they may be needed to rebuild
+  // it.
   const isTrusted = (): boolean =>
     !repair.isQuarantined && !state.current.alarmSet.isCorrupt && !snapshots.isInstalling;
   const durable = () => (isTrusted() ? state.current.backend.durable : undefined);
@@ -130,7 +132,10 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
   };
 }
 
-/** A learner that an operator added answers as etcd's does. A replica serves once it is current. */
+/**
+ * Whether this member is a learner that will be promoted automatically. This excludes replicas, and
+ * learners that an operator added, which behave as in etcd.
+ */
 function isCatchingUp({ id, raft, repair, replicas, state }: Membership): boolean {
   if (raft.progressOf(id)?.isLearner !== true || replicas.includesSelf) return false;
   return repair.awaitsPromotion || state.current.machine.stored.fleet.text !== undefined;
@@ -148,7 +153,7 @@ function openBase(environment: MemberEnvironment, { recovered, owner }: MemberIn
     memoryBytesMax: settings.logMemoryBytes,
     memory: settings.memory,
     load: (lo, hi, bytesMax, termOf) => reader.read(lo, hi, bytesMax, termOf),
-    // At the applied index. The data that is sent later may be newer.
+    // Describes a snapshot at the applied index. The data that is sent later may be newer.
     snapshotMetadata: () => {
       const { index, term } = state.current.backend.applied;
       if (index === 0) return undefined;

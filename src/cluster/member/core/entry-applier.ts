@@ -33,7 +33,7 @@ export interface EntryApplierOptions {
   readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
   readonly alarms: Pick<AlarmRaiser, "applied">;
   readonly consistency: Pick<Consistency, "entry">;
-  /** By kind of entry: what to tell of one that succeeds. */
+  /** For each kind of entry, the listener to call after such an entry is applied successfully. */
   readonly listeners: ReadonlyMap<string, ((request: RaftRequest) => void) | undefined>;
   readonly negotiation: Pick<Negotiation, "hasEtcd" | "reloadRecord">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
@@ -95,7 +95,8 @@ export class EntryApplier implements Applier {
     const { consistency, state, clock } = this.#options;
     const startMs = this.timer === undefined ? 0 : clock.monotonicMs();
     consistency.entry(entry.data);
-    // First, so that a member that applies the entry wrongly is repaired, and not taken for a fork.
+    // Record the write in the lineage before applying it. A member that applies it wrongly then
+    // still has the cluster's lineage, so it is repaired instead of being treated as forked.
     state.current.machine.lineage.record(entry.index, entry.term, request);
     const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
     if (started instanceof SlicedTask)
@@ -176,9 +177,9 @@ export class EntryApplier implements Applier {
     state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
     if (raft.isLeader && entry.term === raft.term) this.#becamePrimary();
-    // An empty entry starts a term. Unbound proposals sent to an earlier leader are lost if they
-    // are not in the log by now, unless that leader is alive and forwards them, which can take
-    // longer than a heartbeat on distant or busy members.
+    // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
+    // the log by now, and only those bound to a term are retried. Fail the rest after a grace
+    // period. It is longer if the old leader is alive, since it may still forward them.
     const { electionTimeoutMs, heartbeatMs } = settings;
     const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
     timers.after(graceMs, () =>

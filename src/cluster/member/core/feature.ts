@@ -1,6 +1,6 @@
 /**
- * How features plug into the core, which imports none of them. The core tells every `Feature` what
- * happens, and puts its few questions to the `Ports`.
+ * The interfaces between the core and its features, which the core does not import. The core sends
+ * events to every `Feature`, and calls the `Ports` when it needs a result from a feature.
  */
 import type { StoredFeature } from "#feature";
 import type { LeaseAnswer } from "#peer-api";
@@ -11,19 +11,22 @@ import type { MemberFault, Waiter } from "./common/types.ts";
 import type { MemoryLimit } from "./replication/proposer.ts";
 import type { LocalStore } from "./store/local-store.ts";
 
-/** The first group is required, so that no feature forgets one. `undefined` says "not needed". */
+/**
+ * A feature's hooks. Those up to `metrics` are required so that none is forgotten; a feature sets a
+ * hook that it does not need to `undefined`.
+ */
 export interface Feature<Service = unknown> {
   /** What the API layer may call, as `member.NAME`. */
   readonly service: Service;
-  /** Its kinds of entry, and what a restore, an export and a downgrade do with its state. */
+  /** The feature's kinds of log entry, and how restore, export and downgrade treat its state. */
   readonly stored: StoredFeature | undefined;
   /** Called several times a second. */
   readonly tick: ((nowMs: number) => void) | undefined;
   /** A snapshot replaced `core.state.current`. No entry has been applied to the new one yet. */
   readonly storeReplaced: ((previous: LocalStore) => void) | undefined;
   /**
-   * The member begins to close, and refuses new proposals. `stopped` resolves once Raft has
-   * stopped. The network and the files stay open until the result settles.
+   * Called when the member begins to close. `stopped` resolves once Raft has stopped. The network
+   * and the files stay open until the returned promise settles.
    */
   readonly close: ((stopped: Promise<void>) => Promise<void> | void) | undefined;
   readonly findings: Findings | undefined;
@@ -40,7 +43,7 @@ export interface Feature<Service = unknown> {
   readonly applied?: (request: RaftRequest) => void;
 }
 
-/** Health findings, and who may read them. Those for anyone are faults, and show on /readyz. */
+/** Health findings, and who may read them. Public findings are faults, and appear on /readyz. */
 export type Findings =
   | { readonly shownTo: "anyone"; readonly list: () => readonly MemberFault[] }
   | { readonly shownTo: "user" | "root"; readonly list: () => readonly Finding[] };
@@ -48,13 +51,13 @@ export type Findings =
 export interface Ports {
   readonly leases: LeasePort;
   readonly leaderChoice: LeaderChoice;
-  /** Passes a fatal error on to the owner, unless the member's files are gone: then it halts. */
+  /** Reports a fatal error to the member's owner, or halts the member if its files are gone. */
   readonly files: { failed(error: Error): void };
   /** Undefined without a memory limit. */
   readonly memory: (MemoryLimit & { tick(): void }) | undefined;
 }
 
-/** Serves the lease requests that followers forward. False: this is not the primary lessor. */
+/** Serves forwarded lease requests. The methods return false unless this is the primary lessor. */
 export interface LeasePort {
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean;
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean;
@@ -65,6 +68,6 @@ export interface LeasePort {
 export interface LeaderChoice {
   /** The members that this one has no connection to, if the leader needs to know. */
   readonly disconnected: readonly bigint[] | undefined;
-  /** On a leader that must resign: the voter that should follow it, if one is preferred. */
+  /** The preferred successor, if any, when this member must give up leadership. */
   successor(): bigint | undefined;
 }

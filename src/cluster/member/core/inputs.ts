@@ -42,9 +42,9 @@ export interface RecoveredMember {
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
   readonly name: string;
-  /** Where the member runs, so that the remedies of its findings work there. */
+  /** How the member is deployed, so that its findings can suggest suitable commands. */
   readonly place?: Place | undefined;
-  /** Asks peers about their cluster before this member is part of it. If unset, none is asked. */
+  /** Queries peers about their cluster, outside Raft. If unset, peers are never queried. */
   readonly discovery?: Discovery;
   /** A hash of --initial-cluster-token, by which empty members recognize their cluster. */
   readonly tokenId?: string | undefined;
@@ -52,7 +52,7 @@ export interface MemberOwner {
   readonly keptMinorVersion?: number | undefined;
   readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
-  /** Needed to keep to the limit in `settings.memory`. */
+  /** Measures and reclaims process memory. Required to enforce the limit in `settings.memory`. */
   readonly processMemory?: ProcessMemory | undefined;
   /** Opens the store in a directory, with the storage engine that the owner chose. */
   readonly openBackend: SnapshotsOptions["openBackend"];

@@ -25,7 +25,7 @@ import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./common/types.ts";
 import { promised } from "./common/waiter.ts";
 
-/** How many spans fit into the header of each request, and into that of a report. */
+/** Limits on the lineage spans in the HTTP header of a peer request, and of a peer report. */
 const REQUEST_SPANS_MAX = 4;
 const REPORT_SPANS_MAX = 32;
 
@@ -223,7 +223,7 @@ export async function hashForPeer(
   { id, state }: { readonly id: bigint; readonly state: CurrentState },
   revision: number,
 ): Promise<PeerHash> {
-  // Give no hash while quarantined, or etcd's corruption check would stop the whole cluster.
+  // Refuse to hash while quarantined, or etcd's corruption check would stop the whole cluster.
   if (state.current.alarmSet.scoped.includes(id)) throw errors.MemberQuarantined;
   const outcome = await state.current.hashKv(revision);
   if (outcome instanceof EtcdError) throw outcome;

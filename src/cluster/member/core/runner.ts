@@ -78,7 +78,7 @@ export class Runner {
 
   /* Events */
 
-  /** Everything that a component reports to those built after it. */
+  /** Connects each component's events to the components that were built after it. */
   #listen(): void {
     const { lifecycle, state, network, driver, proposer, alarms, cluster, owner } = this.#core;
     const { stateRepair, repair, releaser, snapshots } = this.#core;
@@ -138,7 +138,10 @@ export class Runner {
     };
   }
 
-  /** Membership comes first. Waiting reads come last, when revoked tokens have been dropped. */
+  /**
+   * Updates the components after a snapshot has replaced the store. The membership is updated
+   * first. Waiting reads are released only after the auth feature has dropped revoked tokens.
+   */
   #storeReplaced({ previous, confState, isRepair }: StateReplacement): void {
     const { cluster, driver, raft, negotiation, watch, proposer, timers, settings } = this.#core;
     this.applier.followStore();
@@ -176,7 +179,7 @@ export class Runner {
     cluster.tick(nowMs, deadlineMs);
     core.forwarder.tick(nowMs);
     core.blockedLeader.tick(nowMs);
-    // Before repair, which must not clear a NOSPACE alarm that the memory limit needs.
+    // Tick this before `repair`, which must not clear NOSPACE while the memory budget is exceeded.
     this.#ports.memory?.tick();
     core.repair.tick(nowMs, this.loop);
     for (const feature of this.#features) feature.tick?.(nowMs);
@@ -191,7 +194,8 @@ export class Runner {
     this.#core.proposer.failed += 1;
     // leader-leases.ts takes TooManyRequests to mean that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
-    // No leader can commit it. etcd's clients take this code to mean that a retry is safe.
+    // The proposal is still queued, so it cannot commit. This code tells etcd clients that a retry
+    // is safe.
     if (term === 0) return errors.DeadlineExceeded;
     return this.#core.cluster.leadership.timeoutError(atMs);
   }

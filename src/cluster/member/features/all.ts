@@ -1,4 +1,4 @@
-/** The features of a member. Each gets the core, and what it needs of those before it. */
+/** Opens a member's features. Each receives the core, and any earlier features that it needs. */
 import type { Core } from "../core/core.ts";
 import type { Feature, Ports } from "../core/feature.ts";
 import { openAuth } from "./auth/feature.ts";

@@ -25,7 +25,7 @@ export async function abandonLog(options: Opening, known: KnownPeers, cause: Err
   const { disk, clock, paths, walOptions, eventLog } = options;
   const bootEpoch = await bootEpochOf(disk, paths.bootEpoch, clock);
   const lost = bootEpoch.lost ?? cause.message;
-  // The member is replaced only by a leader that has the writes of the store.
+  // Record the store's writes, so that only a leader that has them all can replace this member.
   const hasStore = await disk.exists(paths.store);
   const found = hasStore ? await inspectStoredWrites(options, options.openBackend) : undefined;
   const heldWrites = bootEpoch.heldWrites ?? found?.committed;

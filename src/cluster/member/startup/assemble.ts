@@ -20,7 +20,7 @@ import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
 import { type Gathered, readLog } from "./gather.ts";
 
-/** The member owns the store from here on. */
+/** A member that is built and ready to start. It now owns the open store. */
 export interface Assembled {
   readonly kind: "assembled";
   readonly start: (attributes: MemberAttributes) => RaftMember;
@@ -59,7 +59,7 @@ export async function create(
   const boot = await beginBootEpoch(recovery, undefined, join);
   const created = await createLog(recovery, startMode);
   known ??= { ...created, origin: "empty" };
-  // The checks for a clone need the file, so no member may run without it.
+  // Clone detection needs peers.json, so a bootstrapping member must also write it before it runs.
   if (join === undefined) await writePeers(disk, paths, known);
   const log = await readLog(recovery);
   return assemble({ ...facts, known, log }, force, { boot, knownPeers: join?.members ?? [] });
@@ -80,7 +80,7 @@ async function assemble(
   const { nodeId: id, clusterId } = found.metadata;
   const origin = found.entries[0]?.index === 1 ? "empty" : known?.origin;
   const members = local.machine.members();
-  // The data was restored, recovered or imported.
+  // A store with members but no peers.json was restored, recovered or imported: create the file.
   if (known === undefined && members.length > 0 && !recovery.forceNewCluster) {
     await writePeers(disk, paths, { clusterId, id, members, incarnation, origin });
   }

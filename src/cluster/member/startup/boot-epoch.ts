@@ -59,8 +59,8 @@ export async function beginBootEpoch(
 }
 
 /**
- * The writes of a WAL that was there before the data directory's first start. They count at every
- * start until a leader has added to that log.
+ * The writes in a WAL that predates the data directory's first start, as when only the WAL's volume
+ * survived. They are returned at every start until a leader has appended to that WAL.
  */
 async function orphanedWrites(
   { disk, paths, local, loss }: Recovery,

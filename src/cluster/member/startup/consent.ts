@@ -1,4 +1,7 @@
-/** `--accept-rollback` and `--join-incarnation` give up writes once. Left in place, they do not. */
+/**
+ * `--accept-rollback` and `--join-incarnation` can discard writes, so each takes effect only once.
+ * A flag that is left in the configuration is ignored at later starts.
+ */
 import { type DataDirectory, readPeers, readUsedFlags, writeUsedFlags } from "#datadir";
 import type { OpenMemberOptions } from "./options.ts";
 
@@ -12,14 +15,14 @@ function flagsOf({ acceptsRollback, joinIncarnation }: Consent): string[] {
   return acceptsRollback ? [ACCEPT, ...join] : join;
 }
 
-/** The flags that count at this start. */
+/** Returns the flags that have not taken effect before, and logs a warning for the others. */
 export async function unusedConsent(options: Options, paths: DataDirectory): Promise<Consent> {
   const { disk, logger } = options;
   let { acceptsRollback, joinIncarnation } = options;
   const used = await readUsedFlags({ disk, paths });
   for (const flag of flagsOf(options).filter((one) => used.includes(one))) {
     if (flag === ACCEPT) acceptsRollback = false;
-    // A member without an incarnation is still on its way into the one that the flag names.
+    // Keep --join-incarnation while the member has no incarnation, since it is still joining.
     else if ((await readPeers(disk, paths))?.incarnation === undefined) continue;
     else joinIncarnation = undefined;
     logger.warn(
@@ -30,7 +33,10 @@ export async function unusedConsent(options: Options, paths: DataDirectory): Pro
   return { acceptsRollback, joinIncarnation };
 }
 
-/** Call it before the member runs. A start without a flag lets that flag count again. */
+/**
+ * Records the flags as used. Call it before the member runs. After a start without a flag, that
+ * flag can take effect again.
+ */
 export function markConsentUsed(options: Options, paths: DataDirectory): Promise<void> {
   return writeUsedFlags({ disk: options.disk, paths }, flagsOf(options));
 }

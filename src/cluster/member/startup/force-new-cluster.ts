@@ -59,7 +59,7 @@ export async function forceNewCluster(
   return { entries: isReplaced ? [...kept, ...appended] : found.entries, hardState, terms };
 }
 
-/** Peers that do not respond may only be unreachable. */
+/** Warns about peers that did not respond, since they may be running behind a network partition. */
 export function warnOfSilentPeers(
   logger: Logger,
   self: { readonly knownMembers: readonly PeerMember[]; readonly peerUrls: readonly string[] },

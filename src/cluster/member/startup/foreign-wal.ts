@@ -21,7 +21,8 @@ export async function refuseForeignWal(place: DataPlace, store: Backend): Promis
   const known = await readPeers(disk, paths);
   const lineage = LineageRecorder.open(store).current;
   if (known === undefined) {
-    // A restore with the same flags gives the same IDs, and a log position that the old WAL has.
+    // IDs cannot tell an old WAL from a restored one: a restore with the same flags yields the same
+    // IDs, and a log position that the old WAL also contains. So check where the WAL ends.
     const mark = lineage.spans.at(-1);
     const isRestored = mark?.writes === 0 && mark.index === store.applied.index;
     if (!isRestored || (await disk.exists(paths.bootEpoch)) || (await endsAt(place, store))) return;

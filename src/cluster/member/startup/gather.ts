@@ -1,4 +1,6 @@
-/** The first step of a start: opens the files, and asks the peers what the decision depends on. */
+/**
+ * The first step of a start: opens the files and queries the peers for the inputs of `decideStart`.
+ */
 import { migrateAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import {
@@ -52,7 +54,7 @@ export interface Gathered extends ReadableFacts {
   readonly log: RaftLogFound | undefined;
 }
 
-/** Finishes what an earlier start has recorded, such as moving the data aside. */
+/** Opens the data directory, first finishing any rejoin that an earlier start has recorded. */
 export async function openDirectory(
   options: OpenMemberOptions,
   keptEvents: EventLog | undefined,
@@ -87,7 +89,7 @@ async function isForceDue(
   return false;
 }
 
-/** The store stays open only if the facts are "readable". */
+/** Collects the facts for `decideStart`. The store stays open only if their kind is "readable". */
 export async function gather(
   opening: Opening,
   isWalNew: boolean,
@@ -133,7 +135,10 @@ export async function gather(
   }
 }
 
-/** No member runs without peers.json, and only a restore lists members of which none has served. */
+/**
+ * Whether this is the first start of a restored multi-member cluster. A member that has run has
+ * peers.json, and only a restored store lists members of which none has ever served.
+ */
 function isFirstRunOfRestore({ known, knownMembers }: DiskFacts): boolean {
   return known === undefined && knownMembers.length > 1 && !knownMembers.some(hasServed);
 }
@@ -155,7 +160,8 @@ async function gatherForeignWal(opening: Opening, cause: ForeignWal): Promise<Fo
 
 async function withStore(opening: Opening): Promise<Recovery> {
   const { disk, paths } = opening;
-  // Before the first compressed record, or an earlier release would take the store for corrupt.
+  // Record the format before any compressed record is written. Otherwise an earlier release would
+  // treat the store as corrupt.
   if (opening.settings.compressesValues === true) await recordFormat(disk, paths, "active");
   await finishInstall(opening);
   const inbox = await SnapshotInbox.open(opening, paths.snapshots);
@@ -223,7 +229,10 @@ export function readLog(recovery: Recovery): Promise<RaftLogFound> {
   return readRaftLog({ disk, walDirectory: paths.wal, applied, catchUpEntries, logger });
 }
 
-/** If only the WAL is left, and cannot rebuild the store, nothing on disk has the peers' URLs. */
+/**
+ * Fetches the member list from the peers when peers.json and the store are lost and the WAL cannot
+ * rebuild the store. In that case nothing on disk has the peers' URLs.
+ */
 async function peersInPlaceOfFile(
   recovery: Recovery,
   { metadata: { clusterId, nodeId: id } }: RaftLogFound,

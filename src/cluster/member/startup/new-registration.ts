@@ -1,8 +1,9 @@
 /**
- * Start scripts for etcd take a member for empty unless `member/snap/db` is a file, and then remove
- * it and add it again. Under Holdfast they do so at every start, so a member that finds itself
- * removed takes the new registration at its peer URL. So does one whose host ran once without its
- * volume, and was given a new ID then.
+ * Lets a removed member rejoin under a new ID that the cluster has registered for its peer URL.
+ *
+ * Some etcd start scripts remove and re-add a member unless `member/snap/db` is a regular file,
+ * which under Holdfast they do at every start. A member also finds a new ID at its URL if its host
+ * once started without the data volume.
  */
 import { formatId, writeRejoin } from "#datadir";
 import { planNewRegistration } from "#recovery";
@@ -10,7 +11,10 @@ import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";
 import type { RaftMember } from "../raft-member.ts";
 import type { OpenMemberOptions } from "./options.ts";
 
-/** For a removed member. True if its next start moves its data aside, and joins under a new ID. */
+/**
+ * Call it for a removed member. Resolves to true if the next start will move the member's data
+ * aside and join under a new ID.
+ */
 export async function takeNewRegistration(
   member: RaftMember,
   options: Pick<OpenMemberOptions, "discovery" | "disk" | "dataDirectory" | "clock" | "logger">,

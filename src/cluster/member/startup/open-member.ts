@@ -27,7 +27,7 @@ import { queryPeersUntil } from "./query-peers.ts";
 
 /** The outcomes of an attempt after which the start begins again. */
 export type Repeat =
-  /** Store and WAL were moved aside. The event log is kept, since it has counted that. */
+  /** The store and the WAL were moved aside. The event log is reused to keep its event counts. */
   | { readonly kind: "wal-replaced"; readonly eventLog: EventLog }
   /** The next attempt moves the data aside, and joins. */
   | { readonly kind: "rejoin-recorded" }
@@ -44,7 +44,10 @@ export async function untilStarted<Member>(
   return outcome.member;
 }
 
-/** One attempt. A started member accepts peer messages, and runs Raft. Rejects to exit. */
+/**
+ * Makes one attempt to start. A started member accepts peer messages and runs Raft. Rejects if the
+ * process must exit.
+ */
 export async function openMember(
   options: OpenMemberOptions,
   previous?: Repeat,
@@ -115,7 +118,10 @@ async function act(
   }
 }
 
-/** A peer that misses one survey has not stopped, so the reason must stay away for a while. */
+/**
+ * Waits until the peers no longer block this start. A peer that misses one query may still be
+ * running, so the start must be unblocked for several election timeouts.
+ */
 async function waitForPeers(facts: Gathered, reason: string): Promise<void> {
   const { logger, timers, settings } = facts.recovery;
   const mustWait = (reports: readonly PeerReport[]): boolean =>

@@ -72,13 +72,13 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
 }
 
 /**
- * A member whose WAL has outlived its data directory is replaced, and that WAL moved aside. If its
- * writes have no span, nothing shows that the cluster has them.
+ * Refuses to start with a WAL that has outlived its data directory and has no lineage spans. The
+ * member would be replaced and the WAL moved aside, with no proof that the cluster has its writes.
  */
 async function refuseUncomparableWal({ disk, paths }: OpenStoreOptions): Promise<void> {
   if ((await disk.exists(paths.bootEpoch)) || (await disk.exists(paths.peers))) return;
   const writes = await readWalWrites(disk, paths.wal);
-  // Log recovery reports a corrupt WAL.
+  // `writes` is undefined for a corrupt WAL, which log recovery reports later.
   if (writes === undefined || writes.spans.length > 0 || writes.unnamedUpTo === 0) return;
   throw new DataDirectoryError(
     `the store is empty, but the WAL in ${paths.wal} cannot be compared with the data of other ` +

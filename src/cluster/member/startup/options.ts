@@ -1,4 +1,4 @@
-/** What a start is given, and what it has opened so far. */
+/** The options for starting a member, and the types of the intermediate startup stages. */
 import type { Backend } from "#backend";
 import type { DataDirectory, Rejoin, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
@@ -16,9 +16,14 @@ export interface OpenMemberOptions
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
   readonly clientUrls: readonly string[];
-  /** Asks the peers of an empty member. An agent has done so already, and leaves it out. */
+  /**
+   * Queries the peers if this member has no data. An agent omits it, having queried them already.
+   */
   readonly queryForEmptyStart?: (() => Promise<EmptyStartFacts>) | undefined;
-  /** How an empty member carries out the decision. Rejects if that is a refusal. */
+  /**
+   * Turns the decision for a member without data into a start mode. Rejects if the start is
+   * refused.
+   */
   readonly startMode: (
     decided: EmptyStart,
     related: readonly PeerReport[],

@@ -7,7 +7,10 @@ import type { Opening } from "./options.ts";
 const ELECTION_TIMEOUTS = 3;
 const POLL_MS = 200;
 
-/** Asks `members` and the peers of the flags until `isEnough`, or for a few election timeouts. */
+/**
+ * Queries `members` and the configured peers repeatedly, until `isEnough` returns true or a few
+ * election timeouts have passed.
+ */
 export async function queryPeersUntil(
   { discovery, settings, clock, timers }: Opening,
   members: readonly PeerMember[],

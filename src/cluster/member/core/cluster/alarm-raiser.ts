@@ -31,7 +31,7 @@ export class AlarmRaiser {
     });
   }
 
-  /** The key index, leases and v2 keys have reached their share of the memory limit. */
+  /** Raises NOSPACE because the key index, leases and v2 keys have used up their memory budget. */
   noMemory(budgetBytes: number, stateBytes: number): void {
     this.#usedUp("keys, revisions and leases have used up their share of the memory limit", {
       "state-limit-bytes": budgetBytes,
@@ -115,7 +115,7 @@ export class AlarmRaiser {
     }
   }
 
-  /** This member's store is corrupt, and no peer can replace it. */
+  /** Raises CORRUPT because this member's store is corrupt and no peer can replace it. */
   damaged(error: Error): void {
     const { id, logger } = this.#options;
     if (this.#isRaising(AlarmType.CORRUPT, id) || this.#hasCorrupt(id)) return;
@@ -123,7 +123,7 @@ export class AlarmRaiser {
     this.#raise({ memberId: id, alarm: AlarmType.CORRUPT });
   }
 
-  /** A member's state differs from the majority's. 0n means that no majority exists. */
+  /** Raises CORRUPT for a diverged member, or with 0n for the cluster if no majority exists. */
   corrupt(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId) || this.#hasCorrupt(memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });

@@ -1,11 +1,12 @@
 /**
- * Makes a leader give way that no voter can dial, as behind a firewall. Raft works over the
- * connections that the leader dials, but followers cannot forward lease renewals to it.
+ * Transfers leadership away from a leader that no voter can dial, for example behind a firewall.
+ * Raft still works over the connections that the leader dials, but HTTP requests to the leader
+ * fail.
  */
 import type { Logger } from "#io";
 import type { PeerNetwork } from "#peer-api";
 
-/** Between transfers, since all members may be in the same state. */
+/** The minimum time between transfers, because the next leader may be unreachable too. */
 const PAUSE_ELECTION_TIMEOUTS = 10;
 
 export interface BlockedLeaderOptions {

@@ -45,9 +45,9 @@ export interface ClusterServiceOptions extends MemberEnvironment {
 
 export class ClusterService implements MemberCluster {
   observer: ChangeObserver | undefined;
-  /** The cluster has removed this member. Called once. */
+  /** Called once, when the cluster has removed this member. */
   onRemoved: (() => void) | undefined;
-  /** On a leader that must resign: the voter that should follow it, if one is preferred. */
+  /** Picks the preferred successor, if any, when this member must give up leadership. */
   leaderChoice: { successor(): bigint | undefined } | undefined;
   readonly changes: ClusterChanges;
   readonly departures: Departures;
@@ -60,7 +60,7 @@ export class ClusterService implements MemberCluster {
   #ownConfirmation: Promise<boolean> | undefined;
   #isRemovalReported = false;
   #isStopped = false;
-  /** The peers' URLs were given at the join, and are newer than those in the log so far. */
+  /** Set while the peer URLs received on joining are newer than those in the log being replayed. */
   #hasNewerUrls = false;
 
   constructor(options: ClusterServiceOptions) {
@@ -97,7 +97,10 @@ export class ClusterService implements MemberCluster {
     });
   }
 
-  /** Replicas do not count against --max-learners, except beside etcd, which would count them. */
+  /**
+   * The limit on learners. Replicas are exempt from --max-learners, unless the cluster has an etcd
+   * member, which would count them.
+   */
   #learnersMax(): number {
     const { settings, replicas, negotiation } = this.#options;
     return (
@@ -113,7 +116,7 @@ export class ClusterService implements MemberCluster {
     return this.#isRemoved;
   }
 
-  /** A leadership transfer is pending, or this member is stopping and starts none. */
+  /** Whether a leadership transfer is pending. Also true at shutdown, to prevent a new transfer. */
   get isTransferring(): boolean {
     return this.#transfers.isPending || this.#isStopped;
   }
@@ -210,7 +213,7 @@ export class ClusterService implements MemberCluster {
     return (this.#ownConfirmation ??= confirmRemoval(options, removed, voters));
   }
 
-  /** `token` is the caller's, which a leader that runs etcd checks again. */
+  /** Promotes a learner. The caller's auth `token` is forwarded, since an etcd leader checks it. */
   promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void {
     const { forwarder, raft, network } = this.#options;
     forwarder.ask(
@@ -242,7 +245,10 @@ export class ClusterService implements MemberCluster {
     this.#transfers.start(target, clock.monotonicMs(), waiter);
   }
 
-  /** If this member is leader, transfers leadership by priority, else to the most up-to-date. */
+  /**
+   * If this member leads, transfers leadership to the voter with the highest priority, or else to
+   * the most up-to-date voter.
+   */
   tryTransferLeadership(): Promise<void> {
     const target = this.#bestFollower();
     if (target === undefined) return Promise.resolve();
@@ -303,7 +309,8 @@ export class ClusterService implements MemberCluster {
     });
     this.observer?.membershipChanged(effect);
     if (id === self) this.#hasNewerUrls = false;
-    // Another cluster may run at a former URL, such as the one that this cluster was copied from.
+    // Do not dial outdated URLs from replayed entries. Another cluster may be running there, such
+    // as the cluster that this one was copied from.
     const isNews = id !== self && !this.#hasNewerUrls;
     if (effect.kind === "added" && isNews) this.#prepareForMember(id, urls);
     else if (effect.kind === "updated" && isNews) network.update(id, urls);
@@ -334,7 +341,10 @@ export class ClusterService implements MemberCluster {
     );
   }
 
-  /** A remaining member has applied this member's removal. Pending changes are answered first. */
+  /**
+   * Called when a peer reports this member's removal. The member first applies any waiting
+   * membership change, so that the client that requested it gets a response.
+   */
   removalReported(): void {
     this.#isRemovalReported = true;
     if (!this.#options.raft.isChangeWaiting) this.removed();

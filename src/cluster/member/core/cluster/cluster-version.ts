@@ -165,7 +165,10 @@ export class ClusterVersionMonitor {
     this.#retry?.cancel();
   }
 
-  /** No peer's answer could change anything: the cluster version cannot exceed this member's. */
+  /**
+   * Whether polling is unnecessary, because the cluster version has already reached this member's
+   * version and cannot rise above it.
+   */
   get #isSettled(): boolean {
     const { clusterVersion, downgrade, incarnation, serverVersion } = this.#options;
     if (incarnation() === undefined || downgrade().enabled) return false;

@@ -1,6 +1,6 @@
 /**
- * Lets a member finish its writes before its removal is proposed. It gets no entries after that
- * one, so it could not tell its clients whether a write that was still in flight has been applied.
+ * Lets a member finish its writes before its removal is proposed. A member receives no entries
+ * after its removal, so it could not tell its clients whether their pending writes were applied.
  */
 import { errorText } from "#base";
 import { formatId } from "#datadir";
@@ -9,7 +9,7 @@ import type { PeerNetwork } from "#peer-api";
 import type { Proposals } from "../replication/proposals.ts";
 import type { Proposer } from "../replication/proposer.ts";
 
-/** If the removal has not come after this many election timeouts, the held writes go ahead. */
+/** Election timeouts after which paused writes resume if the member has not been removed. */
 const PAUSE_TIMEOUTS = 2;
 const POLL_MS = 5;
 
@@ -32,7 +32,7 @@ export class Departures {
     this.#options = options;
   }
 
-  /** Resolves when the member is ready, or has had an election timeout for it. Never rejects. */
+  /** Resolves when member `id` has finished its writes, or the wait times out. Never rejects. */
   async prepare(id: bigint): Promise<void> {
     const { id: self, network, settings, timers, logger } = this.#options;
     if (id === self) return this.#prepareSelf();
@@ -50,7 +50,7 @@ export class Departures {
   async #prepareSelf(): Promise<void> {
     const { driver, proposer, settings, timers, tryTransferLeadership } = this.#options;
     const { electionTimeoutMs } = settings;
-    // Otherwise the others would have no leader for an election timeout.
+    // Removing the current leader would leave the cluster leaderless for an election timeout.
     await tryTransferLeadership();
     proposer.setPaused(true);
     this.#pause?.cancel();

@@ -29,11 +29,14 @@ export interface ElectionsOptions {
   readonly isConnected: (id: bigint) => boolean;
 }
 
-/** Maximum random delay, so that followers that lose the leader together campaign apart. */
+/** Maximum random delay, so that followers that lose their leader do not all campaign at once. */
 const JITTER_MS = 30;
-/** Distant followers campaign in order of ID, this far apart, or they would split the vote. */
+/**
+ * Round trips between the campaigns of distant followers, which campaign in order of ID so that
+ * they do not split the vote.
+ */
 const STAGGER_ROUND_TRIPS = 2;
-/** The first retry waits for the longer of these, and each further one twice as long. */
+/** The first retry waits for the longer of these two delays. Each further retry doubles it. */
 const RETRY_MS = 100;
 const RETRY_ROUND_TRIPS = 3;
 /** Early campaigns in a row. Then the normal election timeout applies. */
@@ -71,7 +74,8 @@ export class Elections {
    */
   tick(): void {
     const { raft, replicas } = this.#options;
-    // A learner never campaigns, so it would keep a lost leader. A replica's clients must be told.
+    // A learner never campaigns, so Raft would never clear its lost leader. A replica clears the
+    // leader here, so that its clients learn of the outage.
     if (raft.isLeaderOverdue && replicas.includesSelf) this.#options.driver.forgetLeader();
     if (this.#startTicks >= START_TICKS) return;
     this.#startTicks += 1;

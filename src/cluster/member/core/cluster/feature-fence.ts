@@ -1,9 +1,10 @@
 /**
- * Keeps a feature from members that lack it, if the feature declares a fence. Without quotas, for
- * example, a member would accept the writes that the others refuse, and so diverge.
+ * Withholds a feature's log entries from members whose release lacks the feature, if the feature
+ * declares a fence. A member without quota support, for example, would apply writes that the others
+ * refuse, and its state would diverge.
  *
- * While the feature is in use, such a member gets no entries and no snapshot, so it cannot join.
- * Afterwards it gets a snapshot in place of the part of the log that has the feature's entries.
+ * While the feature is in use, such a member receives neither entries nor snapshots, so it cannot
+ * join. Afterwards it receives a snapshot instead of the log that contains the feature's entries.
  */
 import { NEGOTIATED_FEATURES } from "#apply";
 import { formatId } from "#datadir";

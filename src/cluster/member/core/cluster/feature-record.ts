@@ -7,7 +7,7 @@ import { formatId } from "#datadir";
 import type { PeerRelease } from "#peer-api";
 
 export interface FeatureRecord {
-  /** By member ID in hex. A member that no leader has been connected to is missing. */
+  /** Each member's release, by hex ID. Omits members that have never connected to a leader. */
   readonly members: Readonly<Record<string, PeerRelease>>;
   /** Features that the cluster's state depends on. */
   readonly inUse: readonly string[];

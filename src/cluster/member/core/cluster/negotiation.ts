@@ -3,8 +3,8 @@
  *
  * A member announces its release when it opens a Raft stream. The leader copies the announcements
  * into the replicated feature record, so they survive restarts and are known while a member is
- * down. It always writes the whole record, because etcd skips it: a member's migration changes
- * the record, and so gives it all of it.
+ * down. The leader always writes the whole record, because etcd members do not store it. Migrating
+ * such a member to Holdfast changes the record, and that write gives the member a complete copy.
  */
 import { type FeatureName, NEGOTIATED_FEATURES, PEER_FEATURES } from "#apply";
 import { assert, errorText } from "#base";
@@ -121,7 +121,10 @@ export class Negotiation implements MemberNegotiation {
     }
   }
 
-  /** A member whose row has changed may have restarted since it announced its release here. */
+  /**
+   * Marks a member's announced release as outdated if its row in the feature record has changed,
+   * since the member may have restarted with another release.
+   */
   #supersedeAnnouncements(previous: FeatureRecord): void {
     const { state, network } = this.#options;
     for (const { id } of state.current.machine.members()) {

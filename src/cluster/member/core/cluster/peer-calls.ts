@@ -10,10 +10,10 @@ export interface PeerCallsOptions {
   readonly writes: Pick<OwnWrites, "applied">;
 }
 
-/** The member that dialed. */
+/** The peer that opened a connection to forward its clients' calls. */
 export interface CallingPeer {
   readonly id: bigint;
-  /** This member lacks some of its writes. Ask only after a linearizable read. */
+  /** Whether the peer has writes that this member lacks. Valid only after a linearizable read. */
   isForked(): boolean;
 }
 
@@ -22,7 +22,7 @@ type Acceptor = (connection: Connection, peer: CallingPeer) => void;
 export class PeerCalls {
   /** Set by the API layer. Until then, connections are closed. */
   onConnection: Acceptor | undefined;
-  /** Set by the API layer: the member that serves this one's clients at the moment. */
+  /** The member to which client calls are currently forwarded. Set by the API layer. */
   forwardsTo: bigint | undefined;
   readonly #options: PeerCallsOptions;
 

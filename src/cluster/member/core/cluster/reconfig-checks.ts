@@ -15,7 +15,7 @@ const READY_SHARE = 0.9;
 export interface ReconfigView {
   readonly members: readonly ClusterMember[];
   readonly selfId: bigint;
-  /** These apply no entry, not even a membership change, until they have a new store. */
+  /** Quarantined members, which cannot apply a membership change until they have a new store. */
   readonly quarantined: readonly bigint[];
   /** The current time on the monotonic clock. */
   readonly nowMs: number;
@@ -40,7 +40,10 @@ function connectedOf(view: ReconfigView, voters: readonly ClusterMember[]): numb
   return voters.filter(isConnected).length;
 }
 
-/** Checks that a quorum remains if the new member stays down. One voter may always grow (CL-02). */
+/**
+ * Checks that a quorum remains if the new member stays down. A cluster with a single voter may
+ * always add a member (CL-02).
+ */
 export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | undefined {
   const voters = votersOf(view.members);
   const started = startedOf(voters);
@@ -53,7 +56,10 @@ export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | un
   return isHealthy ? undefined : errors.Unhealthy;
 }
 
-/** CL-05: a learner may always be removed, and a down voter if enough started voters remain. */
+/**
+ * Checks that a quorum remains after a removal (CL-05). A learner may always be removed. A voter
+ * that is down may be removed if enough started voters remain.
+ */
 export function checkRemove(view: ReconfigView, id: bigint): EtcdError | undefined {
   const target = view.members.find((member) => member.id === id);
   if (target?.isLearner === true) return undefined;
@@ -103,7 +109,7 @@ export function wrongRemovalOrder(blockers: readonly ClusterMember[]): EtcdError
   );
 }
 
-/** The learner to be promoted counts as started. */
+/** Checks that a quorum of voters has started, counting the learner that is to be promoted. */
 export function checkPromote(members: readonly ClusterMember[]): EtcdError | undefined {
   const voters = votersOf(members);
   const isEnough = startedOf(voters) + 1 >= quorumSize(voters.length + 1);
@@ -111,8 +117,8 @@ export function checkPromote(members: readonly ClusterMember[]): EtcdError | und
 }
 
 /**
- * CL-08, on the leader. `learnerMatch` is undefined if Raft does not track the member. Whether it
- * is a learner is checked elsewhere.
+ * Checks on the leader that a learner has caught up (CL-08). `learnerMatch` is undefined if Raft
+ * does not track the member. The caller checks that the member is a learner.
  */
 export function checkLearnerReady(
   learnerMatch: number | undefined,

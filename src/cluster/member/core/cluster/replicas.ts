@@ -1,6 +1,7 @@
 /**
- * Which learners are replicas: they stay, and serve clients. In a fleet with voter zones every
- * learner is one. Otherwise a learner announces its --replica, which the feature record keeps.
+ * Decides which learners are replicas, that is, permanent learners that serve clients. In a fleet
+ * with voter zones, every learner is a replica. Otherwise a learner announces that it runs with
+ * --replica, and the feature record stores this.
  */
 import type { MemberSettings } from "../common/settings.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";

@@ -15,33 +15,43 @@ export interface MemoryBudgets {
   /** Measured use at which the member reclaims memory, and then refuses requests. */
   readonly high: number;
   /**
-   * The key index, leases and v2 keys, which cannot be shed. As much again stays free, for the
-   * tombstones of a large delete, or for the index of a snapshot that replaces the store.
+   * For the key index, leases and v2 keys, which cannot be evicted. An equal amount is left free
+   * for the tombstones of a large delete, or for the index of a snapshot that replaces the store.
    */
   readonly state: number;
-  /** What leases and the pairs of one response may take of the V8 heap. */
+  /** The V8 heap available to leases, and to the key-value pairs of one response. */
   readonly heap: number;
   /** A transaction's or a delete's response, which is built in memory and then copied twice. */
   readonly response: number;
-  /** Each of: waiting requests, proposals in Raft, and appends in flight to one follower. */
+  /**
+   * Applies separately to waiting requests, proposals in Raft, and appends sent to one follower.
+   */
   readonly queue: number;
-  /** Each of: pending writes, forwarded writes, uncommitted entries, and entries for the WAL. */
+  /**
+   * Applies separately to pending writes, forwarded writes, uncommitted entries, and entries queued
+   * for the WAL.
+   */
   readonly writes: number;
   /** Applied changes that are not committed to the store. A commit copies them once more. */
   readonly overlay: number;
   /** Entries that wait to be applied. */
   readonly log: number;
-  /** Each of: applied entries, three buffers of watch events, v2 events, the open WAL backup. */
+  /**
+   * Applies separately to cached log entries, each of three watch event buffers, v2 events, and the
+   * WAL backup being written.
+   */
   readonly cache: number;
   /** Records that were prefetched for large reads. */
   readonly prefetch: number;
-  /** Each of: all clients' connections, and their watches, streams and waiting calls. */
+  /**
+   * Applies separately to all client connections, and to their watches, streams and waiting calls.
+   */
   readonly clients: number;
   /** One connection's unread responses. */
   readonly unread: number;
   /** One connection's partly received requests. */
   readonly receiving: number;
-  /** What a client may send of one request before the member asks for more. */
+  /** The flow-control window: how much of a request a client may send before it has to wait. */
   readonly streamWindow: number;
   /** While all connections together hold less than this, none is closed to free memory. */
   readonly connectionsKept: number;

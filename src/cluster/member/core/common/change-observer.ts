@@ -21,7 +21,7 @@ export type MembershipEffect =
   | { readonly kind: "removed"; readonly id: bigint };
 
 export interface ChangeObserver {
-  /** This member proposes its request `sequence`, for the client `peer` or else for itself. */
+  /** Called when this member proposes a request. `peer` is the client, or undefined if internal. */
   proposed(sequence: number, peer: PeerInfo | undefined): void;
   /** Called for the entries of all members, also when they are replayed after a crash. */
   applied(entry: AppliedEntry): void;

@@ -2,7 +2,7 @@
 export class Lifecycle {
   /** The cluster has applied this member's attributes, so the member has caught up once. */
   isPublished = false;
-  /** Called once: for the first fatal error, or without one for `halt`. */
+  /** Called once, with the first fatal error, or with undefined after `halt`. */
   onFailed: ((error: Error | undefined) => void) | undefined;
   #hasFailed = false;
   #isClosing = false;

@@ -2,11 +2,12 @@
 
 /** Unanswered proposals. If exceeded: `too many requests` for the client with the most queued. */
 export const PROPOSALS_MAX = 20_000;
-/** Bytes of proposals that wait for a batch. If exceeded: the same. */
+/** Bytes of proposals that wait for a batch. Exceeding it has the same effect as PROPOSALS_MAX. */
 export const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
 /**
- * Unanswered proposals that are in Raft. If exceeded: only light clients' are submitted. A backlog
- * thus stays in the queue, where its client can be told from the others and refused.
+ * Limit on unanswered proposals inside Raft. Above it, only proposals from clients with little load
+ * are submitted. A backlog thus stays in the fair queue, which can refuse the client that caused
+ * it.
  */
 export const SUBMITTED_MAX = 12_000;
 /** The limit of one batch of proposals. The rest waits for the next batch. */
@@ -35,7 +36,10 @@ export const ROUND_TRIPS_UPDATE_MS = 1_000;
 export const CHECKPOINT_CHECK_MS = 5_000;
 /** Bytes applied but not yet committed to the store. If exceeded: proposing and applying pause. */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
-/** Bytes of forwarded proposals waiting for a batch. If exceeded: the heaviest are dropped. */
+/**
+ * Bytes of forwarded proposals waiting for a batch. Above this limit, proposals are dropped from
+ * the follower that has the most queued.
+ */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
 /** A peer whose round trip takes no longer than this counts as being on the local network. */
 export const LOCAL_ROUND_TRIP_MS_MAX = 5;
@@ -45,7 +49,10 @@ export const LOST_AFTER_ROUND_TRIPS = 8;
 export const READ_RETRY_MS = 500;
 /** ReadIndex rounds in flight: one per millisecond of the round trip, up to this many. */
 export const READ_ROUNDS_MAX = 64;
-/** Reads waiting for a round. If exceeded: `too many requests` for READS_SHED of the heaviest. */
+/**
+ * Limit on reads waiting for a ReadIndex round. When it is reached, READS_SHED reads from the
+ * clients with the most reads fail with `too many requests`.
+ */
 export const READS_WAITING_MAX = 50_000;
 export const READS_SHED = 5_000;
 /**
@@ -61,7 +68,7 @@ export const UNCOMMITTED_BYTES_MAX = 256 * 1024 * 1024;
 export const INFLIGHT_BYTES_MAX = 64 * 1024 * 1024;
 /** Appends in flight to a distant follower, per millisecond of its round trip. */
 export const INFLIGHT_APPENDS_PER_MS = 10;
-/** The upper limit of those appends, which must fit into the queue of a peer stream. */
+/** Limit on appends in flight to one follower. They must fit into the queue of a peer stream. */
 export const INFLIGHT_APPENDS_MAX = 3_072;
 /** Bytes queued for the WAL. If exceeded: a follower drops appends, as if lost in transit. */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;

@@ -19,7 +19,7 @@ export interface AuthSettings {
 /** What the operator may set; every field has etcd's default in server/. */
 export interface MemberSettings {
   readonly quotaBytes: number;
-  /** The backends that the member is given compress values. Default: false. */
+  /** Whether the storage backend compresses values. Default: false. */
   readonly compressesValues?: boolean;
   readonly requestBytesMax: number;
   /** When applied changes are committed to the store. A field that is 0 takes the default. */
@@ -52,7 +52,7 @@ export interface MemberSettings {
   readonly leaderPriority: number;
   readonly strictReconfig: boolean;
   readonly learnersMax: number;
-  /** While it is a learner, this member is a replica. Default: false. */
+  /** Whether this member serves clients as a replica while it is a learner. Default: false. */
   readonly isReplica?: boolean;
   readonly compactStepRecords: number;
   readonly compactRestMs: number;

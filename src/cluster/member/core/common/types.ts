@@ -47,7 +47,9 @@ export interface MemberFault extends Finding {
 
 /** Reads of the local store. They are linearizable only after `Member.readIndex`. */
 export interface MemberKv {
-  /** What to wait for before `range`, so that it causes no pause. */
+  /**
+   * Prepares the data for `range`. Await the result so that `range` does not block the event loop.
+   */
   prepareRange(request: RangeRequest): Wait;
   /** Only for one key or a count (`isShortRange`). */
   range(request: RangeRequest): RangeResponse | EtcdError;

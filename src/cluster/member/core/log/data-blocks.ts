@@ -1,12 +1,12 @@
 /**
- * Reused memory for the data of cached log entries, which are released in the order of their
- * arrival. A cached entry outlives V8's young generation, so its own buffer could be freed only by
- * a major GC, and a small entry's buffer is mostly other, dead data (docs/internals/runtime.md).
+ * Reusable memory blocks for the data of cached log entries, released in first-in, first-out order.
+ * A cached entry outlives V8's young generation, so only a major GC could free its original buffer.
+ * A small entry would also keep a much larger shared buffer alive (docs/internals/runtime.md).
  */
 import { assert } from "#base";
 
 const BLOCK_BYTES = 1024 * 1024;
-/** Longer data could leave much of a block unused. */
+/** Longer data is not copied, because it could leave much of a block unused. */
 const DATA_BYTES_MAX = BLOCK_BYTES / 4;
 /** Free blocks kept for reuse: enough for a batch of entries that is applied at once. */
 const FREE_MAX = 4;
@@ -19,7 +19,7 @@ interface Block {
 }
 
 export class DataBlocks {
-  /** Oldest first. Each holds at least one copy. */
+  /** The blocks in use, oldest first. Each holds at least one unreleased copy. */
   #blocks: Block[] = [];
   readonly #free: Buffer[] = [];
 

@@ -54,15 +54,17 @@ export interface SentSnapshot {
 
 /** The log is kept this long after a snapshot was sent (RA-05); then its receiver is checked. */
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
-/** A receiver whose lag has not shrunk in this many checks no longer holds the log. */
+/**
+ * The log is no longer kept for a snapshot's receiver whose lag has not shrunk in this many checks.
+ */
 const STALLED_CHECKS_MAX = 4;
-/** The segments kept for replicas if `walsMax` is 0, which purges none. */
+/** How many WAL segments stay available to replicas if `walsMax` is 0 (never purge). */
 const REPLICA_SEGMENTS = 5;
 
 /** A snapshot's receiver for which the log is still kept. */
 interface Receiver {
   readonly nextCheck: Timer;
-  /** The last index that it had at the previous check; 0 until it is past the snapshot. */
+  /** The receiver's match index at the previous check; 0 until it is past the snapshot. */
   readonly match: number;
 }
 
@@ -136,7 +138,9 @@ export class LogReleaser {
     else this.#holdFor(delivered);
   }
 
-  /** Keeps the log while the receiver installs the snapshot, and then while it gains ground. */
+  /**
+   * Keeps the log while the receiver installs the snapshot, and then as long as its lag shrinks.
+   */
   #holdFor({ to, index, sizeBytes }: SentSnapshot): void {
     const { timers, matchOf, settings } = this.#options;
     let installChecks = storePassMsMax(sizeBytes) / HOLD_AFTER_SNAPSHOT_MS;

@@ -11,7 +11,7 @@ import type { Logger } from "#io";
 import type { Wal } from "#wal";
 import type { LogReleaser } from "./log-releaser.ts";
 
-/** Lets slow followers and the WAL archiver get past the entries first. */
+/** Delay before obsolete entries are removed, so slow followers and WAL backups can read them. */
 export const OBSOLETE_GRACE_MS = 60_000;
 
 export interface ObsoleteEntriesOptions {

@@ -4,16 +4,20 @@ import type { Lineage } from "#lineage";
 import type { RawNode } from "#raft";
 import type { CurrentState } from "../store/state-ref.ts";
 
-/** A report or a handshake looks at no more unapplied entries than this. */
+/** Limit on the unapplied entries that `recent` reads for a report or a handshake. */
 const RECENT_BYTES_MAX = 1024 * 1024;
 
 export interface OwnWritesOptions {
   readonly state: CurrentState<"machine">;
   /**
-   * Not its storage, which still has the entries that an append or a snapshot has just replaced.
+   * Raft's view of the log. RaftStorage would not do, because it may still hold entries that an
+   * append or a snapshot has just replaced.
    */
   readonly log: Pick<RawNode["raft"]["log"], "committed" | "lastIndex" | "slice">;
-  /** The writes of a store that was moved aside with its corrupt WAL. They still count. */
+  /**
+   * The writes of a store that was moved aside with a corrupt WAL. They are still reported as this
+   * member's writes, so that they cannot be discarded unnoticed.
+   */
   readonly heldWrites: Lineage | undefined;
 }
 
@@ -31,22 +35,25 @@ export class OwnWrites {
     return this.#options.state.current.machine.lineage.current;
   }
 
-  /** Takes little time, but may leave out the end of a long backlog. */
+  /** Like `all`, but fast: it may omit the end of a long backlog of unapplied entries. */
   recent(): KnownStoredWrites {
     return this.#read(RECENT_BYTES_MAX);
   }
 
-  /** For the gate. */
+  /** All of this member's writes. Use it to decide whether the member's data may be discarded. */
   all(): KnownStoredWrites {
     return this.#read(Number.POSITIVE_INFINITY);
   }
 
-  /** After a fork, no leader will say which of the last entries were acknowledged. */
+  /**
+   * Treats every entry in the log as committed from now on. After a fork, no leader will tell this
+   * member which of its last entries were acknowledged.
+   */
   countWholeLog(): void {
     this.#countsWholeLog = true;
   }
 
-  /** From now on these count, in place of a store that was lost. */
+  /** Reports `writes` as this member's writes from now on, because its store was lost. */
   hold(writes: Lineage): void {
     this.#held = writes;
   }
@@ -58,7 +65,8 @@ export class OwnWrites {
     const last = log.lastIndex();
     const found = appliedIndex < last ? log.slice(appliedIndex + 1, last + 1, bytesMax) : [];
     const commit = this.#countsWholeLog ? last : log.committed;
-    // Unapplied entries are in memory, unless they do not follow the store, which was lost.
+    // Unapplied entries are always in memory, so `slice` fails only if the store was lost and the
+    // log starts after its applied index.
     return storedWritesOf(lineage, typeof found === "string" ? [] : found, commit);
   }
 }

@@ -62,7 +62,7 @@ export interface RaftStorageOptions {
   readonly cacheBytesMax?: number | undefined;
   /** Limit on the bytes in memory, which unapplied entries can reach. See `isFull`. */
   readonly memoryBytesMax?: number | undefined;
-  /** Lowers both limits. */
+  /** Memory budgets, which can lower `cacheBytesMax` and `memoryBytesMax`. */
   readonly memory?: Pick<MemoryBudgets, "cache" | "log"> | undefined;
   /** Entries kept in memory, applied ones included. */
   readonly cacheEntriesMax?: number;
@@ -79,8 +79,8 @@ const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
  */
 const CACHE_ENTRIES_MAX = 2_000;
 /**
- * Small entries stay where they are if more than this many are applied at once. They then fill
- * their buffers, and at such a rate are evicted while still in V8's young generation.
+ * Small entries are not copied to `DataBlocks` if more than this many are applied at once. At such
+ * a rate they fill their shared buffers, and are evicted while still in V8's young generation.
  */
 const DENSE_ENTRIES = 32;
 const SMALL_ENTRY_BYTES = 4 * 1024;
@@ -116,7 +116,7 @@ export class RaftStorage implements Storage {
   /** Entries that were `pending` are now loaded or `compacted`: call `resumeSending`. */
   onLoaded: ((lo: number) => void) | undefined;
   readonly #options: RaftStorageOptions;
-  /** Reaches back before `#baseIndex`: see `retainedTerm`. */
+  /** The entries' terms, including some before `#baseIndex`: see `retainedTerm`. */
   readonly #terms: TermRuns;
   /** The index before the log's first entry. */
   #baseIndex: number;
@@ -270,7 +270,9 @@ export class RaftStorage implements Storage {
     this.#moveData(Math.max(before + 1, this.#cachedFrom), index);
   }
 
-  /** Lets go of the buffers of the cached entries `first` to `last`, which are applied. */
+  /**
+   * Copies the data of applied entries into `DataBlocks`, so their original buffers can be freed.
+   */
   #moveData(first: number, last: number): void {
     const bytesMin = last - first < DENSE_ENTRIES ? 1 : SMALL_ENTRY_BYTES;
     for (let index = first; index <= last; index += 1) {

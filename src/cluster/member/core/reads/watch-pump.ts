@@ -11,7 +11,10 @@ import {
 } from "#watch";
 import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../common/limits.ts";
 
-/** Up to this progress interval, the member's ticks are too far apart to time the first one. */
+/**
+ * With a progress interval this short, the member's ticks are too coarse, so a stream's first
+ * progress notification gets its own timer.
+ */
 const SHORT_INTERVAL_MS = 1_000;
 
 export interface WatchPumpOptions {
@@ -32,7 +35,9 @@ export interface WatchPumpOptions {
 export class WatchPump {
   readonly hub: WatchHub;
   readonly #options: WatchPumpOptions;
-  /** One pass over the changes serves the watches of many clients, so they share one place. */
+  /**
+   * Delivery is scheduled as one requester, because each pass serves the watches of many clients.
+   */
   readonly #requester = internalRequester("watch delivery");
   #isScheduled = false;
   /** The last `step` left work undone. */

@@ -8,15 +8,21 @@ import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 
-/** A leader gives way if its followers have stored more for this many election timeouts, */
+/** A leader transfers leadership if its WAL stalls behind the commit index for this long. */
 const BEHIND_ELECTION_TIMEOUTS = 1;
-/** or if requests have waited for its disk for this many, although the others may be as slow. */
+/**
+ * A leader also transfers leadership if requests have waited this long for its disk, even though
+ * the other members' disks may be just as slow.
+ */
 const BLOCKING_ELECTION_TIMEOUTS = 2;
-/** A transfer is tried again after this many, if the same write is still pending. */
+/** Delay before a leadership transfer is retried, if the same disk write is still pending. */
 const RETRY_ELECTION_TIMEOUTS = 2;
 /** Minimum time between transfers, since the members may share one slow disk. */
 const TRANSFER_INTERVAL_MS = 60_000;
-/** How long to keep clearing NOSPACE under a leader: a timed-out alarm proposal may yet commit. */
+/**
+ * How long to keep clearing NOSPACE after space has recovered, counting only time with a leader. A
+ * proposal to raise the alarm may have timed out and still be committed.
+ */
 const LATE_ALARM_MS = 10_000;
 const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
 
@@ -30,7 +36,9 @@ export interface DiskMonitorOptions {
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
-  /** A replica raises no alarm, since etcd's tools take any alarm for a fault of every member. */
+  /**
+   * Replicas do not raise NOSPACE, since etcd's tools treat any alarm as a fault of every member.
+   */
   readonly replicas: { readonly includesSelf: boolean };
   readonly tryTransferLeadership: () => Promise<void>;
   /** Whether there is no other voter to transfer leadership to. */

@@ -84,8 +84,9 @@ export class FileMonitor {
   }
 
   /**
-   * Whether this is a learner, or the other voters are a connected quorum with disk space. etcd
-   * raises no alarm for a full disk, but exits, and so is no longer connected.
+   * Whether the cluster can continue without this member: it is a learner, or a quorum of other
+   * voters is connected and has disk space. An etcd member with a full disk exits instead of
+   * raising an alarm, so the connection check covers it.
    */
   #isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
@@ -131,7 +132,8 @@ export class FileMonitor {
     const { incarnation } = state.current.machine;
     const isSaved = members === this.#savedMembers && incarnation === this.#savedIncarnation;
     if (isSaved || this.#isSavingMembers) return;
-    // A list from before this member was added is older than the one that it joined with.
+    // While the log is replayed, the member list may predate this member's addition. Do not let it
+    // overwrite the newer list that was saved on joining.
     if (!members.some((one) => one.id === id) && !state.current.machine.isRemovedMember(id)) return;
     this.#savedMembers = members;
     this.#savedIncarnation = incarnation;

@@ -12,7 +12,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 
 /** A peer is reported until it has been silent for this many election timeouts. */
 const SILENT_TIMEOUTS = 5;
-/** Most peers that are remembered. Further ones are not reported. */
+/** Limit on remembered peers. Peers beyond the limit are not reported. */
 const PEERS_MAX = 32;
 
 type State = CurrentState<"alarmSet" | "machine">["current"];
@@ -47,15 +47,16 @@ export class ForkMonitor {
     this.#options = options;
   }
 
-  /** A member of this cluster has shown a forked history. */
+  /** Records that member `id` is on another timeline, with the writes in `lineage`. */
   met(id: bigint, lineage: Lineage): void {
     const row = this.#options.state.current.machine.members().find((one) => one.id === id);
     this.#remember(id, { name: row?.name || formatId(id), lineage, isForked: true });
   }
 
   /**
-   * False for a removed member with writes that this one lacks. It must not learn of the removal,
-   * which is not part of its history, and would stop it.
+   * Whether a peer's request may be served. Returns false for a removed member that has writes
+   * which this member lacks. The removal is not part of that peer's timeline, and the peer would
+   * exit if it learned of it.
    */
   admits({ id, peerUrls, lineage: json }: PeerCaller): boolean {
     const { machine, alarmSet } = this.#options.state.current;
@@ -80,14 +81,18 @@ export class ForkMonitor {
     this.#peers.set(id, { ...peer, atMs: this.#options.clock.monotonicMs() });
   }
 
-  /** Undefined in a fleet, whose agents also see the hosts without a running member. */
+  /**
+   * The `history-fork` finding, if any. In a fleet the agents report forks instead, because they
+   * also see hosts whose member is not running.
+   */
   finding(): Finding | undefined {
     const { name, place, writes, raft, settings, clock } = this.#options;
     if (this.#peers.size === 0 || place?.isFleet === true) return undefined;
     const sinceMs = clock.monotonicMs() - SILENT_TIMEOUTS * settings.electionTimeoutMs;
     for (const [id, { atMs, lineage }] of this.#peers)
       if (atMs < sinceMs || !this.#lacks(lineage)) this.#peers.delete(id);
-    // A follower may only be behind a member that was removed a moment ago.
+    // Only the leader reports removed members. A follower may lack their writes merely because it
+    // lags.
     const peers = [...this.#peers.values()].filter(({ isForked }) => isForked || raft.isLeader);
     if (peers.length === 0) return undefined;
     const sides = forkSides({ name, lineage: writes.applied }, peers);

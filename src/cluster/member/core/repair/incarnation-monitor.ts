@@ -50,7 +50,7 @@ export interface IncarnationMonitorOptions extends MemberEnvironment {
   /** Whether rollback-recovery.ts is already replacing this member. */
   readonly isBeingReplaced: () => boolean;
   readonly filter: IncarnationFilter;
-  /** Undefined: peers cannot be surveyed, and conflicts are filtered without being reported. */
+  /** If undefined, peers cannot be queried, and conflicts are filtered without being reported. */
   readonly discovery: Discovery | undefined;
   readonly state: CurrentState<"machine" | "store">;
   readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
@@ -72,14 +72,14 @@ export interface IncarnationConflict {
 export class IncarnationMonitor {
   readonly #options: IncarnationMonitorOptions;
   readonly #callers = new Map<bigint, readonly string[]>();
-  /** Members of other incarnations found by the last survey. */
+  /** Members of other incarnations found by the last query. */
   #foreign: readonly PeerReport[] = [];
   #queryAtMs = Number.NEGATIVE_INFINITY;
   #isQuerying = false;
   #afterQuery: (() => void) | undefined;
   /** The ID of another cluster incarnation that lists, or will list, our URLs as a new member. */
   #relistedBy: string | undefined;
-  /** Since the last poll, a peer was refused because either it or we began from a backup. */
+  /** Whether a peer was refused since the last query because only one side began from a backup. */
   #hasRefusedOrigin = false;
   #isLeaving = false;
   #isDone = false;
@@ -88,7 +88,9 @@ export class IncarnationMonitor {
     this.#options = options;
   }
 
-  /** The member was found empty and is about to rejoin, so it must take no write. */
+  /**
+   * Whether this member is empty and about to rejoin its cluster, so that it must refuse writes.
+   */
   get isLeaving(): boolean {
     return this.#isLeaving;
   }
@@ -200,7 +202,8 @@ export class IncarnationMonitor {
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
     const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
     this.#isLeaving = true;
-    // A request that changed nothing, such as the delete of a missing key, counts in a lineage.
+    // Ignore the lineage if there is no data: it also records requests that changed nothing, such
+    // as deleting a missing key.
     const data = state.current.machine.holdsData ? this.#options.writes.applied : undefined;
     await writeRejoin(disk, dataDirectory, note, permitWithoutData(), data).catch(
       (error: unknown) => {
@@ -233,7 +236,7 @@ export class IncarnationMonitor {
     return origin() === "empty" && theyHoldData ? incarnation : undefined;
   }
 
-  /** The polled peers whose data belongs to another cluster history than this member's. */
+  /** The queried peers whose data belongs to another incarnation than this member's data. */
   #conflictingPeers(): PeerReport[] {
     const { own, state, raft } = this.#options;
     if (own() !== undefined) {
@@ -244,7 +247,8 @@ export class IncarnationMonitor {
     }
     if (!state.current.machine.holdsData || raft.leader !== NONE) return [];
     if (this.strandedFrom !== undefined) return [];
-    // While this member has no incarnation, a peer's may be the one that it is about to apply.
+    // This member has no incarnation yet, and may be about to apply the same one as its peers.
+    // Report only the peers that are known to belong to another cluster.
     return this.#foreign.filter(
       (one) =>
         one.incarnation !== undefined &&
@@ -252,7 +256,7 @@ export class IncarnationMonitor {
     );
   }
 
-  /** One conflict for each other incarnation that responded to the last survey. */
+  /** One conflict for each other incarnation that responded to the last query. */
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
     const { id, name, own, origin, state, raft, discovery } = this.#options;
@@ -310,7 +314,7 @@ export class IncarnationMonitor {
     }));
   }
 
-  /** How many writes only that side has, if the two have a common past. */
+  /** The number of writes that only `side` has. Omitted if the two sides share no lineage. */
   #writesOf(
     side: "ours" | "theirs",
     reports: readonly PeerReport[],
@@ -326,7 +330,7 @@ export class IncarnationMonitor {
   }
 }
 
-/** How the other side's member `list` has one side's `rows`, by their peer URLs. */
+/** Looks up one side's members (`rows`) by peer URL in the other side's member `list`. */
 function listing(
   rows: readonly PeerMember[],
   list: readonly PeerMember[],

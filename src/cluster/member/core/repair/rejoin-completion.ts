@@ -41,7 +41,7 @@ export class RejoinCompletion {
     this.#rejoin = options.rejoin;
   }
 
-  /** This member has replaced a voter, and is still a learner. */
+  /** Whether this member has rejoined in place of a voter and has not been promoted yet. */
   get awaitsPromotion(): boolean {
     const { id, confStates } = this.#options;
     const row = this.#rejoin?.members.find((member) => member.id === id);

@@ -42,7 +42,9 @@ export class Repair {
   readonly forks: ForkFilter;
   readonly files: FileMonitor;
   readonly witness: Pick<WitnessFile, "problem"> | undefined;
-  /** Set while another side of the cluster serves in the place of this member's (#recovery). */
+  /**
+   * Why this member is fenced. #recovery sets it while the other side of a split cluster serves.
+   */
   fenceReason: string | undefined;
   readonly #options: RepairOptions;
   readonly #rollback: RollbackRecovery;
@@ -101,7 +103,7 @@ export class Repair {
     );
   }
 
-  /** This member has replaced itself, and is a learner until it has caught up. */
+  /** Whether this member has rejoined under a new ID and is a learner until it catches up. */
   get awaitsPromotion(): boolean {
     return this.#rollback.awaitsPromotion;
   }
@@ -123,24 +125,27 @@ export class Repair {
   /** What this member tells its peers about its data. */
   timeline(): TimelineReport {
     const { writes, raft } = this.#options;
-    // A member that has left Raft only remembers who led then.
+    // After a member has left Raft, `raft.leader` is stale.
     const hasLeader = raft.leader !== NONE && !this.detector.isQuarantined;
     const { committed: lineage, logged } = writes.recent();
     return { lineage, hasLeader, ...(!hasLeader && logged !== lineage && { logged }) };
   }
 
   /**
-   * Allows replacing the store with the snapshot in `message`, which is at `index` and so not
-   * behind the store. If it lacks a write, this member leaves Raft until an operator has chosen.
+   * Returns a permit to replace the store with the snapshot in `message`, whose `index` must not be
+   * below the applied index. If the snapshot lacks any of this member's writes, returns undefined
+   * and takes this member out of Raft.
    */
   permitToInstall(message: Message, index: number): Permit | undefined {
     const { writes, raft } = this.#options;
     const successor = parseTimelineReport(message.timeline)?.lineage;
-    // Entries beyond the snapshot stay in the log.
+    // Committed entries after the snapshot's index stay in the log, so it need not contain them.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
-    // etcd and earlier releases send no lineage. By Raft's rules, their snapshot has these writes.
+    // etcd and earlier releases do not send a lineage. Trust Raft that their snapshot has our
+    // writes.
     const permit = permitToDiscard(own, successor, "allow");
-    // An install deletes the old store, so even waived writes take the way that keeps them.
+    // Installing a snapshot deletes the old store. If that would lose writes, even writes that an
+    // operator chose to discard, rejoin instead, which moves the old data aside.
     if (successor === undefined || permit?.losesWrites === false) return permit;
     this.#rollback.leaderLacksWrites(successor);
     return undefined;

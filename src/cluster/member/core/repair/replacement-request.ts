@@ -17,8 +17,8 @@ export type ReplacementOutcome =
   | { readonly kind: "refused"; readonly blockage: Blockage; readonly messages: readonly string[] };
 
 /**
- * Asks `peers` in turn, because a quarantined member does not know the leader. It asks only those
- * for whose data `permitFor` allows giving up its own. Never rejects.
+ * Asks `peers` in turn, because a quarantined member does not know the leader. A peer is asked only
+ * if `permitFor` allows discarding this member's data in favor of that peer's. Never rejects.
  */
 export async function requestReplacement(
   network: Pick<PeerNetwork, "timeline" | "replace">,
@@ -34,11 +34,12 @@ export async function requestReplacement(
   );
   let blockage: Blockage = isUncovered ? "uncovered" : "no-quorum";
   for (const [peer, theirs] of timelines) {
-    // A peer forwards the request, so its own data must say something about its leader's.
+    // The peer will forward the request to its leader, so skip peers whose writes say nothing about
+    // the leader's writes.
     if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
     const permit = permitFor(theirs?.lineage);
     if (permit === undefined) continue;
-    // A peer that lacks the writes may only lag behind this one.
+    // This peer has our writes, so other peers that lack them may merely be lagging.
     blockage = "no-quorum";
     try {
       const members = await network.replace?.(peer, lost);
@@ -56,7 +57,7 @@ export async function requestReplacement(
   return { kind: "refused", blockage, messages };
 }
 
-/** Whether a peer that has a leader is known to hold the writes `own`, or to have waived them. */
+/** Whether a peer with a leader has the writes `own`, or has recorded that they were discarded. */
 export async function isCoveredByLeader(
   network: Pick<PeerNetwork, "timeline">,
   peers: Iterable<bigint>,
@@ -68,7 +69,7 @@ export async function isCoveredByLeader(
   );
 }
 
-/** Of the peers that respond, in the order given. The others' errors are added to `failures`. */
+/** Fetches the peers' timeline reports, in the order given. Errors are added to `failures`. */
 async function timelinesOf(
   network: Pick<PeerNetwork, "timeline">,
   peers: Iterable<bigint>,

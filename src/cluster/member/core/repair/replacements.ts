@@ -53,10 +53,13 @@ export class Replacements {
     this.#options = options;
   }
 
-  /** A rolled-back member may not know the leader, which may have joined after the disk copy. */
+  /**
+   * Replaces the member, or forwards the request to the leader. A rolled-back member may be unable
+   * to ask the leader directly, since the leader may have joined after its disk was copied.
+   */
   replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
     const { raft, network, filter, incarnation } = this.#options;
-    // The requester would discard its data, so refuse if that is of another cluster incarnation.
+    // The requester would discard its data, so refuse if the data belongs to another incarnation.
     const theirs = filter.of(from);
     if (theirs !== undefined && theirs !== incarnation()) return Promise.reject(errors.NotLeader);
     const { leader, isLeader } = raft;

@@ -53,9 +53,9 @@ export interface BootState {
   readonly stored: StoredBootEpoch;
   readonly watermarks: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
-  /** An operator has agreed to give up the writes that the member has at this start. */
+  /** Whether an operator has agreed to discard the writes that the member has at this start. */
   readonly acceptsLoss?: boolean;
-  /** The writes in the WAL, if that was found without its data directory. */
+  /** The writes in the WAL, if the WAL survived the loss of its data directory. */
   readonly walWrites?: Lineage | undefined;
   /** The witness file on another volume, and the watermarks that it held. */
   readonly witness:
@@ -92,7 +92,7 @@ export class RollbackRecovery {
   readonly witness: WitnessFile | undefined;
   readonly #rejoin: RejoinCompletion;
   readonly #startedAtMs: number;
-  /** The writes that an operator has agreed to give up. */
+  /** The writes that an operator has agreed to discard. */
   readonly #shown: Lineage | undefined;
   #state: RecoveryState = { name: "healthy" };
   #nowMs: number;
@@ -168,7 +168,7 @@ export class RollbackRecovery {
     return name !== "healthy" && name !== "unknown-to-leader" && name !== "awaiting-operator";
   }
 
-  /** This member has replaced a voter, and is still a learner. */
+  /** Whether this member has rejoined in place of a voter and has not been promoted yet. */
   get awaitsPromotion(): boolean {
     return this.#rejoin.awaitsPromotion;
   }
@@ -185,7 +185,9 @@ export class RollbackRecovery {
     return (this.#state.name === "requesting" && this.#state.refused?.messages) || [];
   }
 
-  /** The voters that `strict` protection has long been waiting for; undefined if it is not. */
+  /**
+   * The voters that `strict` protection is waiting for; undefined unless the wait has been long.
+   */
   get awaited(): readonly bigint[] | undefined {
     const isLong = this.#nowMs - this.#startedAtMs >= BLOCKED_REPEAT_MS;
     return isLong && this.detector.isSuspect ? this.detector.missing : undefined;
@@ -234,7 +236,7 @@ export class RollbackRecovery {
     }
   }
 
-  /** The other members have a leader, with the writes `theirs`. This member leaves Raft. */
+  /** Leaves Raft because the cluster's leader is on another timeline, with the writes `theirs`. */
   leaderLacksWrites(theirs: Lineage): void {
     if (this.detector.isQuarantined) return;
     this.#options.writes.countWholeLog();
@@ -362,12 +364,18 @@ export class RollbackRecovery {
     );
   }
 
-  /** Without lineages, a member that is proven to have lost data yields to a working quorum. */
+  /**
+   * A permit to discard this member's writes in favor of the cluster's (`successor`). If the two
+   * cannot be compared, it is granted: this member has lost data, and the others have a quorum.
+   */
   #permit(own: Lineage, successor: Lineage | undefined): Permit | undefined {
     return permitToDiscard(own, successor, "allow", this.#shown);
   }
 
-  /** The logs differ only in the cluster's own entries, or an operator has chosen the leader's. */
+  /**
+   * Whether this member's data can be discarded without asking an operator: the leader has all of
+   * its client writes, or an operator has already chosen the leader's timeline.
+   */
   async #isCovered(): Promise<boolean> {
     const { network, writes, state } = this.#options;
     // Without its store, the member cannot tell which writes its log has.

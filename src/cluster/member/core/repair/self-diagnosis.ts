@@ -1,4 +1,4 @@
-/** Names this member's state in the terms of runbook/, for its log and its status pages. */
+/** Turns this member's repair state into findings (runbook/) for its log and its status pages. */
 import { formatId } from "#datadir";
 import { diagnose, type Finding, findingText, type Place } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
@@ -51,7 +51,7 @@ export class SelfDiagnosis {
     const blocking = [this.#lostData() ?? this.#fenced(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
-    // A member that has left Raft says in its own finding what each side holds.
+    // Omit the fork finding if the member has left Raft: its own finding describes both timelines.
     const fork = blocking.length === 0 ? this.#options.forks.finding() : undefined;
     const others = [fork, this.#waiting()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: false }],

@@ -77,8 +77,8 @@ export class StateRepair {
   readonly #options: StateRepairOptions;
   #damage: Error | undefined;
   /**
-   * A store that is rebuilt from the WAL replays the log up to this index. Until then, an alarm for
-   * this member may be an old one whose end is still to come.
+   * A store that is rebuilt from the WAL replays the log up to this index. Until then, this
+   * member's CORRUPT alarm is ignored, since a later entry may clear it.
    */
   #rebuiltAtIndex: number;
   #wasQuarantined = false;
@@ -119,7 +119,9 @@ export class StateRepair {
     return this.consistency.isSuspect || this.#isFaulty;
   }
 
-  /** A record has failed its checksum. Unlike a divergence, that has made no response wrong. */
+  /**
+   * Whether the store is corrupt. Unlike a divergence, this is detected before a wrong response.
+   */
   get isCorrupt(): boolean {
     return this.#damage !== undefined;
   }
@@ -286,10 +288,10 @@ export class StateRepair {
   }
 
   /**
-   * Guards the sending of a store, since a recipient of a wrong state would then confirm it.
-   * Resolves once a quorum confirms the digest at `index`, or after a timeout if no mismatch is
-   * unresolved; otherwise rejects. Under the cluster-wide CORRUPT alarm some member is known to
-   * differ, so the timeout suffices only if no remaining voter could contradict this state.
+   * Checks this member's state before its store is sent to `to`, since a copy of a wrong state
+   * would count as a second vote for it. Resolves once a quorum confirms the digest at `index`.
+   * After a timeout, resolves if there is no unresolved mismatch, and otherwise rejects. Under the
+   * cluster-wide CORRUPT alarm, it also rejects if a remaining voter could contradict this state.
    */
   async attested(index: number, to: bigint): Promise<void> {
     const { consistency } = this;
@@ -300,7 +302,7 @@ export class StateRepair {
     throw new Error(`peers report a different state digest at index ${index}`);
   }
 
-  /** Followers report their digests in their responses to heartbeats. */
+  /** How long to wait for followers' digests, which arrive in heartbeat responses. */
   #digestWaitMs(): number {
     const { settings, distance } = this.#options;
     const reportMs = settings.heartbeatMs + distance.roundTrips.farthestMs;

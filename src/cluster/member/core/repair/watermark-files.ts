@@ -1,4 +1,7 @@
-/** Persists the rollback detector's watermarks: the peers', and this member's on another volume. */
+/**
+ * Persists the rollback detector's watermarks: those of the peers in the data directory, and this
+ * member's own in a witness file on another volume.
+ */
 import { errorText } from "#base";
 import { writeWatermarks } from "#datadir";
 import type { RollbackDetector, RollbackDetectorView } from "#integrity";
@@ -75,7 +78,7 @@ export interface WitnessFileOptions extends FileOptions {
   readonly view: () => RollbackDetectorView;
 }
 
-/** Records this member's durable term, vote and log index on another volume, never in advance. */
+/** Records this member's term, vote and log index on another volume, once they are durable. */
 export class WitnessFile {
   readonly #options: WitnessFileOptions;
   #written: Watermark | undefined;
@@ -87,7 +90,7 @@ export class WitnessFile {
     this.#options = options;
   }
 
-  /** Why the last write failed, or that the present one hangs. */
+  /** Describes a failed or hanging write of the witness file; undefined if there is none. */
   problem(nowMs: number): string | undefined {
     if (!this.#isWriting || nowMs - this.#writtenAtMs < WITNESS_HUNG_MS) return this.#failure;
     return `a write to ${this.#options.path} has not completed in ${WITNESS_HUNG_MS / 1000} s`;

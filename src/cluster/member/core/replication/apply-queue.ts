@@ -45,7 +45,10 @@ export interface ApplyQueueOptions {
   readonly applier: Applier;
   /** Whether applying is paused until `wake`, for example because store commits lag behind. */
   readonly isHeldBack: () => boolean;
-  /** Whether the commit of `index` is durable. If not, starts that write; `wake` follows it. */
+  /**
+   * Whether the commit index on disk covers `index`. If not, starts writing it, and `wake` is
+   * called when the write completes.
+   */
   readonly ensureCommit: (index: number) => boolean;
   /** True if the store is corrupt and will be replaced. The entry is then applied again. */
   readonly isRepairable: (error: Error) => boolean;

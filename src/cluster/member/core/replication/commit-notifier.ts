@@ -38,8 +38,8 @@ export class CommitNotifier {
   }
 
   /**
-   * Followers learn a new commit index at once if their clients wait for it. Otherwise the leader
-   * answers its own clients first, and an append may have carried it by then.
+   * Announces a new commit index, at once if a follower's client is waiting for it. Otherwise the
+   * leader first answers its own clients, and by then an append may have announced the index.
    */
   share(): void {
     const { node, timers, wake } = this.#options;

@@ -1,6 +1,6 @@
 /**
- * What the member's components may ask of Raft. A request only queues work and wakes the Ready loop
- * (ready-loop.ts), which is built on those components.
+ * The interface through which components use Raft. Its methods only queue work and wake the Ready
+ * loop (ready-loop.ts), so components do not depend on the loop, which itself depends on them.
  */
 import { Prng, withinBudget } from "#base";
 import { errors } from "#errors";
@@ -37,7 +37,7 @@ export class Driver {
   readonly proposals: Proposals;
   readonly window: ProposalWindow;
   readonly reads: ReadRounds;
-  /* These three are for the Ready loop and its runner. */
+  /** Only the Ready loop and the runner use `node`, `changes` and `scheduler`. */
   readonly node: RawNode;
   readonly changes: PendingConfChanges;
   readonly scheduler: ReadyScheduler;
@@ -125,7 +125,7 @@ export class Driver {
     return this.node.applyConfChange(change).confState;
   }
 
-  /** An operator accepted a peer's rollback, so its earlier acknowledgements no longer hold. */
+  /** Forgets a restarted peer's acknowledgements, since its disk may have been rolled back. */
   forgetPromises(id: bigint): void {
     this.node.forgetPromises(id);
   }

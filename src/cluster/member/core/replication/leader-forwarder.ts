@@ -23,7 +23,7 @@ export interface LeaderRequest<T> {
   /** Answers locally. Returns false if this member is not the leader, or is not ready yet. */
   here(waiter: Waiter<T>): boolean;
   there(leader: bigint): Promise<T>;
-  /** It may run twice, so it goes to a new leader without waiting for a silent old one. */
+  /** The request is safe to run twice, so it is resent as soon as the leader changes. */
   readonly isRepeatable?: boolean;
 }
 
@@ -36,7 +36,7 @@ interface Sent {
 export class LeaderForwarder {
   readonly #options: LeaderForwarderOptions;
   #open = 0;
-  /** The repeatable requests that await a response, each with the leader that has it. */
+  /** The repeatable requests that await a response, each with the leader that it was sent to. */
   readonly #repeatable = new Set<Sent>();
 
   constructor(options: LeaderForwarderOptions) {

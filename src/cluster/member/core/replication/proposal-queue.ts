@@ -8,7 +8,7 @@ import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from "../common/limits.ts";
 
 /** Applying an entry costs about as much as writing and copying this many more bytes. */
 const ENTRY_OVERHEAD_BYTES = 1_024;
-/** What a flow may add to a batch before the next one is served. */
+/** Bytes that one flow of the fair queue may add to a batch before the next flow gets its turn. */
 const QUANTUM_BYTES = 32 * 1024;
 
 export interface Queued {
@@ -28,7 +28,7 @@ export function costOf({ data }: Queued): number {
 
 export class ProposalQueue<T extends Queued> {
   #first: T[] = [];
-  /** Clients' proposals that are not sorted into `#fair`. Most never have to be. */
+  /** Clients' proposals in arrival order. They move to `#fair` only when there is a backlog. */
   #arrived: T[] = [];
   #arrivedCost = 0;
   readonly #fair = new FairQueue<T>(QUANTUM_BYTES, costOf);
@@ -51,7 +51,7 @@ export class ProposalQueue<T extends Queued> {
     }
   }
 
-  /** Puts a batch that was taken back in front. */
+  /** Returns a batch from `take` to the front of the queue. */
   unshift(items: readonly T[]): void {
     this.#first = [...items, ...this.#first];
   }

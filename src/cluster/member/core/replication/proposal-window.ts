@@ -9,16 +9,22 @@
 import type { Clock } from "#io";
 import { BATCH_BYTES_MAX, LOST_AFTER_ROUND_TRIPS } from "../common/limits.ts";
 
-/** The smallest window of a cluster. A single member has no peers to keep busy, and needs half. */
+/** The minimum window. A single-member cluster uses half, since it has no peers to keep busy. */
 export const WINDOW_MIN = 512 * 1024;
 export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
-/** Batches may take twice as long as the fastest one, and at least this much longer. */
+/**
+ * The window shrinks if a batch takes over twice as long as the fastest recent batch, and the
+ * difference also exceeds this time.
+ */
 const QUEUEING_MS = 2;
 /** How often the window is closed to its minimum, to measure the fastest batch again. */
 export const PROBE_MS = 10_000;
-/** The same in round trips, if that is longer: the window takes up to 30 to grow back. */
+/** The minimum probe interval in round trips. The window needs up to 30 to grow back. */
 const PROBE_ROUND_TRIPS = 300;
-/** A batch counts as applied after at least this long: a forwarded one may have been lost. */
+/**
+ * Minimum time before an unapplied batch stops occupying the window. A batch that was forwarded to
+ * the leader may have been lost.
+ */
 const BATCH_LOST_MS_MIN = 500;
 
 export interface WindowPeers {
@@ -38,7 +44,7 @@ export class ProposalWindow {
   readonly #load: { readonly isContended: boolean };
   readonly #peers: WindowPeers;
   readonly #sizeMax: number;
-  /** Oldest first. */
+  /** The batches in flight, oldest first. */
   readonly #batches: Batch[] = [];
   #inFlight = 0;
   /** How far the window has grown beyond its minimum. */

@@ -42,7 +42,10 @@ export interface Proposal extends Queued {
   readonly isLeaders: boolean;
   /** The term in which it was submitted to Raft; 0 while it is queued. */
   term: number;
-  /** It can enter the log only in `term`, and `claim` would have met it there. */
+  /**
+   * The proposal can enter the log only in `term`, and `claim` is certain to recognize its entry.
+   * If it is still open when a later term is applied, it was lost and is safe to propose again.
+   */
   isBound: boolean;
 }
 
@@ -50,20 +53,21 @@ export interface Proposal extends Queued {
 interface Forwarded extends Queued {
   readonly request?: undefined;
   readonly atMs: number;
-  /** The only term in which it may enter the log; undefined for any. */
+  /** The only term in which the entry may be appended; undefined if any term will do. */
   readonly boundTerm: number | undefined;
 }
 
 /**
- * What goes into one MsgProp, in the order of the queue. The leader cannot see that the caller of a
- * forwarded write has given up, so that caller's next write should not overtake it.
+ * The proposals of one MsgProp. Local and forwarded proposals keep their queue order: a client may
+ * have given up on a forwarded write, unknown to the leader, and its next write should not overtake
+ * the abandoned one.
  */
 export interface ProposalBatch {
   readonly data: Buffer[];
   readonly all: readonly (Proposal | Forwarded)[];
   readonly own: readonly Proposal[];
   readonly hasForwarded: boolean;
-  /** What the batch counts in the proposal window. */
+  /** How much of the proposal window the batch occupies. */
   readonly cost: number;
 }
 
@@ -109,7 +113,7 @@ export class Proposals {
     return this.#queue.size;
   }
 
-  /** Another local proposal has to displace one. */
+  /** Whether a new local proposal can be accepted only by refusing a queued one. */
   get isFull(): boolean {
     return this.#open.size >= PROPOSALS_MAX || this.#queue.cost >= this.#queuedBytesMax;
   }
@@ -139,7 +143,10 @@ export class Proposals {
     this.#held = [];
   }
 
-  /** Queues the data of a normal entry from a follower. If too much waits, the heaviest loses. */
+  /**
+   * Queues the data of a normal entry from a follower. If the queue is over its limit, proposals
+   * are dropped from the follower that has the most queued.
+   */
   addForwarded(data: Buffer, nowMs: number, requester: Requester, boundTerm?: number): void {
     this.#forwardedBytes += data.length;
     this.#queue.push({ data, atMs: nowMs, requester, boundTerm });
@@ -162,8 +169,9 @@ export class Proposals {
   }
 
   /**
-   * The next batch, or undefined if there is none. If Raft drops it, call `requeue`. Proposals
-   * whose callers have gone are refused, since those may have written newer values elsewhere.
+   * The next batch, or undefined if there is none. If Raft drops it, call `requeue`. A proposal
+   * whose caller has gone is refused, since the caller may have written a newer value through
+   * another member.
    */
   take(
     { isLeader, term }: Pick<RaftStatus, "isLeader" | "term">,
@@ -180,7 +188,8 @@ export class Proposals {
     for (const proposal of this.#queue.take(capacity)) {
       if (proposal.request === undefined) {
         this.#forwardedBytes -= proposal.data.length;
-        // Its follower will propose it again.
+        // Drop a proposal that is bound to a term which this member does not lead. The follower
+        // that sent it will propose it again.
         if (proposal.boundTerm !== undefined && !(isLeader && proposal.boundTerm === term))
           continue;
       } else if (proposal.waiter === undefined) {
@@ -219,9 +228,10 @@ export class Proposals {
     }
   }
 
-  /** Call it before each committed entry is applied. Queues the proposals that it proves lost. */
+  /** Call it before applying each committed entry. A new term requeues the lost proposals. */
   reached({ index, term }: Pick<Entry, "index" | "term">): void {
-    // The entries between came in a snapshot, and may include any proposal.
+    // The skipped entries arrived in a snapshot. They may include any open proposal, so it is no
+    // longer safe to propose those again.
     if (index > this.#reachedIndex + 1) {
       for (const proposal of this.underWay) proposal.isBound = false;
     }
@@ -230,9 +240,12 @@ export class Proposals {
     this.#reachedTerm = term;
   }
 
-  /** Terms never decrease along the log, so no entry of an earlier term is still to come. */
+  /**
+   * Requeues the open proposals that are bound to a term before `term`. Terms never decrease along
+   * the log, so these proposals can no longer be committed.
+   */
   #requeueBefore(term: number): void {
-    // A leader's decision is void after its term, even if the same member leads again.
+    // Leader-only proposals are not retried: they expire with their term, even after reelection.
     const lost = this.underWay.filter((one) => one.isBound && one.term < term && !one.isLeaders);
     for (const proposal of lost) proposal.term = 0;
     this.#submitted -= lost.length;
@@ -246,7 +259,8 @@ export class Proposals {
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
     if (proposal.data !== data && !isEntryOf(proposal.data, data)) {
-      // It may still be this proposal, rewritten on its way as `entryForEtcd` does.
+      // The entry may still be this proposal, rewritten by `entryForEtcd`, so never propose it
+      // again.
       proposal.isBound = false;
       return undefined;
     }
@@ -284,7 +298,9 @@ export class Proposals {
     });
   }
 
-  /** Fails the chosen clients' proposals that are unsent or proven lost. None takes effect. */
+  /**
+   * Fails the chosen clients' proposals that are unsent or proven lost, and so cannot take effect.
+   */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
     for (const proposal of this.#open.select(({ term }) => term === 0)) {
       const { requester } = proposal;

@@ -65,7 +65,7 @@ export class Proposer {
   observer: ChangeObserver | undefined;
   onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
   memoryLimit: MemoryLimit | undefined;
-  /** A replica must store whatever the voters accept, so its own quota limits nothing. */
+  /** A replica must store whatever the voters accept, so it does not enforce its own quota. */
   replicas: { readonly includesSelf: boolean } | undefined;
 
   constructor(options: ProposerOptions) {
@@ -154,7 +154,7 @@ export class Proposer {
     driver.wakeFor(proposals.size);
   }
 
-  /** While paused, new proposals are held, and those made before go on. */
+  /** While paused, new proposals are held back. Earlier proposals proceed as usual. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
     this.releaseHeld();
@@ -190,7 +190,7 @@ export class Proposer {
   }
 }
 
-/** An alarm of a single member is logged as optional, the form that etcd skips. */
+/** Marks a member-scoped alarm as optional, which is encoded so that etcd members skip it. */
 function alarmOperation(alarm: AlarmRequest): RaftOperation {
   const isOptional = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
   return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };

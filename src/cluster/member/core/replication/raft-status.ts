@@ -1,17 +1,20 @@
-/** Raft's state as one value. It is a live view, so reading it allocates nothing but `progress`. */
+/** A live view of Raft's state. Only the `progress` getter allocates. */
 import type { Progress, RawNode, RaftRole } from "#raft";
 
 export class RaftStatus {
-  /* The Ready loop sets these four. */
+  /** The Ready loop sets the next four fields. */
   /** A configuration change waits for its commit index to be durable before it is applied. */
   isChangeWaiting = false;
   /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
   /** The last term in which some member campaigned because the leader asked it to. */
   transferTerm = 0;
-  /** Heartbeats and appends that a current leader has sent. */
+  /** The number of heartbeats and appends received from a current leader. */
   leaderMessages = 0;
-  /** Set by `Serving`. Proposals stay queued meanwhile, so that the next leader can have them. */
+  /**
+   * Set by `Serving` while this member cannot reach its leader or quorum. Proposals then stay
+   * queued, so that they can be sent to the next leader.
+   */
   isCutOff = false;
   readonly #node: RawNode;
   readonly #storage: { readonly applied: number };

@@ -2,9 +2,9 @@
  * Batches linearizable reads into ReadIndex rounds (thesis 6.4, KV-10).
  *
  * A read needs a round that started after it arrived, so reads that arrive during a round wait for
- * the next. Over a long distance that need not wait for the earlier round to end. The leader's
- * rounds also answer forwarded reads. A round is retried if its messages are lost, and replaced if
- * the leader changes. Lists of reads are in arrival order.
+ * the next round. On high-latency links, rounds may overlap. The leader's rounds also answer
+ * forwarded reads. A round is retried if its messages are lost, and replaced if the leader changes.
+ * Lists of reads are in arrival order.
  */
 import { type ReadState, readRequestContext } from "#raft";
 import { type EtcdError, errors } from "#errors";
@@ -68,7 +68,9 @@ export class ReadRounds {
   /** etcd_server_read_indexes_failed_total, etcd_server_slow_read_indexes_total. */
   failed = 0;
   slow = 0;
-  /** Rounds that were confirmed, and parts of large entries that were applied. */
+  /**
+   * Progress counters for stall detection: confirmed rounds, and applied slices of large entries.
+   */
   confirmations = 0;
   slices = 0;
 
@@ -102,7 +104,10 @@ export class ReadRounds {
     this.#waiting.push({ waiter, atMs: nowMs, isProbe, requester });
   }
 
-  /** Refuses reads of the clients that have the most. It takes a scan, so it frees many places. */
+  /**
+   * Refuses reads from the clients with the most reads. It scans all reads, so it refuses many at
+   * once.
+   */
   #shed(): void {
     const byClient = new FairQueue<Read>(1, () => 1);
     for (const read of this.#all()) {
@@ -138,7 +143,10 @@ export class ReadRounds {
     if (this.#forwarded.length < READS_WAITING_MAX) this.#forwarded.push(message);
   }
 
-  /** Starts a round if reads are waiting and few enough are in flight: on a local network, none. */
+  /**
+   * Starts a round if reads are waiting and the limit on concurrent rounds allows it. On a local
+   * network the limit is one.
+   */
   start(nowMs: number): void {
     const roundsMax = Math.min(Math.max(1, this.#options.roundTripMs()), READ_ROUNDS_MAX);
     if (this.#rounds.length >= roundsMax || !this.isWaiting) return;
@@ -156,7 +164,7 @@ export class ReadRounds {
     return readRequestContext(this.#options.epoch, this.#sequence);
   }
 
-  /** Also ends the earlier rounds, since the confirmed one started after their reads arrived. */
+  /** Completes a round and all earlier rounds, whose reads also arrived before it started. */
   confirmed({ index, context }: ReadState): void {
     const at = this.#rounds.findIndex((round) => round.context.equals(context));
     for (const round of this.#rounds.splice(0, at + 1)) this.#end(round, index);

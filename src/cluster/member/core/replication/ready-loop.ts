@@ -88,7 +88,7 @@ export class ReadyLoop {
   readonly #commits: CommitNotifier;
   /** The WAL records a snapshot beyond all queued entries, so all of them are committed. */
   #isSnapshotRecorded = false;
-  /** The last term whose leader has said that it takes bound proposals. */
+  /** The last term whose leader announced support for term-bound proposals (BOUND_PROP). */
   #bindingTerm = 0;
   #isStopped = false;
   #idleWaiters: (() => void)[] = [];
@@ -174,8 +174,8 @@ export class ReadyLoop {
 
   #isLogFull(): boolean {
     const { wal, storage, settings } = this.#options;
-    // A leader with more memory can fill this log with uncommitted entries. Only further appends
-    // may be able to commit or replace them, so those are taken while there is nothing to apply.
+    // A leader with more memory can fill this log with uncommitted entries. It may take further
+    // appends to commit or replace them, so appends are accepted while there is nothing to apply.
     const isBacklogged = storage.isFull && storage.applied < this.#status.committed;
     const waitingBytesMax = withinBudget(LOG_WAITING_BYTES_MAX, settings.memory?.writes);
     return isBacklogged || wal.waitingBytes > waitingBytesMax;
@@ -185,7 +185,7 @@ export class ReadyLoop {
   #takeForwarded(message: Message): void {
     const isChange = message.entries.some((entry) => entry.type !== EntryType.NORMAL);
     if (isChange) this.#driver.changes.addForwarded(message.entries, this.#driver.nowMs);
-    // The follower has ordered its clients' proposals already, and gets the share of one client.
+    // The follower has already queued its clients fairly, so it is scheduled here as one client.
     const follower = internalRequester(`member ${message.from}`);
     const boundTerm = message.type === MessageType.BOUND_PROP ? message.logTerm : undefined;
     for (const { data } of isChange ? [] : message.entries) {
@@ -250,7 +250,7 @@ export class ReadyLoop {
     if (batch === undefined) return;
     const { term } = status;
     if (status.isLeader) this.#options.outbox.addDigest(batch.data);
-    // What this member only passes on stays unbound, because nobody would propose it again.
+    // A batch with relayed proposals is not bound to the term, because nobody would retry them.
     const isBound = status.isLeader || (this.#bindingTerm === term && !batch.hasForwarded);
     if (node.proposeBatch(batch.data, isBound) !== "ok") return proposals.requeue(batch);
     proposals.submitted(batch, term, isBound);
@@ -261,7 +261,10 @@ export class ReadyLoop {
     if (isLong || batch.hasForwarded) this.#commits.awaitNewest();
   }
 
-  /** Ends the wait of a batch, and counts it in the window until it is applied or its term ends. */
+  /**
+   * Records how long a batch's proposals were queued, and adds the batch to the proposal window
+   * until it is applied or its term ends.
+   */
   #track({ own, cost }: ProposalBatch, nowMs: number): void {
     const { proposals, window, status } = this.#driver;
     const { term, lastIndex } = status;

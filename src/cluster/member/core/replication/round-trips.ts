@@ -1,4 +1,7 @@
-/** How far away a member's peers are, for its timers and windows (docs/internals/replication.md). */
+/**
+ * Round-trip times to a member's peers, which scale its timeouts and windows
+ * (docs/internals/replication.md).
+ */
 import type { PeerNetwork } from "#peer-api";
 import { ETCD_RAFT_OPTIONS, type RawNode } from "#raft";
 import {
@@ -10,11 +13,11 @@ import {
 
 /** Times are 0 on a local network, and until they have been measured. */
 export interface RoundTrips {
-  /** Until a quorum of the connected voters has responded to this member. */
+  /** The time in which a quorum of the connected voters responds to this member. */
   readonly quorumMs: number;
   /** The longer of `quorumMs` and the round trip to the leader. A write takes up to twice this. */
   readonly requestMs: number;
-  /** To the farthest connected member. */
+  /** The round trip to the farthest connected member. */
   readonly farthestMs: number;
 }
 
@@ -42,7 +45,7 @@ export class Distance {
     this.#nowMs = nowMs;
   }
 
-  /** The leader or the members changed, so the next tick updates. */
+  /** Call it when the leader or the membership changes. The next tick recomputes `roundTrips`. */
   changed(): void {
     this.#dueMs = 0;
   }

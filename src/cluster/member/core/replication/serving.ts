@@ -1,6 +1,6 @@
 /**
- * Whether this member can serve requests that need the cluster (docs/internals/failover.md). The gate,
- * the probes, health reports and the fleet all read this one state.
+ * Tracks whether this member can serve requests that need the cluster (docs/internals/failover.md).
+ * Request admission, health probes, health reports and the fleet all read this one state.
  */
 import { type EtcdError, errors } from "#errors";
 import type { Logger } from "#io";
@@ -19,21 +19,21 @@ export type ServingState =
   /** This follower loses packets or gets its results late, so another member may serve better. */
   | "slow"
   | Stall
-  /** A learner that will get its vote without an operator. */
+  /** A learner that will be promoted automatically. */
   | "catching up"
   /** Quarantined until it has a peer's store, after a bad checksum or a digest mismatch. */
   | "corrupt"
   | "inconsistent"
-  /** Quarantined because its writes may not be the cluster's, as after a disk rollback. */
+  /** Quarantined because its data may be from another timeline, as after a disk rollback. */
   | "quarantined"
   | "halted"
   | "stopping";
 
 export interface MemberServing {
   readonly state: ServingState;
-  /** For how many election timeouts it has been stalled, or else slow. Otherwise 0. */
+  /** How long the member has been stalled or slow, in election timeouts; 0 if it is neither. */
   readonly age: number;
-  /** For how many heartbeats a result may be missing. It grows with the distance to the leader. */
+  /** Heartbeats without progress that count as a stall. Grows with the round-trip time. */
   readonly thresholdTicks: number;
   /** Calls `run` at each heartbeat, and at once when the member recovers or stops. */
   onCheck(run: (isHeartbeat: boolean) => void): void;
@@ -55,25 +55,25 @@ export interface ServingOptions {
   };
   readonly stateRepair: { readonly isQuarantined: boolean; readonly isCorrupt: boolean };
   readonly snapshots: { readonly isArriving: boolean };
-  /** This member is a learner that will get its vote without an operator. */
+  /** Whether this member is a learner that will be promoted automatically. */
   readonly isCatchingUp: () => boolean;
   readonly settings: MemberSettings;
   readonly logger: Logger;
 }
 
-/** A result is overdue after the longer of these, plus the round trips of a request. */
+/** The stall threshold is the longer of these two times, plus the round trips of one request. */
 const THRESHOLD_HEARTBEATS = 3;
 const THRESHOLD_ELECTION_TIMEOUTS = 0.3;
 /** Followers of a silent leader campaign within this many election timeouts. */
 const LASTING_ELECTION_TIMEOUTS = 2;
 const PROBE = internalRequester("serving probe");
 
-/** What the probes report. A stall counts only once it has outlasted an ordinary election. */
+/** Whether readiness probes pass. A stall fails them only once it outlasts an ordinary election. */
 export function isReady({ state, age }: Pick<MemberServing, "age" | "state">): boolean {
   return isStall(state) ? age < LASTING_ELECTION_TIMEOUTS : state === "serving" || state === "slow";
 }
 
-/** A count of results, as seen at each heartbeat. */
+/** Samples a progress counter at each heartbeat, to detect that it has stopped advancing. */
 class Results {
   #count = 0;
   #wasAwaited = false;
@@ -96,7 +96,9 @@ export class Serving implements MemberServing {
   readonly #rounds = new Results();
   readonly #applies = new Results();
   readonly #writes = new Results();
-  /** On the leader: who has responded since a quorum last did. */
+  /**
+   * On the leader: the followers that have responded since the last complete quorum of responses.
+   */
   readonly #answered = new Set<bigint>();
   /** A result has been late, and no linearizable read has completed in time since. */
   #isLate = false;
@@ -114,7 +116,8 @@ export class Serving implements MemberServing {
   get state(): ServingState {
     const { lifecycle, cluster, repair, stateRepair, isCatchingUp } = this.#options;
     if (repair.isQuarantined) {
-      // The calls of a member under repair are forwarded, but a fenced side must not serve them.
+      // Check fencing first: a member under repair forwards its calls, but a fenced member must
+      // not.
       if (repair.fenceReason !== undefined) return "quarantined";
       const isRepairable = repair.rollbackEvidence === undefined && !lifecycle.isStopped;
       if (!isRepairable || !stateRepair.isQuarantined) return "quarantined";
@@ -156,7 +159,7 @@ export class Serving implements MemberServing {
   }
 
   heartbeat(): void {
-    // The clients of an only member have nowhere else to go.
+    // Skip stall detection in a single-member cluster, whose clients have nowhere else to go.
     if (this.#options.driver.node.raft.tracker.ids.length > 1) this.#observe();
     else {
       this.#slowTicks = 0;
@@ -174,9 +177,10 @@ export class Serving implements MemberServing {
     const isSlow = this.#isLate || network.isLossy?.(raft.leader) === true;
     this.#slowTicks = isSlow ? this.#slowTicks + 1 : 0;
     raft.isCutOff = waits["cut off"] && stall === "cut off";
-    // A single write may be lost or slow. A read tells whether the way to the leader is at fault.
+    // One late write does not prove a stall. It triggers a read that tests the link to the leader.
     const lacksWrites = this.#writes.isMissing(driver.proposals.claimed, driver.proposals.size > 0);
-    // A read can make the leader send heartbeats, which keep a silent one from being replaced.
+    // Do not probe a leader that has just gone silent: the read could make it send heartbeats,
+    // which would delay the election of a successor.
     const isInDoubt = this.#isLate && !waits["cut off"];
     if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
   }
@@ -197,7 +201,7 @@ export class Serving implements MemberServing {
     const { raft, driver } = this.#options;
     const { reads } = driver;
     const isLeaderSilent = this.#contacts.isMissing(raft.leaderMessages, true);
-    // Uncommitted entries do not count: while a quorum's disks are slow, no member is better off.
+    // Uncommitted entries are not a local stall: slow disks on a quorum delay all members equally.
     const isBehind = raft.applied < raft.committed || reads.awaitsApply;
     return {
       "cut off": raft.isLeader ? !this.#takeQuorum() : isLeaderSilent,
@@ -243,7 +247,7 @@ export class Serving implements MemberServing {
       if (this.#hasWarned) logger.info("this member serves again");
       this.#hasWarned = false;
     } else if (isStall(reason) && !this.#hasWarned && !snapshots.isArriving) {
-      // Waiting for a snapshot is ordinary work.
+      // The warning is skipped while a snapshot arrives, because a stall is expected then.
       logger.warn("this member cannot serve; sending its clients to other members", { reason });
       this.#hasWarned = true;
     }

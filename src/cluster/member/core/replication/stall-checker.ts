@@ -1,19 +1,23 @@
 /**
- * Decides when a member has waited too long for a result. It counts heartbeats, not time, so a
- * pause of the member's own process is no evidence.
+ * Decides when a member has waited too long for progress. It counts heartbeats rather than time, so
+ * that a pause of the member's own process is not mistaken for a stall.
  *
- * A stall begins when a wait exceeds the patience, and ends only with `recovered`. A long wait that
- * ends in a result raises the patience for a while: what is merely slow keeps serving.
+ * A stall begins when a wait reaches the stall threshold, and ends only with `recovered`. A long
+ * wait that succeeds raises the threshold for a while, so a member that is merely slow keeps
+ * serving.
  */
 import { assert } from "#base";
 
-/** No word from a leader or a quorum; no ReadIndex round ends; no committed entry is applied. */
+/**
+ * The kinds of stall, in order: the leader or the quorum is silent, ReadIndex rounds do not
+ * complete, or committed entries are not being applied.
+ */
 export type Stall = "cut off" | "reads unconfirmed" | "not applying";
 
-/** For each kind of result: whether it was awaited throughout the last heartbeat, in vain. */
+/** For each kind of stall, whether the member waited without progress since the last heartbeat. */
 export type Waits = Readonly<Record<Stall, boolean>>;
 
-/** Causes before their effects. */
+/** Ordered so that a cause is reported in preference to the stalls that follow from it. */
 const STALLS: readonly Stall[] = ["cut off", "reads unconfirmed", "not applying"];
 const SLOW_MARGIN = 1.5;
 
@@ -23,7 +27,7 @@ export function isStall(state: string): state is Stall {
 
 export class StallChecker {
   stall: Stall | undefined;
-  /** During a stall: the heartbeats since the wait began that led to it. Otherwise 0. */
+  /** Heartbeats since the start of the wait that caused the current stall; 0 without a stall. */
   stalledTicks = 0;
   readonly #timeoutTicks: number;
   readonly #waited: Record<Stall, number> = {
@@ -39,7 +43,7 @@ export class StallChecker {
     this.#timeoutTicks = timeoutTicks;
   }
 
-  /** `stallThresholdTicks` applies unless results have been slow. */
+  /** Call it at each heartbeat. Recent slow results raise the limit above `stallThresholdTicks`. */
   tick(waits: Waits, stallThresholdTicks: number): void {
     if (this.#slowTicksLeft > 0) this.#slowTicksLeft -= 1;
     else this.#slowTicks = 0;
@@ -60,19 +64,24 @@ export class StallChecker {
     return Math.max(...Object.values(this.#waited));
   }
 
-  /** A linearizable read has completed, which takes every kind of result. */
+  /**
+   * Ends the stall. Call it when a linearizable read completes, which rules out every kind of
+   * stall.
+   */
   recovered(): void {
     for (const kind of STALLS) this.#endWait(kind);
     this.stall = undefined;
     this.stalledTicks = 0;
   }
 
-  /** Without a leader no result will come, however slow the last ones were. */
+  /** Resets a raised stall threshold, since waiting longer is pointless without a leader. */
   leaderLost(): void {
     this.#slowTicks = 0;
   }
 
-  /** The wait for an election says nothing about the speed of the new leader. */
+  /**
+   * Restarts the waits, so that the time spent on the election does not raise the stall threshold.
+   */
   leaderElected(): void {
     this.#waited["cut off"] = 0;
     this.#waited["reads unconfirmed"] = 0;

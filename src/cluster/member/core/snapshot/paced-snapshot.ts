@@ -1,6 +1,6 @@
 /**
- * A snapshot that is read as maintenance, for a member that repairs its store. That member still
- * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
+ * Throttles a snapshot that is sent to repair a member's store. That member still votes, so the
+ * leader's clients take priority. A joining member gets its snapshot at full speed.
  */
 import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";

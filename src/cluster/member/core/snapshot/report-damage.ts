@@ -1,6 +1,6 @@
 /**
- * A snapshot reads the whole store, so it may be the first to find corruption. Unless that starts a
- * repair, every retry fails the same way, and a follower waits until the scrubber finds it.
+ * Starts a repair when reading a snapshot finds store corruption. Otherwise every retry would fail
+ * in the same way, and the follower would wait until the scrubber found the corruption.
  */
 import { isDamage } from "#integrity";
 import type { SnapshotSource } from "#peer-api";

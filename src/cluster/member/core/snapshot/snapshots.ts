@@ -95,12 +95,12 @@ export class Snapshots {
   /** Time from receiving the first byte of a snapshot until its file is complete. */
   readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly #options: SnapshotsOptions;
-  /** Members with a snapshot in flight. It is undefined while it is being opened. */
+  /** The snapshot being sent to each member. The value is undefined while it is being opened. */
   readonly #sending = new Map<bigint, SentSnapshot | undefined>();
   #arrivingCount = 0;
   /** A received snapshot is being imported, or waits for Raft to install it. */
   #isTaken = false;
-  /** The gate's permit to install the snapshot that was imported last. */
+  /** The permit to discard the current store in favor of the most recently imported snapshot. */
   #permit: Permit | undefined;
   #installing: Promise<void> | undefined;
   /** Set while the store is being replaced. */
@@ -117,7 +117,7 @@ export class Snapshots {
     this.#options = options;
   }
 
-  /** The store's files are being exchanged for a snapshot's, also by a repair. */
+  /** Whether the store's files are being replaced, for a Raft snapshot or for a repair. */
   get isSwapping(): boolean {
     return this.#swapping !== undefined;
   }
@@ -168,7 +168,7 @@ export class Snapshots {
     this.#sending.set(to, undefined);
     releaser.hold();
     try {
-      // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
+      // etcd up to 3.6 reads the membership from the v2 store data, which must match the snapshot.
       const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
       const data = v2Store();
       const opened = await reportingDamage(this.#options, () => this.#openSource(to));
@@ -298,7 +298,7 @@ export class Snapshots {
       if (!isResync || isBeyondLog) loop.receive(message);
       if (raft.isInstalling(metadata.index)) return;
       if (isResync) await this.#replace(message, metadata);
-      // Raft has no use for it, and it is as large as the store.
+      // Raft ignored the snapshot, so delete the imported copy, which is as large as the store.
       else await disk.remove(paths.incoming);
     } finally {
       // Allow the next snapshot to be received, unless Raft is still installing this one.
@@ -343,7 +343,8 @@ export class Snapshots {
     logger.info("installing a snapshot", { ...point, format, path });
     const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
     if (format === "bbolt") {
-      // An etcd cluster restored from a Holdfast snapshot has our rows, but ignores them.
+      // An etcd cluster restored from a Holdfast snapshot keeps Holdfast's rows without updating
+      // them, so they must be corrected in a snapshot that comes from etcd.
       const finish = (backend: Backend): void => {
         const isOurs = decodeStateDigest(backend.get("meta", META_DIGEST))?.index === index;
         if (isOurs || this.#options.network.isHoldfast(from)) return;

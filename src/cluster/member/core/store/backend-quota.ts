@@ -35,7 +35,7 @@ export class BackendQuota {
     if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
     // Read the current size before refusing a request, because a refusal raises NOSPACE.
     const { inUse, fixed = 0 } = this.#backend.sizeBytes();
-    // Compressed keys take less than their length, so only part of the quota is made up for.
+    // Compressed keys take less space than their length, so deduct at most half of the quota.
     this.#usedBytes = inUse - fixed - Math.min(this.#keptKeyBytes(), this.limitBytes / 2);
     this.#readAtMs = nowMs;
     return this.#fits(costBytes);

@@ -25,7 +25,7 @@ export interface CommitPacerOptions {
 }
 
 export class CommitPacer {
-  /** The last bucket bound below the threshold of etcd's alert, 0.25 s. */
+  /** 128 ms is the last histogram bucket bound below the threshold of etcd's alert, 0.25 s. */
   readonly #commits = new SyncTimer(128);
   readonly #backend: Backend;
   readonly #interval: CommitInterval;

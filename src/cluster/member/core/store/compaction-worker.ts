@@ -15,9 +15,14 @@ import type { MaintenancePacer, PacedTask } from "#scheduler";
  */
 const PAGES_SHARE = 1 / 40;
 const COMMIT_RECORDS = { min: 1_000, max: 10_000 };
-/** What a step costs in the pacer. At its lowest rate, that gives 64 steps a second. */
+/**
+ * The bytes charged to the maintenance pacer per step. Its lowest rate allows 64 steps a second.
+ */
 const STEP_BYTES = 256 * 1024;
-/** The pause after a step that only waited. READERS_STEPS_MAX in mvcc/ counts these. */
+/**
+ * The pause after a step that only waited for readers. READERS_STEPS_MAX in mvcc/ limits such
+ * steps.
+ */
 const WAIT_MS = 10;
 
 export interface CompactionWorkerOptions {

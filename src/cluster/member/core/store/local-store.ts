@@ -44,16 +44,17 @@ const REBUILT_AT_KEY = Buffer.from("rebuilt-at");
 export const HEAP_BYTES_PER_OBJECT = 768;
 
 /**
- * Leases may take this share of the state's budget, and more until the state as a whole reaches the
- * second. `health` has warned by then.
+ * Leases may always use LEASE_SHARE of the state's memory budget. They may use more while the whole
+ * state is below STATE_SHARE_FOR_LEASES of the budget. `health` warns before that point.
  */
 const LEASE_SHARE = 0.25;
 const STATE_SHARE_FOR_LEASES = 0.85;
 
 /**
- * How much of the keys of KeptTombstones counts as state once a compaction could remove them. With
- * all, the first write after the remedy for NOSPACE would raise it again. With none, the index
- * could grow to twice its budget, where the member refuses writes without an alarm.
+ * The share of the deleted keys in KeptTombstones that counts toward the memory budget once another
+ * compaction could remove them. If all counted, the first write after an operator cleared NOSPACE
+ * would raise it again. If none counted, the index could grow to twice its budget, and the member
+ * would refuse writes without an alarm.
  */
 const REMOVABLE_KEYS_SHARE = 2 / 3;
 
@@ -226,12 +227,14 @@ export class LocalStore {
     }
   }
 
-  /** The commit index when this store began empty to replay the WAL, or 0. */
+  /**
+   * If this store was rebuilt from the WAL, the commit index when the rebuild began; otherwise 0.
+   */
   get rebuiltAtIndex(): number {
     return Number(this.backend.get("local", REBUILT_AT_KEY)?.toString() ?? 0);
   }
 
-  /** It is committed with the first entries of the replay. */
+  /** The value becomes durable together with the first replayed entries. */
   set rebuiltAtIndex(index: number) {
     this.backend.put("local", REBUILT_AT_KEY, Buffer.from(String(index)));
   }
@@ -255,12 +258,14 @@ export class LocalStore {
     }
   }
 
-  /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
+  /** The memory of the key index, leases and v2 keys, which cannot be evicted. */
   get stateBytes(): number {
     return this.stateBytesWith(REMOVABLE_KEYS_SHARE);
   }
 
-  /** Counts this share of the deleted keys that only another compaction would remove. */
+  /**
+   * Like `stateBytes`, counting `removableShare` of the deleted keys that await another compaction.
+   */
   stateBytesWith(removableShare: number): number {
     const { store, lessor, machine } = this;
     const kept = store.keptTombstones;
@@ -270,8 +275,8 @@ export class LocalStore {
   }
 
   /**
-   * Leases leave part of the state's budget to keys, so a client that leaks them makes grants fail,
-   * and does not raise NOSPACE for every write.
+   * Whether another lease fits in memory. Part of the budget is reserved for keys, so a client that
+   * leaks leases makes only grants fail, instead of raising NOSPACE for all writes.
    */
   get hasLeaseCapacity(): boolean {
     const { size } = this.lessor;

@@ -11,7 +11,7 @@ export interface StateReplacement {
   readonly previous: LocalStore;
   /** The Raft configuration that belongs to the new state. */
   readonly confState: ConfState;
-  /** The member was quarantined, so `previous` may differ from the cluster's history. */
+  /** The member was quarantined, so the data in `previous` may have been wrong. */
   readonly isRepair: boolean;
 }
 

@@ -36,7 +36,7 @@ async function* chunksOf(options: SnapshotOptions): SnapshotStream["chunks"] {
         remainingBytes -= blob.length;
         yield { remainingBytes, blob };
       }
-      // Left to the garbage collector, chunks would cause a major collection every few dozen.
+      // Free each chunk now. Otherwise every few dozen chunks would trigger a major GC.
       freeBuffer(chunk.buffer);
     }
     yield { remainingBytes: 0, blob: hash.digest() };

@@ -35,9 +35,9 @@ export interface MemberAuth {
   readonly authorizer: Authorizer;
   /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
   callerOf(token: string, remoteAddress: string): Caller | undefined;
-  /** The user of a valid token. Unlike `callerOf`, it neither logs nor counts as a use. */
+  /** The user of a valid token. Unlike `callerOf`, it neither logs nor restarts the token's TTL. */
   userOf(token: string): string | undefined;
-  /** The owner of a valid simple token. It counts as a use. */
+  /** The owner of a valid simple token. Restarts the token's TTL. */
   ownerOf(token: string): TokenOwner | undefined;
   /** Accepts a simple token that is in use on another member, unless the password differs here. */
   adopt(token: string, owner: TokenOwner): void;
@@ -193,7 +193,8 @@ export class AuthService implements MemberAuth {
     isAbandoned: () => boolean,
     requester?: Requester,
   ): Promise<string> {
-    // A halted member has no log, and may hold the last copy, which root must be able to save.
+    // A halted member cannot use Raft, but may hold the last copy of the data. Root can still log
+    // in locally, to save a snapshot.
     const { isHalted } = this.#options.lifecycle;
     if (!isHalted) await this.#catchUp(requester);
     for (;;) {

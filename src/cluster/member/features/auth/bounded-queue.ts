@@ -15,7 +15,9 @@ export class BoundedQueue {
     this.#waitingMax = waitingMax;
   }
 
-  /** When the queue is full, a job of the client with the most rejects with `too many requests`. */
+  /**
+   * If the queue is full, the client with the most jobs has one rejected with `too many requests`.
+   */
   async run<T>(job: () => Promise<T>, requester: Requester = ADMINISTRATION): Promise<T> {
     if (this.#running < this.#concurrency) this.#running += 1;
     else await this.#turn(requester);

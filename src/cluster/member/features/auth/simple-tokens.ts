@@ -5,7 +5,7 @@
  */
 import type { Entropy, TokenRejection } from "#io";
 
-/** About 30 MB. Beyond it the oldest token is dropped, and its client logs in again. */
+/** Limit on tokens (about 30 MB). Beyond it the oldest is dropped, and its client logs in again. */
 export const SIMPLE_TOKENS_MAX = 200_000;
 const PREFIX_LETTERS = 16;
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";

@@ -1,4 +1,4 @@
-/** What a member says about its space, its memory and the speed of its disk. */
+/** Reports a member's disk space, memory use and disk latency. */
 import { diskReserveOf } from "#integrity";
 import type { CompactionFacts } from "#runbook";
 import type { Core } from "../../core/core.ts";
@@ -49,7 +49,8 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       memory: memory && {
         limitBytes: memory.budgets.limit,
         usedBytes: memory.usedBytes,
-        // The alarm overlooks some deleted keys, which hold memory until another compaction.
+        // Unlike the NOSPACE check, count all deleted keys that hold memory until the next
+        // compaction.
         stateShare: state.current.stateBytesWith(1) / memory.budgets.state,
       },
       slowSyncSeconds: syncs.total.isSlow ? syncs.total.p99Seconds : undefined,

@@ -3,7 +3,9 @@ import { humanBytes, MEMORY_WARNED_SHARE, NEARLY_USED_SHARE, secondsText } from 
 import type { DiskSpaceFound } from "#io";
 import { diagnose, type Finding, type CompactionFacts, type Place, type SyncDelay } from "#runbook";
 
-/** One reserve is where NOSPACE begins. The second gives the operator time. */
+/**
+ * NOSPACE is raised at one reserve of free space. Warning at two gives the operator time to act.
+ */
 const DISK_RESERVES = 2;
 
 export interface CapacityFacts {
@@ -13,13 +15,16 @@ export interface CapacityFacts {
   /** The member's own NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
   readonly isReplica?: boolean;
-  /** In bytes. A quota of 0 is none. */
+  /** Sizes in bytes. A quota of 0 means no limit. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
   /** The disk of the WAL or of the store is below its reserve. */
   readonly isDiskLow: boolean;
   /** The store's disk; undefined until it has been measured. */
   readonly disk: (DiskSpaceFound & { readonly reserveBytes: number }) | undefined;
-  /** Undefined without a limit. `stateShare` is that of keys, revisions and leases in theirs. */
+  /**
+   * Undefined without a memory limit. `stateShare` is the fraction of the state's budget that keys,
+   * revisions and leases use.
+   */
   readonly memory:
     | { readonly limitBytes: number; readonly usedBytes: number; readonly stateShare: number }
     | undefined;
@@ -45,7 +50,10 @@ export function capacityFindings(facts: CapacityFacts): Finding[] {
   return found;
 }
 
-/** Every limit that would raise the alarm again, or else that it only needs to be disarmed. */
+/**
+ * A finding for each limit that would raise NOSPACE again. If there is none, one finding says that
+ * the alarm only needs to be disarmed.
+ */
 function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   const { name, place, history, store, isDiskLow, memory } = facts;
   const about = { name, place, ...history };

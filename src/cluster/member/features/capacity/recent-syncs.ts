@@ -1,6 +1,6 @@
 /**
- * The latency of the WAL's syncs in the last 20 to 30 seconds. A slow disk completes few syncs, so
- * the window is cut into slices, and the fast syncs of one cannot hide the slow ones of the next.
+ * The latency of WAL syncs in the last 20 to 30 seconds. A slow disk completes few syncs, which
+ * many earlier fast syncs would hide, so percentiles are computed for each 10-second slice.
  */
 import type { Histogram } from "#base";
 
@@ -8,7 +8,10 @@ const SLICE_MS = 10_000;
 const SLICES = 3;
 /** The first bucket bound above the alert threshold of 0.1 s. */
 const SLOW_SECONDS = 0.128;
-/** Fewer slow syncs happen on any disk, unless one of them takes longer than `STALL_SECONDS`. */
+/**
+ * Any disk has an occasional slow sync. A disk is reported as slow only after this many, or after a
+ * sync that takes longer than `STALL_SECONDS`.
+ */
 const SLOW_SYNCS_MIN = 3;
 const STALL_SECONDS = 1.024;
 

@@ -22,7 +22,7 @@ export class SlowSyncs {
     this.#cpu.tick(nowMs);
   }
 
-  /** Names one of the two only if it alone makes `total` slow. */
+  /** Blames the disk or the CPU only if exactly one of them is slow. */
   get waitsFor(): SyncDelay {
     if (!this.#timer.isCpuWaitKnown || this.disk.isSlow === this.#cpu.isSlow) return "disk-or-cpu";
     return this.disk.isSlow ? "disk" : "cpu";

@@ -1,8 +1,9 @@
 /**
- * Checks that the member's files are still where it writes them, and that it could write the next.
+ * Checks that the member's open files still exist at their paths, and that it can create new files.
  *
- * A process keeps writing to files that were deleted under it, and loses all of that at its next
- * start. So the member halts. It does not exit, since its open files may be the last copy.
+ * A process can keep writing to deleted files, but loses that data at its next start. The member
+ * therefore halts if its files are gone. It does not exit, since its open files may be the last
+ * copy.
  */
 import { WriteCheck } from "#datadir";
 import { waitAtMost } from "#io";
@@ -11,16 +12,16 @@ import type { Core } from "../../core/core.ts";
 import type { Feature, Ports } from "../../core/feature.ts";
 import { type OpenPath, PresenceCheck } from "./presence-check.ts";
 
-/** A start has just written files. */
+/** The first write check is delayed, because startup has just shown that the disk is writable. */
 const FIRST_WRITE_CHECK_MS = 5_000;
-/** A stop waits this long for a check. */
+/** How long shutdown waits for a running check. */
 const CLOSE_MS = 500;
 
 export interface MemberFiles {
   /** The member has halted because its files are gone. */
   readonly isLost: boolean;
   readonly isUnwritable: boolean;
-  /** Not among the member's faults, which anyone may read, because these name paths. */
+  /** These findings contain paths, so they are separate from the faults that anyone may read. */
   findings(): Finding[];
 }
 

@@ -3,20 +3,22 @@ import { errorText } from "#base";
 import type { Logger } from "#io";
 
 const PERIOD_MS = 1_000;
-/** While the member applies nothing, and so acknowledges nothing that could be lost. */
+/** The check interval while no entries are applied, and so no new write could be lost. */
 const IDLE_PERIOD_MS = 5_000;
 
 export interface OpenPath {
   /** What the file is, for an operator: "WAL" or "store". */
   readonly what: string;
   readonly path: string;
-  /** What has the file open. The member puts another file at the path only for another owner. */
+  /**
+   * The object that has the file open. When the member itself replaces the file, this changes too.
+   */
   readonly owner: object;
 }
 
 export interface PresenceCheckOptions {
   readonly identify: (path: string) => Promise<string | undefined>;
-  /** Leaves out a file while the member itself is replacing it. */
+  /** The files to check. Omits a file while the member itself is replacing it. */
   readonly paths: () => readonly OpenPath[];
   readonly onLost: (file: OpenPath) => void;
   readonly logger: Pick<Logger, "debug">;
@@ -49,20 +51,22 @@ export class PresenceCheck {
     void this.#tryCheck().then(() => (this.#checkedAtMs = nowMs));
   }
 
-  /** For a member that has stopped, and so replaces no file. */
+  /** Runs both checks at once. Only for a stopped member, which cannot be replacing a file. */
   async checkNow(): Promise<void> {
     await this.#tryCheck();
     await this.#tryCheck();
   }
 
   #tryCheck(): Promise<void> {
-    // The write check reports a directory that cannot be read.
+    // A debug line is enough, because `WriteCheck` reports an inaccessible directory.
     return this.#check().catch((error: unknown) =>
       this.#options.logger.debug("cannot check the member's files", { error: errorText(error) }),
     );
   }
 
-  /** A file counts as lost at the second check, since the member may have been replacing it. */
+  /**
+   * Reports a file that two checks in a row miss. After one, the member may just be replacing it.
+   */
   async #check(): Promise<void> {
     const { identify, paths, onLost } = this.#options;
     const identities = new Map<string, Identity>();

@@ -17,7 +17,7 @@ export interface LogPosition {
 export interface FleetAccess {
   /** The etcd minor version that this member keeps from an import, if any. */
   readonly keptMinorVersion: number | undefined;
-  /** Which writes the member holds. It can still be asked once the member has closed. */
+  /** The writes that the member holds. Remains readable after the member has closed. */
   readonly writes: OwnWrites;
   logPosition(): LogPosition;
   /** The fleet agents' replicated state, as stored; undefined if there is none. */
@@ -25,13 +25,16 @@ export interface FleetAccess {
   /** The size of the store's file. */
   storeBytes(): number;
   fitness(): FitnessReport;
-  /** The member knows that its disk lacks what it once promised, and takes no part in Raft. */
+  /** Whether the member has left Raft because its disk lost votes or acknowledged entries. */
   hasLostData(): boolean;
   beganWithRestore(): boolean;
-  /** With a reason, the member refuses clients, but stays in Raft. */
+  /** Fences the member: it refuses clients but stays in Raft. Pass undefined to lift the fence. */
   fence(reason: string | undefined): void;
   isFenced(): boolean;
-  /** It hears no leader. The serving state hides that while it catches up or is fenced. */
+  /**
+   * Whether the member has lost contact with its leader. The serving state does not show this while
+   * the member is catching up or fenced.
+   */
   isCutOff(): boolean;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
@@ -98,7 +101,8 @@ export function openFleet(
         attributes,
         ...content,
       } as const;
-      // Without agents, an operator's choice may be made on a follower.
+      // Outside a fleet, an operator may choose a timeline on a follower, which must forward the
+      // entry.
       if (core.owner.place?.isFleet === false) proposer.propose(entry, waiter);
       else proposer.proposeAsLeader(entry, waiter);
     },

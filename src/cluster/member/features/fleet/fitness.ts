@@ -49,12 +49,12 @@ export class Fitness {
   report(): FitnessReport {
     const { repair, serving, state } = this.#options;
     const reason = isReady(serving) ? undefined : serving.state;
-    // Maintenance that passes over the whole store may hold back applying for that long.
+    // Maintenance that reads the whole store can delay applying, so allow time for one such pass.
     const passMs = storePassMsMax(state.current.backend.sizeBytes().total);
     const stalledMs = Math.max(this.#wal.stalledMs, this.#store.stalledMs - passMs);
     const fault = this.#fault;
     return {
-      // A quarantined member may wait for its repair, and not for its disk.
+      // A quarantined member stops applying until it is repaired, which is not a disk stall.
       diskStalledMs: repair.isQuarantined ? 0 : Math.floor(stalledMs),
       ...((reason === "not applying" || reason === "reads unconfirmed") && { isStalled: true }),
       ...(fault && {

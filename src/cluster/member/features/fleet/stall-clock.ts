@@ -1,4 +1,4 @@
-/** Measures for how long a position in the log has not moved although there is work beyond it. */
+/** Measures how long a log index has failed to advance while work was pending. */
 export class StallClock {
   #index: number | undefined;
   #sinceMs = 0;

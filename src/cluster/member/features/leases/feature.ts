@@ -9,7 +9,7 @@ import { LeaseService, type MemberLeases } from "./lease-service.ts";
 import { RenewalRoutes } from "./renewal-routes.ts";
 import { type LateTick, StallDetector } from "./stall-detector.ts";
 
-/** Fewer late heartbeats, or less delay in all, happen on any busy host. */
+/** Thresholds for the `late-heartbeats` finding. Smaller delays occur on any busy host. */
 const LATE_HEARTBEATS_MIN = 3;
 const LATE_MS_MIN = 3_000;
 

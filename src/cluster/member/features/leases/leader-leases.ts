@@ -77,7 +77,8 @@ export class LeaderLeases {
       );
     const lessor = this.#lessor();
     if (!lessor.isPrimary) return;
-    // An etcd leader would renew a lease without clearing its checkpoint, for a later one to use.
+    // With etcd members, clear checkpoints instead of writing them. An etcd leader renews a lease
+    // without clearing its checkpoint, so a later leader would expire the lease too early.
     this.#checkpoint(
       this.#negotiation.hasEtcd
         ? lessor.checkpointClears(LEASE_CHECKPOINTS_MAX)

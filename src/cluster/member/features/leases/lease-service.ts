@@ -23,7 +23,7 @@ const TOO_MANY_KEYS = new EtcdError(
 
 /** Lease operations that do not go through the log. Grant and revoke use `Member.propose`. */
 export interface MemberLeases {
-  /** An id for a grant that names none (LE-01). */
+  /** Generates an ID for a grant that does not specify one (LE-01). */
   newId(): bigint;
   /** The TTL that a grant gets after the minimum is applied (LE-02). */
   effectiveTtlSeconds(ttlSeconds: number): number;
@@ -115,7 +115,8 @@ export class LeaseService implements MemberLeases {
       return true;
     }
     this.#leaderLeases.keepAlive(leaseId, {
-      // A leader that was deposed without knowing it has missed later grants and renewals.
+      // Confirm leadership before reporting the lease as gone: a leader that was deposed without
+      // knowing it has missed later grants and renewals.
       done: (ttlSeconds) => {
         if (ttlSeconds > 0) waiter.done(ttlSeconds);
         else this.#renewInRound(leaseId, waiter);

@@ -1,7 +1,7 @@
 /**
- * Gets a follower's lease renewals to the leader. They go by HTTP, as in etcd. A member that cannot
- * dial its leader still exchanges Raft messages with it, so a renewal that gets no HTTP response is
- * also sent as such a message. etcd and Holdfast up to 0.6.0 ignore it.
+ * Forwards a follower's lease renewals to the leader, normally by HTTP, as in etcd. A member that
+ * cannot dial its leader still exchanges Raft messages with it, so a renewal that gets no HTTP
+ * response is also sent as a RENEW message. etcd and Holdfast up to 0.6.0 ignore this message.
  */
 import { EtcdError, errors } from "#errors";
 import type { Entropy, Timers } from "#io";
@@ -9,13 +9,20 @@ import type { PeerNetwork } from "#peer-api";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import type { Waiter } from "../../core/common/types.ts";
 
-/** Heartbeats for which either route may be silent. */
+/**
+ * Heartbeats to wait for a response, by HTTP or by Raft message, before the route counts as down.
+ */
 const SILENCE_TIMEOUT_TICKS = 3;
 /** Heartbeats after which an unanswered message is repeated. */
 const REPEAT_TICKS = 10;
-/** Rows are gathered for this long, since each message to such a member takes a POST. */
+/**
+ * Renewals are batched for this long, since each message to a member that cannot dial needs a POST.
+ */
 const GATHER_MS = 10;
-/** A message's `context` has rows of a ticket and a value: a lease ID, or in a response its TTL. */
+/**
+ * A message's `context` consists of 16-byte rows: a ticket that identifies the renewal, then the
+ * lease ID in a request, or the TTL in a response.
+ */
 const ROW_BYTES = 16;
 /** Rows of one message. If exceeded: the rest are dropped, and repeated later. */
 const ROWS_MAX = 4_096;
@@ -35,22 +42,25 @@ interface Renewal {
   readonly leaseId: bigint;
   readonly result: PromiseWithResolvers<number>;
   sendAtTick: number;
-  /** Infinity while an HTTP response may come. */
+  /** The tick at which the renewal fails; Infinity while its HTTP request is pending. */
   failAtTick: number;
 }
 
 export class RenewalRoutes {
   readonly #options: RenewalRoutesOptions;
-  /** By ticket. `LeaderForwarder` limits their number. */
+  /** Unanswered renewals by ticket. `LeaderForwarder` limits their number. */
   readonly #pending = new Map<bigint, Renewal>();
   /** The rows that wait to be sent, by message type and receiver. */
   readonly #gathered = new Map<string, Buffer[]>();
-  /** Starts at random, so that a response to an earlier process confirms nothing. */
+  /**
+   * The last ticket issued. It starts at a random value, so that a response to a request from
+   * before a restart cannot match a new renewal.
+   */
   #ticket: bigint | undefined;
   #ticks = 0;
   #httpRequests = 0;
   #httpAnsweredTick = 0;
-  /** The leader that has answered a message, and no HTTP request since. */
+  /** The leader, if its latest response came by Raft message rather than by HTTP. */
   #undialable: bigint | undefined;
 
   constructor(options: RenewalRoutesOptions) {
@@ -77,7 +87,7 @@ export class RenewalRoutes {
 
   heartbeat(): void {
     this.#ticks += 1;
-    // A long queue of requests that are being answered is no reason to send them twice.
+    // While HTTP responses keep arriving, late renewals are merely queued, so do not resend them.
     const isHttpSilent = this.#ticks - this.#httpAnsweredTick >= SILENCE_TIMEOUT_TICKS;
     for (const renewal of this.#pending.values()) {
       if (this.#ticks >= renewal.failAtTick) {

@@ -58,7 +58,7 @@ export class StallDetector {
     if (this.#confirmedStalls < this.#stalls && !this.#isConfirming) this.#confirm();
   }
 
-  /** Those of `lateTicks` that were in the last 30 seconds. */
+  /** The heartbeats that were sent late in the last 30 seconds. */
   get recentlyLate(): LateTick[] {
     const nowMs = this.#options.clock.monotonicMs();
     return this.#late.filter(({ atMs }) => nowMs - atMs < RECENT_MS);

@@ -1,4 +1,6 @@
-/** The memory limit. The feature `capacity` makes its findings, and the server its metrics. */
+/**
+ * Enforces the memory limit. `capacity` reports the findings, and the server exports the metrics.
+ */
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { type MemberMemory, MemoryGuard } from "./memory-guard.ts";
@@ -12,7 +14,7 @@ export function openMemory(
     service: guard,
     stored: undefined,
     port: guard,
-    // The core ticks the port.
+    // The runner ticks the guard through `port` instead, so that it runs before repair.
     tick: undefined,
     storeReplaced: undefined,
     close: undefined,
@@ -33,7 +35,8 @@ function openGuard(core: Core): MemoryGuard | undefined {
     stateBytes: () => state.current.stateBytes,
     isCompacting: () => state.current.store.isCompacting,
     onStateFull: (stateBytes) => {
-      // The cluster does not depend on a learner, so one that is too small must not stop it.
+      // Only voters raise NOSPACE: a learner with too little memory must not stop the cluster's
+      // writes.
       if (cluster.voters.includes(id)) alarms.noMemory(budgets.state, stateBytes);
     },
   });

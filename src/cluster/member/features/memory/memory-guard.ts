@@ -23,24 +23,34 @@ const MEMORY_SHORT = new EtcdError(
   "holdfast: the member is near its memory limit; the request had no effect, retry later",
 );
 
-/** A flood can allocate too much between two ticks, so use is also measured after this much. */
+/**
+ * Memory is also measured after this many bytes of requests, since a burst could exceed the limit
+ * between two ticks.
+ */
 const MEASURE_BYTES = 1024 * 1024;
-/** A reclaim is repeated at once if the use has grown by this share of the limit since. */
+/** Garbage is reclaimed again at once if memory use has grown by this share of the limit. */
 const REGROWN_SHARE = 1 / 32;
-/** Otherwise it waits this many times its own duration, and longer the longer the shortage is. */
+/**
+ * Without such growth, the next reclaim waits this multiple of the last reclaim's duration. The
+ * wait also grows with the length of the shortage, up to BACKOFF_MS_MAX.
+ */
 const PAUSE_FACTOR = 4;
 const BACKOFF_MS_MAX = 5_000;
-/** Garbage must not keep the use for long where `health` warns. */
+/**
+ * Garbage is reclaimed after memory use has been above the `health` warning level for this long.
+ */
 const WARNED_RECLAIM_MS = 5_000;
 const WARNED_RETRY_MS = 30_000;
-/** A full state may grow by this share of its budget while it is compacted. */
+/**
+ * During a compaction, a full state may grow by this share of its budget before NOSPACE is raised.
+ */
 const GROWN_SHARE = 1 / 16;
 const LOG_INTERVAL_MS = 10_000;
 
 /** A member's memory under a limit. */
 export interface MemberMemory {
   readonly budgets: MemoryBudgets;
-  /** As last measured. */
+  /** The process's memory use at the last measurement. */
   readonly usedBytes: number;
   /** Requests refused, and garbage collections forced, because the use was high. */
   readonly refused: number;
@@ -75,12 +85,12 @@ export class MemoryGuard implements MemberMemory {
   readonly #options: MemoryGuardOptions;
   #unmeasuredBytes = 0;
   #shortSinceMs: number | undefined;
-  /** The use that the last reclaim left. */
+  /** Memory use right after the last reclaim. */
   #reclaimedToBytes = 0;
   #reclaimAtMs = 0;
   #logAtMs = 0;
   #warnedSinceMs: number | undefined;
-  /** While the alarm waits for a compaction: the size of the state at which it waits no longer. */
+  /** While NOSPACE is deferred for a compaction: the state size at which it is raised anyway. */
   #awaitedUpToBytes: number | undefined;
 
   constructor(options: MemoryGuardOptions) {
@@ -117,8 +127,10 @@ export class MemoryGuard implements MemberMemory {
   }
 
   /**
-   * Each member compacts at its own pace, and a slow one must not raise again an alarm that was
-   * disarmed after that compaction. They may follow without a pause, so growth ends the wait too.
+   * Whether to defer NOSPACE until the running compaction ends. Each member compacts at its own
+   * pace, and a slow member must not raise the alarm again after an operator has compacted and
+   * disarmed it. Compactions can run back to back, so the deferral also ends if the state keeps
+   * growing.
    */
   #awaitsCompaction(): boolean {
     const upToBytes = this.#awaitedUpToBytes ?? this.stateBytes + this.budgets.state * GROWN_SHARE;
@@ -127,7 +139,10 @@ export class MemoryGuard implements MemberMemory {
     return waits;
   }
 
-  /** An idle member allocates nothing, so it would never reach the high mark and reclaim there. */
+  /**
+   * Reclaims garbage that keeps memory use above the warning level. An idle member would otherwise
+   * never reclaim it, because its use never reaches `budgets.high`.
+   */
   #reclaimIfWarned(): void {
     const { processMemory, clock } = this.#options;
     const warnedBytes = this.budgets.limit * MEMORY_WARNED_SHARE;
@@ -182,7 +197,7 @@ export class MemoryGuard implements MemberMemory {
     this.reclaims += 1;
     this.usedBytes = processMemory.usedBytes();
     this.#reclaimedToBytes = this.usedBytes;
-    // Later, because no connection may be closed in the middle of one of its requests.
+    // Deferred, because shedding could close the connection whose request is being handled now.
     if (this.usedBytes >= this.budgets.high) timers.soon(() => this.#shed());
     const endMs = clock.monotonicMs();
     const backoffMs = Math.min(startMs - (this.#shortSinceMs ?? startMs), BACKOFF_MS_MAX);

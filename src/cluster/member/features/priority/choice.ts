@@ -4,7 +4,10 @@
 
 /** A member must be healthy for this long before it gets leadership. */
 const SETTLE_TIMEOUTS = 3;
-/** The wait for a member that resigned. A leader with a slow disk resigns at most this often. */
+/**
+ * How long a member that resigned must wait to lead again. This matches the minimum interval at
+ * which a leader with a slow disk resigns.
+ */
 const RESIGNED_TIMEOUTS = 60;
 /** Each failure after the first multiplies the wait by this factor, up to the maximum. */
 const BACKOFF_FACTOR = 4;
@@ -16,11 +19,13 @@ export const FORGET_TIMEOUTS = 600;
 export interface Candidate {
   readonly id: bigint;
   readonly priority: number;
-  /** For how many election timeouts it has been so without interruption. */
+  /** How long the voter has been continuously healthy, in election timeouts. */
   readonly healthyTimeouts: number;
-  /** How often it has recently lost leadership to a lower priority, or failed to take it. */
+  /**
+   * How often the voter recently lost leadership to a lower-priority member, or failed to take it.
+   */
   readonly failures: number;
-  /** It gave up leadership and has kept running: it is stopping, or its disk is slow. */
+  /** The voter handed over leadership but is still running: it is stopping, or its disk is slow. */
   readonly hasResigned: boolean;
 }
 
@@ -36,7 +41,7 @@ export function chooseLeader(
   return best !== undefined && timeoutsLeft(best) <= 0 ? best : undefined;
 }
 
-/** The candidate waits for longer than every member does after it has become healthy. */
+/** Whether failures or a resignation make the candidate wait longer than SETTLE_TIMEOUTS. */
 export function isInBackoff(candidate: Candidate): boolean {
   return timeoutsLeft(candidate) > SETTLE_TIMEOUTS;
 }

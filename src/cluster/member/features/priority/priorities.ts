@@ -1,9 +1,9 @@
 /**
  * Reads and changes the priority record on a running member.
  *
- * The record travels whole, in a field of the member attributes entry that etcd skips. Any member
- * may write it. The state machine takes only a higher revision than the one it has, so of two
- * concurrent changes one is repeated on top of the other.
+ * The whole record is replicated in a field of the member attributes entry, which etcd skips. Any
+ * member may write it. The state machine accepts a record only if its revision is higher than the
+ * stored one, so the loser of two concurrent changes retries on top of the winner.
  */
 import { errorText } from "#base";
 import { formatId } from "#datadir";
@@ -29,9 +29,11 @@ import {
 } from "./record.ts";
 import type { RaftStatus } from "../../core/replication/raft-status.ts";
 
-/** How often a member compares the record with its flag. */
+/** How often a member compares the priority record with its --leader-priority. */
 const CHECK_PERIOD_MS = 500;
-/** Attempts of one change that concurrent changes overtake. If exceeded: `too many requests`. */
+/**
+ * Attempts of a change that conflicts with other changes, before `too many requests` is returned.
+ */
 const ATTEMPTS_MAX = 10;
 
 /** The leader priority is outside the range of 0 to 1000. */
@@ -54,16 +56,19 @@ export interface MemberPriority {
 
 /** Leader priorities. Promises reject with an EtcdError. */
 export interface MemberPriorities {
-  /** As applied on this member. */
+  /** The priority of member `id`, according to this member's applied state. */
   of(id: bigint): number;
   list(): MemberPriority[];
-  /** Overrides a member's flag, or with undefined returns to it. Also does what `release` does. */
+  /** Overrides a member's --leader-priority; undefined removes the override. Implies `release`. */
   set(id: bigint, priority: number | undefined, call?: Presence): Promise<void>;
   /** An operator chose the current leader, so priorities do not move it. */
   readonly isHeld: boolean;
-  /** Holds the current leader for the rest of its term, in the background. Logs a failure. */
+  /**
+   * Keeps priorities from moving leadership for the rest of this term. Runs in the background, and
+   * logs a failure.
+   */
   hold(): void;
-  /** Ends a hold, and the backoff from members that failed as leaders. */
+  /** Undoes `hold`, and resets the backoff of members that failed as leaders. */
   release(call?: Presence): Promise<void>;
 }
 
@@ -90,7 +95,7 @@ export class Priorities implements MemberPriorities {
     this.#options = options;
   }
 
-  /** A new object after every write, also one that changed nothing. */
+  /** The current record. Every write yields a new object, even if the content is unchanged. */
   get record(): PriorityRecord {
     const text = this.#options.state.current.machine.stored.priorities.text;
     if (text === this.#text) return this.#decoded;
@@ -198,7 +203,7 @@ export class Priorities implements MemberPriorities {
     if (this.#releases === undefined || record === EMPTY_RECORD) this.#releases = releases;
     if (this.#releases === releases && this.#withOwnFlag(record) === undefined) return;
     this.#checkAtMs = Number.POSITIVE_INFINITY;
-    // Another member's write serves the upgraded member just as well.
+    // Skip the rewrite if another member has written the record since: all members then have it.
     const change = (now: PriorityRecord): PriorityRecord | undefined =>
       this.#withOwnFlag(now) ?? (now === record ? now : undefined);
     void this.#update(change)
@@ -211,8 +216,9 @@ export class Priorities implements MemberPriorities {
   }
 
   /**
-   * Changes when a member is migrated, since it skipped all earlier writes. Also changes when an
-   * etcd member begins or ceases to lead, since its snapshots lack the record.
+   * A string that changes whenever a member may lack the priority record: when a member migrates
+   * from etcd, which skipped all writes of the record, and when an etcd member gains or loses
+   * leadership, since its snapshots lack the record.
    */
   #releasesNow(): string {
     const { state, raft, negotiation } = this.#options;

@@ -43,9 +43,13 @@ export interface PriorityTransfersOptions {
 interface Follower {
   readonly connectedSinceMs: number | undefined;
   answeredAtMs: number;
-  /** Undefined if it reports no state digest, as etcd does not. */
+  /**
+   * The voter's applied index, taken from its state digest. Undefined without one, as with etcd.
+   */
   applied: number | undefined;
-  /** The members that it has no connection to. etcd and releases up to 0.3 report none. */
+  /**
+   * The members that the voter is not connected to. Always empty for etcd and releases up to 0.3.
+   */
   disconnected: readonly bigint[];
   /** Undefined while it is not healthy. */
   healthySinceMs: number | undefined;
@@ -58,7 +62,7 @@ export class PriorityTransfers {
   count = 0;
   /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
   allows: (id: bigint) => boolean = () => true;
-  /** What this member tells the leader: the members that it cannot reach, if priorities differ. */
+  /** The members that this member cannot reach. Sent to the leader only if priorities differ. */
   disconnected: readonly bigint[] | undefined;
   readonly #options: PriorityTransfersOptions;
   readonly #followers = new Map<bigint, Follower>();
@@ -84,7 +88,8 @@ export class PriorityTransfers {
     if (previous === NONE || priorities.areEqual) return;
     this.#forgetFailures();
     const wasTransferred = raft.transferTerm === raft.term;
-    // A transfer for a clean restart is no failure, and only the new leader can tell if it was one.
+    // A transfer before a clean restart is not a failure. Only the new leader sees whether the old
+    // leader then restarts, so the other members do not count transfers.
     if (wasTransferred && !raft.isLeader) return;
     if (priorities.of(previous) > priorities.of(raft.leader)) this.#failed(previous);
     if (!wasTransferred) return;
@@ -102,7 +107,7 @@ export class PriorityTransfers {
     follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
   }
 
-  /** For a leader that must resign: the healthy voter with the highest priority, if they differ. */
+  /** The healthy voter that should succeed this leader; undefined if all priorities are equal. */
   successor(): bigint | undefined {
     const { priorities, raft } = this.#options;
     const matchOf = (id: bigint): number => raft.progressOf(id)?.match ?? 0;
@@ -179,7 +184,7 @@ export class PriorityTransfers {
     return ids.length === 0 ? undefined : ids;
   }
 
-  /** The members, except replicas, that this leader serves and `id` could not serve as leader. */
+  /** The members, except replicas, that are connected to this leader but not to member `id`. */
   #strandedBy(id: bigint): bigint[] {
     const { network, replicas } = this.#options;
     const disconnected = this.#followers.get(id)?.disconnected ?? NOBODY;
@@ -195,7 +200,7 @@ export class PriorityTransfers {
     this.#commits = [];
   }
 
-  /** Forgets old failures, and all of them when the record is written, as by an operator. */
+  /** Forgets old failures. Any write of the priority record, as by an operator, clears them all. */
   #forgetFailures(): void {
     const { priorities, driver, settings } = this.#options;
     if (priorities.record !== this.#record) {
@@ -272,7 +277,10 @@ export class PriorityTransfers {
     return connectedSinceMs === undefined || silentMs > settings.electionTimeoutMs;
   }
 
-  /** Writes pause until the new leader has the whole log, and reads until it has applied it. */
+  /**
+   * Whether a voter is fit to lead. It must be caught up, because a transfer pauses writes until
+   * the new leader has the whole log, and reads until it has applied the log.
+   */
   #isHealthy(id: bigint, follower: Follower): boolean {
     const { id: self, raft, state, settings, consistency } = this.#options;
     const { electionTimeoutMs } = settings;

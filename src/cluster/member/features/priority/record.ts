@@ -60,7 +60,7 @@ export function withFlag(
   return withRow(rest, { ...self, flag, override }, memberIds);
 }
 
-/** Sets a member's run-time priority, or with undefined returns to its flag. Ends a hold. */
+/** Sets a member's run-time priority, or removes it if undefined. Also clears `heldTerm`. */
 export function withOverride(
   record: PriorityRecord,
   member: Named,

@@ -24,7 +24,10 @@ export function openQuotas(core: Core): Feature<MemberQuotas> {
   };
 }
 
-/** On the leader: the members that its fence keeps entries from. They seem to have no leader. */
+/**
+ * On the leader, reports the members that receive no entries because they lack quota support
+ * (feature-fence.ts). These members appear to have no leader.
+ */
 function fencedMembers({ state, raft, negotiation }: Core): Finding[] {
   if (!raft.isLeader || !state.current.machine.stored.quota.isUsed) return [];
   return negotiation.blockingMembers("quota").flatMap(({ id, name, release }) => {

@@ -1,6 +1,6 @@
 /**
- * Prefix and user quotas as metrics and as findings. Anyone may read the metrics, so they name no
- * prefix or user. The findings do, and are for root only.
+ * Prefix and user quotas as metrics and as findings. Anyone may read the metrics, so they do not
+ * contain prefixes or user names. The findings do, so only root may read them.
  */
 import { bytesFromLatin1, humanBytes, shellLine } from "#base";
 import type { MetricSource } from "#prometheus";
@@ -8,9 +8,9 @@ import { describeQuota } from "#quotas";
 import { diagnose, type Finding } from "#runbook";
 import type { MemberQuotas, QuotaStatus } from "./quota-service.ts";
 
-/** The share of a limit from which a prefix is nearly full. The alert rule has the same. */
+/** The share of its limit at which a prefix is nearly full. The alert rule uses the same value. */
 const NEARLY_FULL = 0.9;
-/** Findings of each kind, fullest first. `holdfast ctl quota list` shows the rest. */
+/** Limit on findings of each kind, fullest first. `holdfast ctl quota list` shows the rest. */
 const FINDINGS_MAX = 10;
 
 type Mode = "enforced" | "warn_only";
@@ -85,7 +85,9 @@ export function quotaFindings(all: readonly QuotaStatus[], name: string): Findin
   return [...prefixes.slice(0, FINDINGS_MAX), ...users.slice(0, FINDINGS_MAX)];
 }
 
-/** Raises each limit that is nearly reached to twice its use, and keeps the others. */
+/**
+ * The command that doubles each nearly reached limit (or its use, if higher) and keeps the rest.
+ */
 function raiseCommands({ spec, bytes, keys, requestsPerSecond }: QuotaStatus): string[] {
   const { user, prefix, isWarnOnly } = spec;
   const name = user === "" ? bytesFromLatin1(prefix).toString() : user;

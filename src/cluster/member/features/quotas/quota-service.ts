@@ -29,12 +29,12 @@ import { RateLimiter } from "./rate-limiter.ts";
 /** A quota that is exceeded is logged at most this often. */
 const LOG_PERIOD_MS = 10_000;
 
-/** A quota and its usage. That of a user is as seen by this member. */
+/** A quota and its usage. A user's request rate covers only requests to this member. */
 export interface QuotaStatus extends Readonly<Usage> {
   readonly spec: QuotaSpec;
   /** The prefix's existing keys are still being counted, and its limits are not yet enforced. */
   readonly isCounting: boolean;
-  /** The user's peak of the last 5 to 10 minutes, including refused requests. */
+  /** The user's peak rate in the last 5 to 10 minutes, including refused requests. */
   readonly requestsPerSecond: number;
 }
 
@@ -69,7 +69,9 @@ export class QuotaService implements MemberQuotas {
     warned: { bytes: 0, keys: 0, rate: 0 },
   };
   readonly #options: QuotaServiceOptions;
-  /** Both are keyed by a quota's definition, so they start afresh when it is set again. */
+  /**
+   * Both maps are keyed by the quota's spec object, so setting a quota again resets its entries.
+   */
   readonly #limiters = new WeakMap<QuotaSpec, RateLimiter>();
   readonly #logged = new WeakMap<QuotaSpec, { atMs: number; skipped: number }>();
   #isCounting = false;
@@ -110,7 +112,8 @@ export class QuotaService implements MemberQuotas {
 
   async delete({ prefix, user }: QuotaSpec, caller: Caller, call?: Presence): Promise<void> {
     const spec = { ...EMPTY_QUOTA, prefix, user };
-    // Without any quota, the cluster may have members that cannot apply the entry.
+    // Check before proposing: a cluster without quotas may have members that cannot apply the
+    // entry.
     if (!this.#table.has(spec)) throw quotaNotFound(spec);
     await this.#propose("delete", spec, caller, call);
   }

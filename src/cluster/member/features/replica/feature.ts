@@ -11,15 +11,17 @@ import { Lag } from "./lag.ts";
 const LEADER_WAIT_TIMEOUTS = 3;
 
 export interface MemberReplica {
-  /** Whether that member is a replica. */
+  /** Whether member `id` is a replica. */
   has(id: bigint): boolean;
   /** This member is a replica, and serves clients. */
   readonly isServing: boolean;
-  /** Resolves if this replica has served before, and finds no leader. It serves what it has. */
+  /** Resolves if a restarted replica finds no leader, and so starts serving its local data. */
   readonly leaderless: Promise<void>;
   /** The time since this replica last had every committed write. Undefined if it never had. */
   readonly lagMs: number | undefined;
-  /** Why this replica would stop all writes if it had a vote. */
+  /**
+   * Why this replica would raise NOSPACE if it were promoted to voter; undefined if it would not.
+   */
   readonly unfitness: string | undefined;
 }
 
@@ -46,7 +48,8 @@ export function openReplica(core: Core): Feature<MemberReplica> {
   const serveIfLeaderless = (nowMs: number): void => {
     if (raft.leader !== NONE) leaderSeenMs = nowMs;
     const hasWaited = nowMs - leaderSeenMs >= LEADER_WAIT_TIMEOUTS * settings.electionTimeoutMs;
-    // It first applies what it knows to be committed. A crash may have lost the last commit index.
+    // Before serving, apply all entries known to be committed. After a crash, the stored commit
+    // index may be lower than the last one that this replica saw.
     if (!hasWaited || lag.ms === undefined || raft.applied < raft.committed) return;
     isLeaderless = true;
     core.logger.warn("this replica finds no leader; serving serializable reads and watches only");
@@ -87,17 +90,20 @@ export function openReplica(core: Core): Feature<MemberReplica> {
 
 function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefined {
   if (repair.files.isDiskLow) return "its disk is nearly full";
-  // The voters are no better off.
+  // NOSPACE is already raised, so promoting this replica would make nothing worse.
   if (state.current.alarmSet.isCapped) return undefined;
   if (proposer.memoryLimit?.isStateFull === true) return "its memory limit is too low";
   const isWithinQuota = state.current.quota.admits(1, clock.monotonicMs());
   return isWithinQuota ? undefined : "its --quota-backend-bytes is too low";
 }
 
-/** A replica ignores its own quota, so the leader's limits the writes that arrive through it. */
+/**
+ * Raises NOSPACE if the leader is over its quota. Replicas do not check the quota before they
+ * propose, so nothing else limits the writes that arrive through them.
+ */
 function enforceQuota({ state, alarms }: Core, nowMs: number): void {
   const { quota, backend, store } = state.current;
-  // A compaction that is under way may free enough.
+  // Wait for a running compaction, which may free enough space.
   if (!store.isCompacting && !quota.admits(1, nowMs))
     alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
 }

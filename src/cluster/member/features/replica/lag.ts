@@ -25,7 +25,7 @@ export interface LagOptions {
 export class Lag {
   readonly #options: LagOptions;
   readonly #openedMs: number;
-  /** On the monotonic clock. Undefined until the replica has caught up for the first time. */
+  /** The monotonic time at which the replica was last up to date; undefined if it never was. */
   #currentAtMs: number | undefined;
   #savedMs: number | undefined;
   #probeAtMs = 0;
@@ -33,7 +33,7 @@ export class Lag {
   #isProbing = false;
   #saving: Promise<void> | undefined;
 
-  /** `savedWallMs` is what an earlier run has saved. */
+  /** `savedWallMs` is when the replica was last up to date, as saved before a restart. */
   constructor(options: LagOptions, savedWallMs: number | undefined) {
     this.#options = options;
     this.#openedMs = options.clock.monotonicMs();
@@ -45,7 +45,9 @@ export class Lag {
 
   get ms(): number | undefined {
     const { lifecycle, clock } = this.#options;
-    // It serves before the first probe ends. Its attributes entry followed all earlier writes.
+    // The replica may serve before its first probe completes. Once it has applied its own
+    // attributes entry, it has every write from before its start, so the start time is a safe
+    // bound.
     const atMs = this.#currentAtMs ?? (lifecycle.isPublished ? this.#openedMs : undefined);
     return atMs === undefined ? undefined : clock.monotonicMs() - atMs;
   }
@@ -81,7 +83,10 @@ export class Lag {
       .finally(() => (this.#saving = undefined));
   }
 
-  /** The time must not outlive the writes that it promises, so the store is committed first. */
+  /**
+   * Saves when the replica was last up to date. The store is committed first, so that after a crash
+   * the saved time does not claim writes that the store has lost.
+   */
   async #write(wallMs: number): Promise<void> {
     const { state, disk, paths } = this.#options;
     const { backend, pacer } = state.current;

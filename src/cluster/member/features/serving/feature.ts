@@ -11,8 +11,9 @@ const SLOW_AGE_MIN = 5;
 
 export interface ServingReport {
   /**
-   * Resolves if a restarted member cannot catch up, but can forward, so that it should accept
-   * clients. A new member never does: it does not yet know whether they must authenticate.
+   * Resolves if a restarted member cannot catch up but can forward calls, and so should accept
+   * clients. Never resolves for a new member, which does not know yet whether clients must
+   * authenticate.
    */
   readonly forwardsAtStart: Promise<void>;
 }
@@ -44,7 +45,10 @@ export function openServingReport(core: Core): Feature<ServingReport> {
   };
 }
 
-/** A repair, and a learner that catches up, have findings of their own. */
+/**
+ * Reports slow and stalled members. Repairs and learners that are catching up are reported
+ * elsewhere.
+ */
 function findingsOf({
   serving,
   peerCalls: { forwardsTo },
