@@ -142,7 +142,7 @@ export class Consistency {
       why: "applying the same entries must give the same state digest",
       done: isAlone
         ? "raising CORRUPT: the store does not match the WAL, and there is no peer to repair from"
-        : "the current leader compares all members",
+        : "waiting for the leader to compare all members and repair those that differ",
     });
     if (isAlone) raise(0n);
   }
@@ -331,11 +331,11 @@ export class Consistency {
     } else if (verdict.kind === "self") {
       this.#markSelfDivergent(verdict.right);
     } else if (verdict.kind === "split") {
-      this.#stopAll("no digest has a majority");
+      this.#stopAll("no majority of the voters has the same data, so the correct copy is unknown");
     } else if (verdict.kind === "undecided") {
       this.#undecidedSinceMs ??= nowMs;
       if (nowMs - this.#undecidedSinceMs < this.#options.undecidedMsMax()) return;
-      this.#stopAll("too few members respond for a majority digest");
+      this.#stopAll("too few voters respond to tell which copy of the data is correct");
     }
   }
 

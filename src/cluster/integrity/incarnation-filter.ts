@@ -3,13 +3,13 @@
  *
  * A cluster that is bootstrapped again with the same flags has the same cluster and member ids, and
  * log positions that look alike. Only its incarnation, a random id that the first leader commits,
- * tells the two histories apart. Handshakes, heartbeats, votes and forwarded client requests
+ * tells the two clusters apart. Handshakes, heartbeats, votes and forwarded client requests
  * therefore carry a claim:
  *
- *   "=<incarnation>"     the sender has applied it
- *   "?<proposed>,..."    it has applied none; these were proposed in its log
+ *   "=<incarnation>"     the sender has applied this incarnation
+ *   "?<proposed>,..."    the sender has not applied one yet, but its log proposes these
  *
- * Other messages go by their sender's last claim. A peer that makes no claim (etcd, or the
+ * Other messages are judged by their sender's last claim. A peer without a claim (etcd, or the
  * first release) is always admitted.
  */
 import { requestOf } from "#datadir";

@@ -29,11 +29,11 @@ test("lossOf: an intact disk shows no loss", () => {
 });
 
 test("lossOf: describes each kind of lost epoch, index, term or vote", () => {
-  assert.match(loss({ epoch: 4 }) ?? "", /boot epoch 4, its local epoch is 3/);
-  assert.match(loss({ epoch: 3, nonce: 31 }) ?? "", /boot epoch 3 was used twice/);
+  assert.match(loss({ epoch: 4 }) ?? "", /start counter went back from 4 to 3/);
+  assert.match(loss({ epoch: 3, nonce: 31 }) ?? "", /start number 3 also ran from another copy/);
   assert.match(loss({ stable: 101 }) ?? "", /acknowledged index 101, but its log ends at 100/);
   assert.match(loss({ ackTerm: 5, match: 101 }) ?? "", /index 101 in term 5/);
-  assert.match(loss({ term: 6 }) ?? "", /saw term 6, its local term is 5/);
+  assert.match(loss({ term: 6 }) ?? "", /reached Raft term 6, but its disk has only term 5/);
   assert.match(loss({ votedTerm: 5 }) ?? "", /voted in term 5/);
 });
 

@@ -229,25 +229,41 @@ export function lossOf(durable: DurableState, watermark: Watermark): string | un
   // Ignore votes and acknowledgements from before a data loss that an operator accepted.
   const isCurrent = watermark.base >= bootEpoch.base;
   if (watermark.epoch > bootEpoch.epoch) {
-    return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${bootEpoch.epoch}`;
+    return (
+      "its disk was wiped or reverted: " +
+      `its start counter went back from ${watermark.epoch} to ${bootEpoch.epoch}`
+    );
   }
   if (
     watermark.epoch === bootEpoch.epoch &&
     watermark.nonce !== 0 &&
     watermark.nonce !== bootEpoch.nonce
   ) {
-    return `boot epoch ${bootEpoch.epoch} was used twice, by two copies of its disk`;
+    return (
+      "its disk was wiped, reverted or cloned: " +
+      `start number ${bootEpoch.epoch} also ran from another copy of the disk`
+    );
   }
   if (!isCurrent) return undefined;
   if (watermark.stable > lastIndex) {
-    return `it acknowledged index ${watermark.stable}, but its log ends at ${lastIndex}`;
+    return (
+      `entries are missing: it acknowledged index ${watermark.stable}, ` +
+      `but its log ends at ${lastIndex}`
+    );
   }
   if (watermark.ackTerm === term && watermark.match > lastIndex) {
-    return `it acknowledged index ${watermark.match} in term ${term}, but its log ends at ${lastIndex}`;
+    return (
+      `entries are missing: it acknowledged index ${watermark.match} in term ${term}, but its ` +
+      `log ends at ${lastIndex}`
+    );
   }
-  if (watermark.term > term) return `peers saw term ${watermark.term}, its local term is ${term}`;
+  if (watermark.term > term)
+    return `it had reached Raft term ${watermark.term}, but its disk has only term ${term}`;
   if (watermark.votedTerm > votedTerm) {
-    return `it voted in term ${watermark.votedTerm}, but its last recorded vote is in term ${votedTerm}`;
+    return (
+      `it voted in term ${watermark.votedTerm}, ` +
+      `but the last vote on its disk is from term ${votedTerm}`
+    );
   }
   return undefined;
 }
@@ -263,10 +279,16 @@ export function earlierLossOf(
   if (watermark.base < bootEpoch.base) return undefined;
   for (const { epoch, nonce, lastIndex } of bootEpoch.boots ?? []) {
     if (epoch === watermark.epoch && watermark.nonce !== 0 && watermark.nonce !== nonce) {
-      return `boot epoch ${epoch} was used twice, by two copies of its disk`;
+      return (
+        "its disk was wiped, reverted or cloned: " +
+        `start number ${epoch} also ran from another copy of the disk`
+      );
     }
     if (epoch > watermark.epoch && lastIndex < watermark.stable) {
-      return `it acknowledged index ${watermark.stable}, but later started with its log ending at ${lastIndex}`;
+      return (
+        `entries were lost: it acknowledged index ${watermark.stable}, but at a later start its ` +
+        `log ended at ${lastIndex}`
+      );
     }
   }
   return undefined;

@@ -187,7 +187,8 @@ function maintenanceMetrics({ state, recovered }: Core): MetricSource[] {
     ),
     gauge(
       "holdfast_maintenance_limit_bytes_per_second",
-      "Current rate limit of each backup, repair transfer, scrubber pass and compaction; 0 if none.",
+      "Current rate limit of each backup, repair transfer, scrubber pass and compaction; 0 if " +
+        "none.",
       () => (bytesPerSecond === Infinity ? 0 : bytesPerSecond),
     ),
     counter(

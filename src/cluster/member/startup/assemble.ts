@@ -48,7 +48,8 @@ export async function create(
   if (join !== undefined) {
     if (recovery.forceNewCluster) {
       throw new DataDirectoryError(
-        `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
+        `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that ` +
+          "has data",
       );
     }
     // Write peers.json before the WAL, so that a member with a WAL can always find its peers.

@@ -48,7 +48,8 @@ export async function forceNewCluster(
   const { terms } = found;
   for (const { index, term } of appended) terms.append(index, term);
   logger.warn(
-    "forced a new cluster: all other members were removed; remove --force-new-cluster before the next start",
+    "forced a new cluster: all other members were removed; remove --force-new-cluster before " +
+      "the next start",
     {
       "local-member-id": formatId(id),
       "commit-index": hardState.commit,
@@ -73,7 +74,7 @@ export function warnOfSilentPeers(
   if (silent.length === 0) return;
   logger.warn(
     "--force-new-cluster: these members cannot be reached; if they are still running, stop them " +
-      "now, or they go on as a second cluster",
+      "now, or they will continue as a second cluster",
     { "peer-urls": [...new Set(peerUrlsOf(silent))] },
   );
 }

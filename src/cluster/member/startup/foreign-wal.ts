@@ -27,9 +27,9 @@ export async function refuseForeignWal(place: DataPlace, store: Backend): Promis
     const isRestored = mark?.writes === 0 && mark.index === store.applied.index;
     if (!isRestored || (await disk.exists(paths.bootEpoch)) || (await endsAt(place, store))) return;
     throw new DataDirectoryError(
-      `the WAL in ${paths.wal} does not belong to the store in ${paths.store}, which was restored ` +
-        "and has not run since; move both directories aside, and restore again with this " +
-        "member's --data-dir and --wal-dir",
+      `the WAL in ${paths.wal} does not belong to the store in ${paths.store}, which was ` +
+        "restored and has not run since; move both directories aside, and restore again with " +
+        "this member's --data-dir and --wal-dir",
     );
   }
   const owner = await readOwner(disk, paths.wal);
@@ -37,9 +37,10 @@ export async function refuseForeignWal(place: DataPlace, store: Backend): Promis
     return;
   throw new ForeignWal(
     `the WAL in ${paths.wal} belongs to member ${formatId(owner.nodeId)} of cluster ` +
-      `${formatId(owner.clusterId)}, but the store in ${paths.store} to member ${formatId(known.id)} ` +
-      `of cluster ${formatId(known.clusterId)}; correct --wal-dir, --data-dir or their mounts, or, ` +
-      "if this store's WAL is lost, move that WAL aside and start the other members first",
+      `${formatId(owner.clusterId)}, but the store in ${paths.store} to member ` +
+      `${formatId(known.id)} of cluster ${formatId(known.clusterId)}; correct --wal-dir, ` +
+      "--data-dir or their mounts, or, if this store's WAL is lost, move that WAL aside and " +
+      "start the other members first",
     { known, owner, lineage },
   );
 }

@@ -84,7 +84,8 @@ async function isForceDue(
   if (!(await isForceLeftOver(disk, paths))) return true;
   logger.warn(
     "ignoring --force-new-cluster: it has already taken effect here, and other members have " +
-      `joined since; remove the flag, or, to force a new cluster again, delete ${paths.forced} and restart`,
+      `joined since; remove the flag, or, to force a new cluster again, delete ${paths.forced} ` +
+      "and restart",
   );
   return false;
 }

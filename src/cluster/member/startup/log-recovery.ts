@@ -58,7 +58,10 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
   }
   const { metadata, hardState, tail } = reader;
   if (metadata === undefined) {
-    throw new DataDirectoryError(`the WAL in ${walDirectory} has no member metadata`);
+    throw new DataDirectoryError(
+      `the WAL in ${walDirectory} has no member metadata; check --wal-dir, or put back a copy ` +
+        "of the whole data directory",
+    );
   }
   checkWalReachesStore(reader, walDirectory);
   return {

@@ -35,7 +35,7 @@ export async function takeNewRegistration(
     member.fleet.writes.all().committed,
   );
   logger.warn(
-    "this member was removed and added again; moving its data aside to copy the cluster's. If a " +
+    "this member was removed and added again; moving its data aside and rejoining. If a " +
       "start script did that because member/snap/db is not a file, make it test with -e, not -f",
     { "old-member-id": formatId(id), "member-id": formatId(plan.note.id) },
   );

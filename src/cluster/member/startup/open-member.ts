@@ -87,8 +87,9 @@ async function act(
     assert(facts.kind === "wal-foreign", "only a foreign WAL is replaced with its store");
     await writeRejoin(disk, paths.root, decision.note, decision.permit, facts.lineage);
     logger.warn(
-      "the WAL and the store are of different members, as after a start without one volume; the " +
-        "leader has the writes of both, so moving them aside and rejoining",
+      "the WAL and the store belong to different members, as after a start with one volume " +
+        "unmounted; the leader has the writes of both, so this member is moving them aside and " +
+        "rejoining",
       { "wal-dir": paths.wal },
     );
     return { kind: "rejoin-recorded" };

@@ -3,11 +3,12 @@
  * writes a snapshot record, compacts the log to `snapshotCatchUpEntries` before it, and purges
  * released segments beyond the newest `walsMax` (RA-05, WL-09, WL-10).
  *
- * Nothing is released while a snapshot is being sent, and then only what its receiver has: that
- * member needs the entries that follow the snapshot, or it would need another one at once.
+ * Nothing is released while a snapshot is being sent. Afterwards the entries that its receiver
+ * still lacks are kept, or the receiver would need another snapshot at once.
  *
- * A replica may be away for long, and a snapshot may have to cross a slow link. So while there are
- * replicas, only the segments that are to be purged are released. That takes no more disk space.
+ * A replica may be disconnected for a long time, and a snapshot may have to cross a slow link. So
+ * in a cluster with replicas, a segment is released only when it is due to be purged. This costs no
+ * extra disk space.
  */
 import type { AppliedPoint } from "#backend";
 import { storePassMsMax, toError } from "#base";

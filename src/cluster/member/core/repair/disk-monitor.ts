@@ -175,7 +175,10 @@ export class DiskMonitor {
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
         why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
-        done: replicas.includesSelf ? "nothing; this replica stops if its disk fills up" : raised,
+        done: replicas.includesSelf
+          ? "no alarm is raised for a replica; free some space, because this replica " +
+            "stops if its disk fills up"
+          : raised,
       });
     }
     if (!replicas.includesSelf) alarms.diskLow(isMemberScoped);
@@ -208,7 +211,8 @@ export class DiskMonitor {
       why: `free space is at least 1.5 times the reserve${isOurs ? WITHIN_LIMITS : ""}`,
       done: isOurs
         ? "the NOSPACE alarm is cleared"
-        : "the NOSPACE alarm stays: the quota or the memory limit is reached, or it was raised by hand",
+        : "the NOSPACE alarm stays: the quota or the memory limit is reached, or it was raised " +
+          "by hand",
     });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Surveys peers of another incarnation, whose messages integrity/incarnation-filter.ts drops. Until
+ * Queries peers of another incarnation, whose messages integrity/incarnation-filter.ts drops. Until
  * both sides have an incarnation, it also keeps a restored cluster apart from an empty one.
  *
  * If this member holds data, the conflict is reported and an operator decides. If it has never

@@ -57,7 +57,7 @@ export function transition(from: RecoveryState, to: RecoveryState): RecoveryStat
   const names = { from: from.name, to: to.name };
   assert(SUCCESSORS[from.name].includes(to.name), "the recovery transition is legal", names);
   const isAsking = to.name === "requesting" || to.name === "replaced";
-  assert(!isAsking || to.loss.reason !== "diverged", "only an operator gives up a history", names);
+  assert(!isAsking || to.loss.reason !== "diverged", "only an operator discards a timeline", names);
   return to;
 }
 

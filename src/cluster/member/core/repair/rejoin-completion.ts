@@ -71,9 +71,13 @@ export class RejoinCompletion {
     eventLog.note(
       {
         kind: "time travel",
-        found: `member ${formatId(rejoin.oldId)} had lost its data, left another incarnation or been added again`,
-        why: "it has caught up with the leader",
-        done: `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in member.quarantine-*`,
+        found: `member ${formatId(rejoin.oldId)} has rejoined the cluster under a new ID`,
+        why:
+          "a member needs a new ID if its data was lost, was rolled back or belonged to another " +
+          "cluster, or if it was removed and added again",
+        done:
+          `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in ` +
+          "member.quarantine-*",
       },
       "info",
     );

@@ -230,7 +230,9 @@ export class RollbackRecovery {
       this.detector.prove({ reason: "rolled-back", evidence });
     } else if (found.kind === "conflictBelowCommit") {
       const { index, term, ownTerm } = found;
-      const evidence = `log diverges at index ${index}: local term ${ownTerm}, leader's term ${term}`;
+      const evidence =
+        `log diverges at index ${index}: its entry is from term ${ownTerm}, but the leader's ` +
+        `entry is from term ${term}`;
       const reason = this.detector.isLossAccepted ? "overruled" : "diverged";
       this.detector.prove({ reason, evidence });
     }
@@ -267,11 +269,17 @@ export class RollbackRecovery {
         loss.reason === "diverged"
           ? {
               why: "the leader lacks entries that this member knows to be committed",
-              done: "leaving Raft and keeping the data until an operator chooses a history",
+              done:
+                "leaving Raft and keeping the data until an operator chooses which timeline to " +
+                "keep; run `holdfast ctl health` for the steps",
             }
           : {
-              why: "the disk lacks state that this member had acknowledged",
-              done: "disk rollback detected; leaving Raft and asking the leader to replace this member",
+              why:
+                "the disk lacks log entries, votes or starts that this member had recorded, as " +
+                "after a disk is wiped or reverted to a snapshot",
+              done:
+                "disk rollback detected; " +
+                "leaving Raft and asking the leader to replace this member",
             };
       eventLog.note({ kind: "time travel", found: loss.evidence, ...outcome });
     }

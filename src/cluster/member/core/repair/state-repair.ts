@@ -212,7 +212,7 @@ export class StateRepair {
 
   #quarantineChanged(isFaulty: boolean, nowMs: number): void {
     const { eventLog, raft } = this.#options;
-    const found = `applied up to index ${raft.applied}`;
+    const found = `this member has applied up to index ${raft.applied}`;
     this.#wasQuarantined = isFaulty;
     // Only this member knows of local corruption, so raise the alarm at once.
     const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;

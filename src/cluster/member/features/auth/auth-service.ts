@@ -357,9 +357,9 @@ export class AuthService implements MemberAuth {
   #warnIfSuspended(): void {
     if (this.store.mode !== "suspended") return;
     this.#options.logger.warn(
-      "authentication is not enforced: this store was restored with --without-auth, and any client " +
-        "can read and write every key; run `holdfast ctl auth enable` to enforce its users and " +
-        "roles, or `holdfast ctl auth disable` to end this warning",
+      "authentication is not enforced: this store was restored with --without-auth, and any " +
+        "client can read and write every key; run `holdfast ctl auth enable` to enforce its " +
+        "users and roles, or `holdfast ctl auth disable` to end this warning",
     );
   }
 

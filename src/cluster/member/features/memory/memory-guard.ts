@@ -3,10 +3,11 @@
  * nor the sum over all connections. Nothing here affects what is applied, so members with
  * different limits keep the same state.
  *
- * - Measured use is high: reclaims garbage. If that does not help, the member is short of memory.
- *   It refuses its own clients' growth, and closes the connections that hold the most.
- * - The state is over its budget: raises NOSPACE, since other members' writes grow it too. This
- *   goes by the state's own size, so that no load on one member can stop the cluster's writes.
+ * - If measured use is high, the guard reclaims garbage. If that does not help, the member refuses
+ *   client requests that need more memory, and closes the connections that hold the most.
+ * - If the state is over its budget, the guard raises NOSPACE, since writes through other members
+ *   grow the state too. Only the state's size decides this, so that heavy load on one member cannot
+ *   stop the cluster's writes.
  */
 import { MEMORY_WARNED_SHARE } from "#base";
 import { Code, EtcdError } from "#errors";

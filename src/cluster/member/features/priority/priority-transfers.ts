@@ -158,7 +158,7 @@ export class PriorityTransfers {
       diagnose("preferred-leader-waiting", { name, cause });
     const peers = this.#strandedBy(id).map((peer) => this.#nameOf(peer));
     if (peers.length > 0) return diagnose("preferred-leader-disconnected", { name, peers });
-    if (!this.allows(id)) return waiting("the fleet restarts or drains its host");
+    if (!this.allows(id)) return waiting("the fleet is restarting or draining its host");
     const candidate = this.#candidateOf(id, follower);
     if (candidate === undefined) return waiting("it lags behind the leader or has an alarm");
     if (!isInBackoff(candidate)) return waiting("it has been healthy for only a moment");

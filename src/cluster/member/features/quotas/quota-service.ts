@@ -185,7 +185,9 @@ export class QuotaService implements MemberQuotas {
     }
     const limit = spec.requestsPerSecondMax;
     if (limiter.take(this.#options.clock.monotonicMs(), limit)) return undefined;
-    const text = `${describeQuota(spec)} is over its limit of ${limit} requests per second on this member`;
+    const text =
+      `${describeQuota(spec)} is over its limit of ${limit} requests per second ` +
+      "on this member";
     this.#report({ spec, kind: "rate", text });
     if (spec.isWarnOnly) return undefined;
     /**
