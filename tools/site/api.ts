@@ -1,14 +1,14 @@
 /** The client's API reference, as Markdown, so that the site's search covers it. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Application, TSConfigReader, type TypeDocOptions } from "typedoc";
-import type { PluginOptions } from "typedoc-plugin-markdown";
+import { Application, TSConfigReader } from "typedoc";
 import { ROOT, SOURCE } from "./paths.ts";
 
 const ENTRY = join(ROOT, "dist/client/index.d.ts");
 const TSCONFIG = join(SOURCE, "tsconfig.json");
 
-const OPTIONS: TypeDocOptions & PluginOptions = {
+/** TypeDoc validates these, including the options of its plugin. */
+const OPTIONS = {
   name: "Client API",
   entryPoints: [ENTRY],
   tsconfig: TSCONFIG,
@@ -16,15 +16,13 @@ const OPTIONS: TypeDocOptions & PluginOptions = {
   out: join(SOURCE, "api"),
   entryFileName: "index",
   readme: "none",
-  logLevel: "Warn",
+  logLevel: "Warn" as const,
   disableSources: true,
   excludeExternals: true,
   excludeInternal: true,
-  groupOrder: ["Functions", "Classes", "Variables", "*"],
+  groupOrder: ["Functions", "Classes", "Variables", "Properties", "Methods", "*"],
   hideBreadcrumbs: true,
   hidePageHeader: true,
-  useCodeBlocks: true,
-  expandParameters: true,
   parametersFormat: "table",
   sanitizeComments: true,
   useHTMLEncodedBrackets: true,

@@ -58,9 +58,10 @@ test("site: no page is wider than a phone", async () => {
   await page.goto("/");
   const tooWide: string[] = [];
   for (const path of PATHS) {
-    // All pages share one style sheet, and replacing the body is much faster than navigating.
+    // All pages share one layout, and replacing the content is much faster than navigating.
     const width = await page.evaluate((html) => {
-      document.body = new DOMParser().parseFromString(html, "text/html").body;
+      const next = new DOMParser().parseFromString(html, "text/html");
+      document.querySelector("main")!.replaceWith(next.querySelector("main")!);
       return document.documentElement.scrollWidth;
     }, htmlOf(path));
     if (width > options.viewport.width) tooWide.push(`${path}: ${width} px`);

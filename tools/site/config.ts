@@ -17,18 +17,23 @@ function extendMarkdown(markdown: MarkdownRenderer): void {
   const { rules } = markdown.renderer;
   const { escapeHtml } = markdown.utils;
   const fence = rules.fence!;
+  // VitePress renders each page several times, and highlighting is slow.
+  const highlighted = new Map<string, string>();
   // Without v-pre, Vue evaluates the {{ }} of a Helm template.
   rules.code_inline = (tokens, at) => `<code v-pre>${escapeHtml(tokens[at]!.content)}</code>`;
   rules.fence = (tokens, at, ...rest) => {
     const { info, content } = tokens[at]!;
-    if (info !== "mermaid") return fence(tokens, at, ...rest);
-    return `<MermaidDiagram source="${escapeHtml(content)}" />`;
+    if (info === "mermaid") return `<MermaidDiagram source="${escapeHtml(content)}" />`;
+    const key = `${info}\n${content}`;
+    const html = highlighted.get(key) ?? fence(tokens, at, ...rest);
+    highlighted.set(key, html);
+    return html;
   };
 }
 
-/** Ranks the manual above the other pages. It is sent to the browser as text: use no outer name. */
+/** Ranks the guides above the other pages. It is sent to the browser as text: use no outer name. */
 function boostDocument(id: string): number {
-  return /^\/(?:api|internals|repository)\//.test(id) ? 0.4 : 1;
+  return /^\/(?:api|internals|reference|repository)\//.test(id) ? 0.5 : 1;
 }
 
 export const config: UserConfig<DefaultTheme.Config> = {
@@ -37,11 +42,12 @@ export const config: UserConfig<DefaultTheme.Config> = {
   head: [["link", { rel: "icon", href: "/icon.svg" }]],
   outDir: OUTPUT,
   metaChunk: true,
-  ignoreDeadLinks: "localhostLinks",
   markdown: {
     anchor: { slugify: (heading) => slug(heading) },
     // GitHub shows {braces} as text.
     attrs: { disable: true },
+    // Bare URLs are examples, such as http://host:port.
+    linkify: false,
     config: extendMarkdown,
   },
   // The search index is one large file, which is loaded on the first search.

@@ -1,6 +1,8 @@
 /**
  * `npm run docs [-- --check] [-- --serve]`: installs the packages of this directory, builds the
  * client's declarations, and then builds the site.
+ *
+ * package.json overrides Vite's esbuild, which does not know the target of our tsconfig.json.
  */
 import { join } from "node:path";
 import {
@@ -32,7 +34,8 @@ if (packagesMissing(HERE).length > 0) {
   say("installing the packages of tools/site ...");
   npm([...NPM_CI, "--ignore-scripts"], HERE);
 }
-await run(nodePath(), join(HERE, "build.ts"));
+// A large young generation saves the bundler time in garbage collection.
+await run(nodePath(), "--min-semi-space-size=64", join(HERE, "build.ts"));
 if (flags.includes("--check")) {
   await run(bin("tsc"), "-p", HERE);
   await run(nodePath(), join(HERE, "browser-check.ts"));

@@ -15,7 +15,7 @@ const IMAGE = /\.(?:png|svg|jpg)$/;
 const EXTERNAL = /^[a-z]+:/;
 /** Code is matched too, so that text in it is not mistaken for a link. */
 const CODE_OR_LINK = /(`+)[^]*?\1|\]\(([^)\s#]+)(#[^)\s]*)?\)/g;
-const HIGHLIGHTED = ["json", "mjs", "proto", "sh", "ts", "yaml"];
+const HIGHLIGHTED = ["mjs", "proto", "sh", "ts", "yaml"];
 const UNSEARCHED = "---\nsearch: false\nprev: false\nnext: false\n---\n\n";
 
 /** Where a file of the repository goes in the site's source. */

@@ -27,9 +27,10 @@ async function svgOf(source: string, isDark: boolean): Promise<string> {
     startOnLoad: false,
     suppressErrorRendering: true,
     theme: isDark ? "dark" : "neutral",
+    look: "classic",
+    themeVariables: { edgeLabelBackground: getComputedStyle(document.body).backgroundColor },
     fontFamily: getComputedStyle(document.body).fontFamily,
-    flowchart: { nodeSpacing: 24, rankSpacing: 36, padding: 10 },
-    sequence: { mirrorActors: false, diagramMarginX: 8, actorMargin: 16, width: 100 },
+    flowchart: { nodeSpacing: 24, rankSpacing: 36, padding: 10, wrappingWidth: 240 },
   });
   return (await mermaid.render(`diagram-${++diagramCount}`, source)).svg;
 }
