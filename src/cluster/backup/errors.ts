@@ -6,7 +6,7 @@ export class BackupRefused extends Error {
   }
 }
 
-/** The backups go on after a gap, which a restore cannot cross. */
+/** Log entries are missing between two backup files. A restore cannot cross such a gap. */
 export class BackupGap extends BackupRefused {}
 
 /** This member's state differs from the cluster's, so it must not be backed up. */
@@ -25,7 +25,7 @@ export class BackupStopped extends Error {
   }
 }
 
-/** The member no longer uses the directory of the backup in progress. Not a failure either. */
+/** The member switched to another backup directory during a backup. This is not a failure. */
 export class DirectoryLeft extends BackupStopped {
   override readonly message = "backup canceled: the member continues in another directory";
 }

@@ -2,7 +2,9 @@
 
 /** How often to poll for new entries: often enough that a busy log has not released them yet. */
 const COLLECT_MS = 1_000;
-/** The poll interval. A short period needs several polls, to complete its file in time. */
+/**
+ * The poll interval. It shrinks with the log period, so that each WAL file is completed on time.
+ */
 export function collectMsFor(logPeriodMs: number): number {
   return Math.min(COLLECT_MS, Math.max(50, logPeriodMs / 4));
 }
@@ -15,15 +17,18 @@ export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;
 /** How long to wait for the cluster's incarnation before backups start under the cluster ID. */
 export const INCARNATION_WAIT_MS = 30_000;
-/** How often a member checks what the location lists. */
+/** How often a member lists the backup location to check its contents. */
 export const CHECK_MS = 30_000;
 /** How many older files each check compares with their recorded sizes. */
 export const CHECK_FILES = 500;
-/** How often it compares whole histories, while the location has a new directory or a copy's. */
+/**
+ * How often a member compares whole timelines with its log, while the location has a new directory
+ * or backups from a copy of the cluster.
+ */
 export const SCAN_PERIOD_MS = 120_000;
-/** A short listing starts this much earlier than needed, since clocks differ. */
+/** A listing of recent files starts this much earlier than needed, since hosts' clocks differ. */
 const CLOCK_MARGIN_MS = 60_000;
-/** The `after` of a listing that has the files from `timeMs` on. */
+/** The `after` argument of `ObjectStore.list` that selects the files written since `timeMs`. */
 export function listedAfter(timeMs: number): string {
   return new Date(Math.max(0, timeMs - CLOCK_MARGIN_MS)).toISOString();
 }
@@ -37,7 +42,9 @@ export const SNAPSHOTS_MAX = 1_000;
 export const SEGMENTS_KEPT_MAX = 100_000;
 /** Limit on WAL files after the newest snapshot. Archiving stops here until there is a new one. */
 export const SEGMENTS_MAX = 100_000;
-/** After this many failed removals in a row, the location is taken to forbid them for a while. */
+/**
+ * After this many failed removals in a row, assume that deletion is forbidden, and pause pruning.
+ */
 export const PRUNE_FAILURES_MAX = 8;
 export const PRUNE_PAUSE_MS = 3_600_000;
 /** How long shutdown waits for the open WAL file to be completed. */

@@ -55,7 +55,10 @@ export interface BackupSettings extends RetentionPolicy {
   readonly location: string;
   /** Of the members that share the location, one uploads and the others stand by. */
   readonly hasOneUploader?: boolean;
-  /** `periodMs` is that of a small store, and grows with the size (snapshot-period.ts). */
+  /**
+   * If set, `periodMs` applies to a small store, and the period grows with the store
+   * (snapshot-period.ts).
+   */
   readonly isPeriodBySize?: boolean;
   /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
@@ -66,7 +69,7 @@ export interface BackupSettings extends RetentionPolicy {
 export interface BackupParts {
   readonly source: BackupSource;
   readonly settings: BackupSettings;
-  /** Undefined until the other members have been asked. */
+  /** Which other members encrypt their backups. Undefined until they have been asked. */
   readonly peerEncryption: () => PeerEncryption | undefined;
   /** The incarnations that the fleet replaces, or is a declared copy of. */
   readonly relations?: () => readonly Marker[];
@@ -92,7 +95,10 @@ export interface BackupParts {
   ) => Promise<SnapshotReader>;
 }
 
-/** The location has backups that the cluster does not succeed. Each is a pattern of paths. */
+/**
+ * The location has backups that the cluster does not supersede. `own` and `others` are path
+ * patterns.
+ */
 export interface TimelineConflict {
   readonly own: string;
   readonly others: readonly string[];
@@ -121,14 +127,17 @@ export interface BackupMetrics {
   archivedTimeMs: number;
   /** Why backups fail or stall at present; undefined if they work. */
   problem: string | undefined;
-  /** `problem` is a quarantine, which may have ended since the attempt. */
+  /** `problem` was caused by the member's quarantine, which may have ended since the attempt. */
   wasQuarantined?: boolean;
   /** Describes each backup file that is shorter than it was. Empty unless uploading. */
   cutFiles: readonly string[];
   /** Why this member, which does not encrypt, writes no backups; undefined if it may. */
   hold: string | undefined;
   timelineConflict: TimelineConflict | undefined;
-  /** False while another member uploads. The newest snapshot and archived entry are then its. */
+  /**
+   * False while another member uploads. The snapshot and archive fields then describe that member's
+   * files.
+   */
   isUploading: boolean;
   /** What the location could restore at the last full listing. Undefined unless uploading. */
   restorable: { readonly oldestMs: number; readonly continuousSinceMs: number } | undefined;

@@ -23,7 +23,7 @@ export interface Context extends PeerOptions {
   readonly forwardTimeoutMs: number;
 }
 
-/** What a member says of itself in its headers. */
+/** The facts about this member that it sends in its headers. */
 export type Identity = Pick<
   Context,
   | "serverVersion"

@@ -186,7 +186,10 @@ export class ForwardedRequests {
     throw known(text) ?? unexpected(answer);
   }
 
-  /** Takes no slot, since those may be held by the very requests that cannot be served. */
+  /**
+   * Opens a connection for forwarded calls. It bypasses the concurrency limit, because stalled
+   * requests may hold every slot.
+   */
   async connectForCalls(id: bigint, onUpgrade: (connection: Connection) => void): Promise<boolean> {
     const { dialTimeoutMs, http } = this.#context;
     const url = this.#picker.pick();

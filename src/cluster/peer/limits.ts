@@ -37,8 +37,8 @@ export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 export const READ_TIMEOUT_MS = 5_000;
 export const WRITE_TIMEOUT_MS = 5_000;
 /**
- * A stream is replaced after this many of TCP's retransmission timeouts in a row. They take 0.6 s
- * on a local network, and grow with the round trip.
+ * A stream is replaced after this many consecutive TCP retransmission timeouts. That takes 0.6 s on
+ * a local network, and longer with a higher round-trip time.
  */
 export const RETRANSMISSIONS_MAX = 2;
 /** Connecting may take this much longer than an election timeout (PE-35). */
@@ -55,7 +55,9 @@ export const ROUND_TRIP_PROBES = 15;
 /** Clocks further apart than this are worth a warning (PE-05). */
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
-/** Attempts in a row that get no further. Each resumes where the last one was interrupted. */
+/**
+ * The most consecutive attempts without progress. Each resumes where the last one was interrupted.
+ */
 export const SNAPSHOT_ATTEMPTS_MAX = 5;
 export const SNAPSHOT_RETRY_MS = 250;
 /** Idle timeout of a snapshot transfer, at both sender and receiver. */

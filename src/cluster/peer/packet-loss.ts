@@ -1,9 +1,12 @@
 /**
- * Tells a link that keeps losing packets from one that was cut once. It is sampled twice in each
- * election timeout. Pure.
+ * Distinguishes a link that keeps losing packets from one that was cut once. It is sampled twice in
+ * each election timeout. Pure.
  */
 
-/** A link is lossy while this many separate runs of timeouts began within the last samples. */
+/**
+ * A link is lossy while this many separate runs of timeouts began within the last SAMPLES_KEPT
+ * samples.
+ */
 const RUNS_MIN = 2;
 const SAMPLES_KEPT = 40;
 

@@ -24,7 +24,9 @@ import { StreamWriter } from "./stream-writer.ts";
 import { UrlPicker } from "./url-picker.ts";
 import { takesCompressedStores, takesStores } from "./versions.ts";
 
-/** etcd's words. Start scripts wait for them, to learn that the cluster still has this member. */
+/**
+ * etcd's log message. Start scripts wait for it to learn that the cluster still has this member.
+ */
 const ESTABLISHED = "established TCP streaming connection with remote peer";
 
 /** The callbacks that the transport gives to each of its peers. */
@@ -141,8 +143,9 @@ export class Peer {
   }
 
   /**
-   * Records the peer's release from the headers of an established stream. Do not pass those of a
-   * refused one: the member may be starting, or a proxy or another program may have responded.
+   * Records the peer's release from the headers of an established stream. Do not pass the headers
+   * of a refused stream: the member may be starting, or a proxy or another program may have
+   * responded.
    */
   know(headers: HttpHeaders): void {
     this.release = releaseOf(headers);
@@ -216,14 +219,15 @@ export class Peer {
 
   send(message: Message): void {
     if (this.isHoldfast) return this.#send(message);
-    // The peer may be etcd. To Holdfast, the converted entries mean the same.
+    // The peer may be etcd, so convert the entries. A Holdfast peer understands both forms.
     this.#send({ ...message, entries: message.entries.map(entryForEtcd) });
   }
 
   #send(message: Message): void {
     const stream =
       message.type === MessageType.APP ? (this.#msgapp ?? this.#message) : this.#message;
-    // A release without the limit on version skew would accept the message by POST.
+    // Do not fall back to POST for an incompatible peer: a release that does not check version skew
+    // would accept the message.
     if (stream === undefined && this.#readers.some((reader) => reader.isIncompatible)) return;
     const isTaken =
       stream === undefined || message.type === MessageType.SNAP
@@ -260,7 +264,7 @@ export class Peer {
     this.packetLoss.sample(this.#message?.isRetransmitting === true);
     for (const writer of [this.#msgapp, this.#message]) {
       if (writer?.isUndelivered !== true) continue;
-      // Raft does not resend proposals, so those on the stream keep their chance to arrive.
+      // Raft does not resend proposals, so end the stream gracefully: they may still arrive.
       writer.end();
       timers.after(writeTimeoutMs, () => writer.close());
       this.#detach(writer, "the peer's host acknowledges no data");

@@ -3,7 +3,7 @@
  *
  * A second connection is opened only if the peer is known to run. A proxy in front of a member that
  * is down may accept connections and leave them waiting. A running peer needs several: etcd answers
- * a proposal only when it has a leader, so votes must be able to pass one.
+ * a proposal only when it has a leader, so votes must be able to overtake a waiting proposal.
  */
 import { assert, type Counter } from "#base";
 import { formatId } from "#datadir";
@@ -42,7 +42,9 @@ type PipelineContext = Identity &
 interface Queued {
   readonly bytes: Buffer;
   readonly isProposal: boolean;
-  /** The type of a response that a later one of its type makes needless. */
+  /**
+   * For a cumulative response, its type. A later response of that type replaces it in the queue.
+   */
   readonly supersededBy: number | undefined;
 }
 
@@ -71,7 +73,8 @@ export class Pipeline {
       type === MessageType.HEARTBEAT_RESP || (type === MessageType.APP_RESP && !reject);
     const isProposal = type === MessageType.PROP || type === MessageType.BOUND_PROP;
     const queued = { bytes, isProposal, supersededBy: isCumulative ? type : undefined };
-    // A POST is costly. Otherwise responses would crowd out proposals, which Raft does not resend.
+    // Keep only the latest cumulative response. POSTs are slow, so responses would otherwise fill
+    // the queue and crowd out proposals, which Raft does not resend.
     const at = isCumulative ? this.#queue.findIndex((one) => one.supersededBy === type) : -1;
     if (at < 0) this.#queue.push(queued);
     else this.#bytes -= (this.#queue.splice(at, 1, queued)[0] as Queued).bytes.length;
@@ -107,7 +110,10 @@ export class Pipeline {
     assert(this.#busy > 0 || this.#bytes === 0, "an idle pipeline must count no bytes");
   }
 
-  /** A proposal can wait here for many dial timeouts. Undefined if nothing of it is left. */
+  /**
+   * Drops the entries that were abandoned while the proposal was queued, which can take many dial
+   * timeouts. Returns undefined if no entry is left.
+   */
   #withoutAbandoned(bytes: Buffer): Buffer | undefined {
     const { handler } = this.#context;
     const message = decodeRaftMessage(bytes);

@@ -14,7 +14,8 @@ export interface ProberOptions {
 
 /**
  * `aheadMs` is the time in a peer's response minus the time of its arrival. The peer may have read
- * its clock at any moment of the round trip, so beyond the limit only the certain part counts.
+ * its clock at any moment of the round trip, so an estimate above the limit is reduced to the
+ * smallest difference that fits the measurement.
  */
 export function clockDifferenceSeconds(aheadMs: number, roundTripMs: number): number {
   const estimate = (aheadMs + roundTripMs / 2) / 1000;

@@ -131,7 +131,10 @@ export class Router {
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
   }
 
-  /** Rejects members of another history, before they can be told of a removal. */
+  /**
+   * Rejects members of another incarnation or timeline, before any route can tell them that they
+   * were removed.
+   */
   #checkIncarnation({ headers }: HttpStreamRequest): void {
     const { handler } = this.#context;
     const caller = callerOf(headers);
@@ -219,7 +222,9 @@ export class Router {
     await this.#options.snapshots.receive(request, response);
   }
 
-  /** Like a proposal, a forwarded call names its own user, so only members may send one. */
+  /**
+   * Like a proposal, a forwarded call states its user without proof, so only members may send one.
+   */
   #calls(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
     this.#checkSender(request);

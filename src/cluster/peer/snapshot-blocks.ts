@@ -20,9 +20,9 @@ const USEFUL_RATIO = 0.75;
 const UNPOOLED_BYTES = 128 * 1024;
 
 /**
- * Compresses for as much time as it has waited for the link. So a slow link gets every block
- * compressed, and a fast one is not held up. Chunks, given and yielded, are valid only until the
- * next is requested.
+ * Spends at most as much time on compression as it has spent waiting for the link. So a slow link
+ * gets every block compressed, and a fast one is not held up. Chunks, given and yielded, are valid
+ * only until the next is requested.
  */
 export async function* encodeBlocks(
   chunks: AsyncIterable<Buffer>,

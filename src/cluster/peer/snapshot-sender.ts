@@ -51,9 +51,9 @@ interface Transfer {
   keptBytes: number;
 }
 
-/** What a receiver says before a transfer. */
+/** The receiver's response to the offset request that precedes a transfer. */
 interface Offer {
-  /** The bytes that it has kept from an interrupted attempt. */
+  /** The bytes that the receiver has kept from an interrupted attempt. */
   readonly offset: number;
   readonly takesBlocks: boolean;
 }

@@ -66,7 +66,7 @@ export class StreamReader {
   readonly kind: StreamKind;
   /** Some dial has failed since the start. */
   hasFailed = false;
-  /** The peer accepted the last dial that it answered, but its version rules it out. */
+  /** The peer accepted the last dial that it answered, but its version is incompatible. */
   isIncompatible = false;
   readonly #context: Context;
   readonly #options: StreamReaderOptions;
@@ -77,7 +77,7 @@ export class StreamReader {
   /** A stream was just lost, and no dial has completed since. */
   #isFreshlyLost = false;
   #isPausedByFailure = false;
-  /** A pause has been cut short, and no stream has been up since. */
+  /** `hurry` has skipped a redial delay, and no stream has been up since. */
   #wasHurried = false;
   #lastWarning = "";
 
@@ -96,8 +96,9 @@ export class StreamReader {
   }
 
   /**
-   * The peer has shown that it runs, so a pause after a failed dial ends now. Only once in a row:
-   * two members whose dials arrive and then fail would otherwise redial without any pause.
+   * Skips the delay after a failed dial, because the peer is known to be running. This works only
+   * once until a stream is up: two members whose dials arrive and then fail would otherwise redial
+   * without any pause.
    */
   hurry(): void {
     if (!this.#isPausedByFailure || this.#wasHurried) return;

@@ -162,7 +162,10 @@ export class StreamWriter {
     return (this.#options.response.retransmissions ?? 0) > 0;
   }
 
-  /** The kernel still accepts writes then, and for minutes if they are small. */
+  /**
+   * Whether the peer's host has stopped acknowledging data. Writes do not reveal this: the kernel
+   * accepts small ones for minutes.
+   */
   get isUndelivered(): boolean {
     return (this.#options.response.retransmissions ?? 0) >= RETRANSMISSIONS_MAX;
   }

@@ -65,12 +65,13 @@ function withClients(member: RunningMember): EmbeddedMember {
     clients.push(client);
     return client;
   };
-  // Not a copy, since the member's properties are getters that follow a restart.
+  // Extend the object instead of copying it, since its properties are getters that follow a
+  // restart.
   return Object.assign(member, { connect, close, [Symbol.asyncDispose]: close });
 }
 
 function settingsOf(options: StartMemberOptions): Settings {
-  // The container's memory is the embedding program's to divide.
+  // Ignore the container's memory limit: the embedding program decides how to divide its memory.
   const settings: Settings = new Map([["memory-limit", "off"]]);
   for (const [name, value] of Object.entries(options.flags ?? {})) {
     const flag = FLAG_BY_NAME.get(name);

@@ -6,12 +6,12 @@ import { codeOf } from "#base";
 import type { Disk } from "#io";
 import { BackupRefused } from "../errors.ts";
 
-/** Whether a key was given in place of a path, which must then not be logged. */
+/** Whether `text` contains a secret key, as when given in place of a path. Do not log it then. */
 export function holdsSecretKey(text: string): boolean {
   return /AGE-SECRET-KEY-(PQ-)?1/i.test(text);
 }
 
-/** Throws BackupRefused unless each is a public key that age can encrypt to. */
+/** Throws BackupRefused unless each recipient is a public key that age can encrypt to. */
 export async function checkRecipients(recipients: readonly string[]): Promise<void> {
   if (recipients.length === 0) return;
   const { Encrypter } = await import("age-encryption");
@@ -25,7 +25,8 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
         "`age-keygen -y FILE` prints",
     );
   }
-  // The age specification advises against this, and the library does not check it.
+  // The age specification advises against mixing post-quantum and classic recipients, and the
+  // library does not check it.
   const postQuantum = recipients.filter((recipient) => /^age1(tag)?pq1/.test(recipient));
   if (postQuantum.length === 0 || postQuantum.length === recipients.length) return;
   throw new BackupRefused(

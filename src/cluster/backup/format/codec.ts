@@ -10,7 +10,7 @@ import { errorText, freeBuffer } from "#base";
 import { withChecksum } from "./snapshot-file.ts";
 
 export interface EncodeOptions {
-  /** Appends the content's SHA-256 first, as a snapshot needs. */
+  /** Appends the content's SHA-256 before compressing it. Snapshots need this checksum. */
   readonly addsChecksum: boolean;
   readonly isCompressed: boolean;
   /** age recipients. Without any, the file is not encrypted. */
@@ -36,7 +36,7 @@ export interface Codec {
 }
 
 export class Undecodable extends Error {
-  /** No identity fits, as opposed to corrupt content. */
+  /** True if none of the identities can decrypt the file; false if its content is corrupt. */
   readonly isWrongKey: boolean;
 
   constructor(message: string, isWrongKey: boolean) {
@@ -90,8 +90,9 @@ function free({ buffer, length }: Uint8Array): void {
 }
 
 /**
- * Requests an input chunk when `stream` has consumed the one before. If it `owns` the chunks, it
- * stays one ahead, so that this thread hashes a chunk while the thread pool compresses another.
+ * Pipes `chunks` through `stream`, requesting each chunk once the previous one is consumed. With
+ * `owns`, it reads one chunk ahead, so that this thread hashes a chunk while the thread pool
+ * compresses another.
  */
 async function* through(stream: Transform, chunks: Chunks, owns: boolean): Chunks {
   const write = async (chunk: Uint8Array): Promise<void> => {
@@ -116,7 +117,8 @@ async function* through(stream: Transform, chunks: Chunks, owns: boolean): Chunk
   try {
     yield* stream;
   } finally {
-    // The output can end before the input. An error of later writes would have no listener.
+    // The output can end before the input does. Stop further writes, since nothing would listen for
+    // their errors.
     stream.destroy();
   }
 }
@@ -142,7 +144,7 @@ async function* encrypt(chunks: Chunks, recipients: readonly string[]): Chunks {
   yield* await encrypter.encrypt(ReadableStream.from(chunks));
 }
 
-/** The library buffers a header without limit, so other formats are refused by their start. */
+/** The library buffers a header without limit, so check first that the file begins like this. */
 const AGE_START = Buffer.from("age-encryption.org/v1\n");
 
 async function* decrypt(chunks: Chunks, identities: readonly string[]): Chunks {

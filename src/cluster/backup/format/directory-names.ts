@@ -1,9 +1,9 @@
 /**
- * Names of the directories in a backup location: `<history>-<member>`.
+ * Names of the directories in a backup location: `<timeline>-<member>`.
  *
- * A history is one Raft log. It is named `<incarnation>`, or `<incarnation>.<n>` if a copy of the
- * cluster's data has diverged from the histories that were there before. While a cluster has etcd
- * members it has no incarnation, and its cluster ID stands in.
+ * A timeline is one Raft log. It is named `<incarnation>`, or `<incarnation>.<n>` if a copy of the
+ * cluster's data has forked from the existing timelines. While a cluster has etcd members it has no
+ * incarnation, and its cluster ID is used instead.
  */
 
 /** A directory's name or path without `-<member>`. */
@@ -11,7 +11,7 @@ export function timelineOf(directory: string): string {
   return directory.replace(/-[^-/]*\/*$/, "");
 }
 
-/** The name of the history, from the name or path of one of its directories. */
+/** The name of the timeline, from the name or path of one of its directories. */
 export function timelineNameOf(directory: string): string {
   return timelineOf(directory.split("/").findLast((part) => part !== "") ?? "");
 }
@@ -24,7 +24,7 @@ export function memberIdOf(directory: string): bigint | undefined {
 
 export interface TimelineId {
   readonly incarnation: string;
-  /** 1 for the first history of the incarnation. */
+  /** 1 for the first timeline of the incarnation. */
   readonly number: number;
 }
 
@@ -37,7 +37,9 @@ export function nameTimeline({ incarnation, number }: TimelineId): string {
   return number === 1 ? incarnation : `${incarnation}.${number}`;
 }
 
-/** What `--incarnation` takes to select one history. The first has a number too. */
+/**
+ * The `--incarnation` value that selects one timeline. It includes the number even if that is 1.
+ */
 export function selectorOf({ incarnation, number }: TimelineId): string {
   return `${incarnation}.${number}`;
 }

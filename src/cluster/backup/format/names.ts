@@ -48,7 +48,7 @@ export function encodingOf(name: string): Encoding {
   return { isCompressed: /\.zst(\.age)?$/.test(name), isEncrypted: name.endsWith(".age") };
 }
 
-/** The name that `age -d` and `zstd -d` leave. */
+/** The file's name without `.zst` and `.age`, as after `age -d` and `zstd -d`. */
 export function plainNameOf(name: string): string {
   return name.replace(ENCODING_SUFFIX, "");
 }
@@ -117,12 +117,14 @@ export interface LineageFileName {
   readonly kind: "lineage";
   readonly timeMs: number;
   readonly index: number;
-  /** The backup file as it was written. An operator may have unpacked or compressed it since. */
+  /**
+   * The backup file's original form and size. An operator may have unpacked or compressed it since.
+   */
   readonly written?: Written;
 }
 
 interface Written {
-  /** As `formOf` gives it. */
+  /** The file's kind and encoding, as returned by `formOf`. */
   readonly form: string;
   readonly bytes: number;
 }
@@ -137,7 +139,7 @@ export function nameLineageFile(timeMs: number, index: number, written?: Written
   return `${formatTime(timeMs)}_lineage_i${index}${size}.json`;
 }
 
-/** Undefined for any other name. */
+/** Parses the name of a lineage file. Returns undefined for any other name. */
 export function readLineageName(name: string): LineageFileName | undefined {
   const [, time = "", index, form, bytes] =
     /^(.{24})_lineage_i(\d{1,16})(?:_([a-z-]+)_b(\d{1,16}))?\.json$/.exec(name) ?? [];

@@ -24,8 +24,9 @@ export function decodeNote(text: string): SegmentNote | undefined {
 }
 
 /**
- * Tells apart the entries of two histories at one index, by term, request ID and size. It leaves
- * out the content, because it is stored unencrypted and would allow guessing a short value.
+ * Tells apart the entries of two timelines at one index, by term, request ID and size. It leaves
+ * out the content, because the fingerprint is stored unencrypted and would allow guessing a short
+ * value.
  */
 export function fingerprintOf(entry: Entry): string {
   const header = entry.type === EntryType.NORMAL ? requestOf(entry)?.header : undefined;

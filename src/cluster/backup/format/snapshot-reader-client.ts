@@ -13,7 +13,9 @@ import {
 /** A file up to this size is not worth the start of a thread. */
 const SMALL_BYTES = 128 * 1024;
 
-/** As `BackupParts.openReader`. `disk` is that of this host. */
+/**
+ * Implements `BackupParts.openReader`. `disk` must be the real disk, which the worker reads too.
+ */
 export async function openSnapshotReader(
   disk: Disk,
   path: string,
@@ -28,7 +30,7 @@ export class ThreadSnapshotReader implements SnapshotReader {
   readonly #thread: SupervisedThread<ReaderMethods>;
   readonly #rest: (bytes: number) => Promise<void>;
 
-  /** The thread waits for `rest` as it reads. If that rejects, so does the call in progress. */
+  /** The thread awaits `rest` between reads. If `rest` rejects, so does the call in progress. */
   constructor(path: string, rest: (bytes: number) => Promise<void>) {
     this.#rest = rest;
     this.#thread = new SupervisedThread({

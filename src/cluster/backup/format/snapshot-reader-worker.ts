@@ -7,7 +7,7 @@ import type { ReadableFile } from "#io";
 import { noteProgress, type ServedCall, serveCalls } from "#thread";
 import { FileSnapshotReader } from "./snapshot-reader.ts";
 
-/** After reading this much, the thread sends the count, which the caller takes at its own pace. */
+/** The thread reports its progress after this many bytes, which lets the caller throttle it. */
 const STEP_BYTES = 1024 * 1024;
 
 class PacedFile implements ReadableFile {

@@ -10,7 +10,7 @@ export class StreamedFile implements ReadableFile {
   /** The offset of `#chunk` in the file. */
   #start = 0;
 
-  /** `open` is called again for the size, and for each read that goes back. */
+  /** `open` restarts the stream. It is also called to measure the size, and to seek backward. */
   constructor(path: string, open: () => AsyncGenerator<Uint8Array>) {
     this.path = path;
     this.#open = open;

@@ -45,15 +45,15 @@ export interface Chain {
   readonly markers?: readonly Marker[];
   /** The incarnations that the cluster was restored from, if the directory records them. */
   readonly ancestors?: readonly string[];
-  /** The history whose marker says that it continues this directory. */
+  /** The timeline whose marker says that it continues this directory. */
   readonly continuedBy?: string;
 }
 
 /** The state to restore. Without a revision or a time, the latest one available. */
 export interface RestoreTarget {
   /**
-   * The cluster incarnation to restore; required if the location holds unrelated ones. With
-   * `.<n>`, one of its histories; required if it has several.
+   * The cluster incarnation to restore; required if the location holds unrelated ones. With `.<n>`,
+   * one of its timelines; required if it has several.
    */
   readonly incarnation?: string;
   readonly revision?: number;
@@ -65,11 +65,17 @@ export interface RestorePlan {
   readonly snapshot: SnapshotFile;
   /** In log order. The first may overlap the snapshot. */
   readonly segments: readonly SegmentFile[];
-  /** The highest revision in this member's backups; `locatePlan` widens it to all members'. */
+  /**
+   * The highest revision in this member's backups; `locatePlan` raises it to the highest of any
+   * member.
+   */
   readonly newestRevision: number;
   /** Set by `locatePlan` if the newest state was asked for, and later writes cannot be restored. */
   readonly lost?: string;
-  /** Set by `locatePlan` if writes may be missing from well before the time, or from the end. */
+  /**
+   * A warning from `locatePlan`: the restored state is well before the requested time, or the
+   * newest backup file is missing.
+   */
   readonly shortfall?: string;
 }
 
@@ -102,7 +108,7 @@ export async function chainOf(
   const lineages: LineageFile[] = [];
   const others: string[] = [];
   await forEachInSlices(store, objects, (object) => {
-    // Someone is compressing the plain file, or has decrypted it for a restore.
+    // Prefer the plain file if both forms exist, as while someone compresses or decrypts it.
     const plainName = plainNameOf(object.name);
     if (plainName !== object.name && names.has(plainName)) return;
     const named = readName(object.name) ?? readLineageName(object.name);

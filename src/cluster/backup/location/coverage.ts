@@ -29,7 +29,7 @@ export function coverageOf({
   let next = 0;
   for (const snapshot of snapshots) {
     let range = ranges.at(-1);
-    // Entries between two files of the same revision changed no key.
+    // A gap between two files of the same revision changed no key, so it does not end the range.
     if (range === undefined || snapshot.revision > range.last.revision) {
       range = { first: snapshot, last: snapshot, snapshots: 0 };
       ranges.push(range);

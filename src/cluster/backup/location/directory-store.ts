@@ -77,7 +77,7 @@ export class DirectoryStore implements ObjectStore {
 
   /** An unreadable entry counts as a directory, so that listing it reports the error. */
   #isFile(path: string): Promise<boolean> {
-    // A name below it tells as much, and does not read a large directory.
+    // Listing a path below a file fails with ENOTDIR. This avoids reading a large directory.
     return this.disk.list(`${path}/${PART_SUFFIX}`).then(
       () => false,
       (error: unknown) => codeOf(error) === "ENOTDIR",

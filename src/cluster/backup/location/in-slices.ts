@@ -1,7 +1,9 @@
-/** Passes over the files of a location, which can be 100 000, without a long pause. */
+/**
+ * Iterates over a location's files, of which there can be 100 000, without blocking the event loop.
+ */
 import type { ObjectStore } from "#io";
 
-/** A few milliseconds of parsing names. */
+/** Files to visit between two pauses. Parsing this many names takes a few milliseconds. */
 const SLICE_FILES = 500;
 
 export async function forEachInSlices<T>(

@@ -1,8 +1,11 @@
 /**
- * Which writes the backups hold. Each backup file is preceded by a small plain one with the lineage
- * of the state at its end, under the same time and index. That counts only while its backup file is
- * listed, so an interrupted upload claims nothing, and files of earlier releases have no lineage.
- * Its name has the backup file's size, so that a listing shows any member if that is cut short.
+ * Lineage files record which writes the backups contain. Before a backup file is completed, a small
+ * unencrypted file with the same time and index is written, holding the lineage of the backup's
+ * final state.
+ *
+ * A lineage file is ignored unless its backup file exists, so an interrupted upload does no harm.
+ * Backups from earlier releases have no lineage file. The name includes the backup file's size, so
+ * any member can detect a truncated backup from a listing.
  */
 import { buffer } from "node:stream/consumers";
 import { ignoring, parentOf } from "#base";
@@ -17,7 +20,7 @@ import {
   type SnapshotFileName,
 } from "../format/names.ts";
 
-/** Call it before `file` is complete. */
+/** Writes the lineage file for the backup `file`. Call it before that backup is completed. */
 export function writeLineageFile(
   store: ObjectStore,
   directory: string,
@@ -53,8 +56,8 @@ function lastIndexIn(chain: Chain): number {
 }
 
 /**
- * The lineage at the end of `chains`, which are of one history. Undefined if it is not recorded, or
- * if the caller may only list and write the location.
+ * The lineage at the end of `chains`, which are of one timeline. Undefined if it is not recorded,
+ * or if the caller may only list and write the location.
  */
 export async function readLineage(
   store: ObjectStore,
@@ -73,7 +76,7 @@ export async function readLineage(
   return undefined;
 }
 
-/** The lineage files of one history that describe a state before its newest snapshot. */
+/** The lineage files of one timeline that describe a state before its newest snapshot. */
 export function outdatedLineageFiles(chains: readonly Chain[]): LineageFile[] {
   const snapshots = chains.flatMap((chain) => chain.snapshots.slice(-1));
   const newest = Math.max(0, ...snapshots.map(({ index }) => index));

@@ -1,4 +1,7 @@
-/** A member notes where it backs up, for `holdfast disaster`, which does not have its flags. */
+/**
+ * Records the backup location in the data directory, since `holdfast disaster` cannot see the
+ * member's flags.
+ */
 import { resolve } from "node:path";
 import { pathsOf, readWhole, writeWhole } from "#datadir";
 import type { Disk } from "#io";

@@ -18,7 +18,7 @@ export interface LocationAccess {
   readonly allowsInstanceMetadata?: boolean;
   /** The `AWS_*` variables. Without them, a bucket has no credentials. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** The flags to name in errors, if they are not those of the tools. */
+  /** The flag names to show in errors. Defaults to the names that the command-line tools use. */
   readonly flagNames?: FlagNames;
 }
 
@@ -70,7 +70,7 @@ export class BackupLocation {
     this.#identityFlag = options.identityFlag ?? TOOL_FLAGS.identity;
   }
 
-  /** Turns plain chunks, which it takes ownership of, into those of a new file. */
+  /** Compresses and encrypts a new file's content, as configured. Takes ownership of `chunks`. */
   encode(chunks: AsyncIterable<Uint8Array>, addsChecksum = false): AsyncIterable<Uint8Array> {
     if (isPlain(this.encoding) && !addsChecksum) return chunks;
     const { isCompressed } = this.encoding;
@@ -143,7 +143,9 @@ export async function openLocation(
   return new BackupLocation(store, coding);
 }
 
-/** Throws BackupRefused for a URL that is no location. It is not quoted: it may hold a secret. */
+/**
+ * Throws BackupRefused for an invalid location. The error omits `text`, which may hold a secret.
+ */
 export function checkLocation(text: string): void {
   if (isS3Url(text)) {
     try {

@@ -1,13 +1,14 @@
 /**
- * Files in a member's directory that relate its backups to those of another history, where the
- * names of the backups cannot. Only their names count. A release ignores those that it lacks.
+ * Marker files in a member's directory record how its backups relate to another timeline. Only
+ * their names are read, and a release ignores the markers that it does not know.
  *
- *   continues_<history>   The log was backed up there before the cluster had an incarnation.
- *   beside_<history>      The cluster still had a quorum when that later incarnation was backed up.
- *   copies_<incarnation>  The fleet was declared a separate copy of that one.
- *   replaces_<incarnation>  The fleet was recovered to take the place of that one.
- *   ancestors_<a>-<b>     The cluster was restored from incarnation a, and that one from b. With
- *                         `none`, from data that names no incarnation.
+ * - `continues_<timeline>`: the same log was backed up under that name before the cluster had an
+ *   incarnation.
+ * - `beside_<timeline>`: this cluster still had a quorum when that later incarnation was backed up.
+ * - `copies_<incarnation>`: the fleet was declared a separate copy of that incarnation.
+ * - `replaces_<incarnation>`: the fleet was recovered to replace that incarnation.
+ * - `ancestors_<a>-<b>`: the cluster was restored from incarnation a, which was restored from b.
+ *   `ancestors_none` means that the restored data had no incarnation.
  */
 import type { ObjectStore } from "#io";
 import { pathIn } from "./location.ts";
@@ -17,7 +18,7 @@ export interface Marker {
   readonly timeline: string;
 }
 
-/** Undefined for any other file. */
+/** Returns undefined if `name` is not the name of such a marker file. */
 export function readMarker(name: string): Marker | undefined {
   const [, relation, timeline] =
     /^(continues|beside|copies|replaces)_([0-9a-f]+(?:\.\d+)?)$/.exec(name) ?? [];
@@ -26,7 +27,7 @@ export function readMarker(name: string): Marker | undefined {
     : { relation: relation as Marker["relation"], timeline };
 }
 
-/** Undefined for any other file. */
+/** Returns undefined if `name` is not the name of such a marker file. */
 export function readAncestorsMarker(name: string): string[] | undefined {
   const list = /^ancestors_(none|[0-9a-f]+(?:-[0-9a-f]+)*)$/.exec(name)?.[1];
   return list === "none" ? [] : list?.split("-");
@@ -57,7 +58,7 @@ async function writeOnce(
   subject: string,
 ): Promise<void> {
   const name = `${relation}_${subject}`;
-  // Backups sort before it, since their names begin with a digit.
+  // This listing skips the backups, whose names begin with a digit and sort before the markers.
   const { objects } = await store.list(directory, relation);
   if (objects.some((object) => object.name === name)) return;
   await store.write(pathIn(directory, name), content());

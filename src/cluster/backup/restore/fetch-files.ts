@@ -32,7 +32,7 @@ export async function* fetchSegments(
     for (const segment of segments) {
       for (; started < segments.length && fetches.length < FETCHES_AHEAD; started += 1) {
         const fetch = fetchSegment(options, segments[started] as SegmentFile, stop.signal);
-        // A failure is reported when its turn comes.
+        // A failure is reported below, when this fetch is awaited.
         fetch.catch(() => undefined);
         fetches.push(fetch);
       }
@@ -89,7 +89,10 @@ async function fetchSegment(
   }
 }
 
-/** `disk`, on which opening `alias` opens `path`, so that errors name a backup and not its copy. */
+/**
+ * Wraps `disk` so that opening `alias` opens `path`. Errors then show the backup's name instead of
+ * its temporary copy.
+ */
 export function withAlias(disk: Disk, alias: string, path: string): Disk {
   if (alias === path) return disk;
   return {

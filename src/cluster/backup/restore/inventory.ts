@@ -1,4 +1,6 @@
-/** What a location can restore, from a listing and the lineages. It needs no identity. */
+/**
+ * What a location can restore, according to its listing and lineage files. Needs no decryption key.
+ */
 import { type Coverage, coverageOf } from "../location/coverage.ts";
 import { joinChains } from "../timelines/timeline.ts";
 import { groupByTimeline, groupByIncarnation } from "../timelines/incarnations.ts";
@@ -9,14 +11,17 @@ import { chooseTimeline, AMBIGUITY_REASONS } from "../timelines/succession.ts";
 
 export interface TimelineInventory extends Coverage {
   readonly incarnation: string;
-  /** What selects it in `--incarnation`: with `.<n>` if the incarnation has several histories. */
+  /**
+   * The `--incarnation` value for this timeline, with `.<n>` if the incarnation has several
+   * timelines.
+   */
   readonly id: string;
   /** The full paths or URLs of the members' directories. */
   readonly directories: readonly string[];
 }
 
 export interface Inventory {
-  /** Oldest first. An incarnation has several if copies of its data have diverged. */
+  /** Oldest first. An incarnation has several if copies of its data have forked. */
   readonly timelines: readonly TimelineInventory[];
   /** Describes the incarnations, if a restore must be told which one to use. */
   readonly ambiguity: string | undefined;

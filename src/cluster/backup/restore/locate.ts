@@ -1,6 +1,6 @@
 /**
  * Selects the backups that a restore uses. A location holds one directory for each member and
- * history. Unless one history succeeds all others (succession.ts), the operator must choose.
+ * timeline. Unless one timeline succeeds all others (succession.ts), the operator must choose.
  */
 import { codeOf } from "#base";
 import type { ObjectStore } from "#io";
@@ -44,11 +44,13 @@ import {
   ambiguityBetween,
 } from "../timelines/succession.ts";
 
-/** A result of `listBackups`. The functions that are given one do not list the location again. */
+/**
+ * A result of `listBackups`. Pass it to the functions below to avoid listing the location again.
+ */
 type Listing = readonly Chain[];
 
 interface Timeline extends BackupTimeline {
-  /** Its directories, and their combined files. */
+  /** `own` has one chain for each of the timeline's directories. `chain` combines them. */
   readonly own: readonly Chain[];
   readonly chain: Chain;
 }
@@ -56,7 +58,7 @@ type Candidate = Timeline & { readonly plan: RestorePlan };
 type Refused = Timeline & { readonly error: BackupRefused };
 
 /**
- * Returns the plan that reaches furthest within the newest history that contains the target.
+ * Returns the plan that reaches furthest within the newest timeline that contains the target.
  * `location` is a member's backup directory or a parent of such directories. If no chain reaches
  * the target, rejects with the BackupRefused of the most recently written chain, or of the oldest
  * if the target is before all backups.
@@ -68,14 +70,14 @@ export async function locatePlan(
 ): Promise<RestorePlan & { readonly timelines: readonly BackupTimeline[] }> {
   const chains = await chainsIn(location, target, listing);
   const wanted = await eligibleChains(location, chains, target);
-  // An unreadable file of another history must not prevent the restore of one that is named.
+  // If the operator chose an incarnation, an unreadable file elsewhere must not block the restore.
   const timelines = await timelinesOf(location.store, chains).catch((error: unknown) => {
     if (target.incarnation === undefined) throw error;
     return timelinesOf(location.store, wanted);
   });
   const eligible = withChains(timelines, wanted);
   const { chosen: successor, ambiguity } = chooseTimeline(eligible);
-  // Related incarnations have revisions of their own, so a revision chooses among them.
+  // Related incarnations use separate revision ranges, so --to-revision can select one of them.
   const isNamed =
     target.revision !== undefined && (ambiguity === "forked" || ambiguity === "beside");
   if (ambiguity !== undefined && !isNamed) throw await askToChoose(location, eligible, ambiguity);
@@ -88,7 +90,7 @@ export async function locatePlan(
   const later = refused.filter(
     (one) => one.name === successor?.name || ambiguityBetween(one, chosen) === undefined,
   );
-  // A gap in a later history must not silently select an earlier one.
+  // A gap in a later timeline must not silently select an earlier one.
   const gap = later.find(({ error }) => error instanceof BackupGap);
   if (gap !== undefined && target.revision === undefined) throw gap.error;
   await refuseMixedLogs(location, chosen.own, chosen.plan);
@@ -97,7 +99,7 @@ export async function locatePlan(
   return { ...chosen.plan, newestRevision, timelines, ...missing };
 }
 
-/** The histories of `chains`, in the order of those. */
+/** Pairs each timeline with its chains, in the order in which they appear in `chains`. */
 function withChains(timelines: readonly BackupTimeline[], chains: readonly Chain[]): Timeline[] {
   const groups = Map.groupBy(chains, (one) => nameTimeline(timelineIdOf(one)));
   return [...groups].flatMap(([name, own]) =>
@@ -120,7 +122,7 @@ function planEachTimeline(timelines: readonly Timeline[], target: RestoreTarget)
   return { candidates, refused };
 }
 
-/** Chooses among the histories that contain the target. */
+/** Chooses among the timelines that contain the target. */
 async function chooseCandidate(
   location: BackupLocation,
   candidates: readonly Candidate[],
@@ -134,7 +136,7 @@ async function chooseCandidate(
   return chosen;
 }
 
-/** The writes that `chosen` lacks. `later` is a history that reaches further, but has no plan. */
+/** The writes that `chosen` lacks. `later` is a timeline that reaches further, but has no plan. */
 function missingFrom(
   chosen: Candidate,
   later: Chain | undefined,
@@ -156,7 +158,7 @@ function missingFrom(
   return { lost };
 }
 
-/** The history with the oldest snapshot, if the target is before all of them. */
+/** The timeline with the oldest snapshot, if the target is before all of them. */
 function startsFirst<T extends { readonly chain: Chain }>(
   timelines: readonly T[],
   { revision = Infinity, timeMs = Infinity }: RestoreTarget,
@@ -214,7 +216,7 @@ export async function listIncarnations(
   return groupByIncarnation((listing ?? (await listBackups(store))).filter(hasFiles));
 }
 
-/** The newest state of each history in `location`. Rejects if it cannot be read completely. */
+/** The newest state of each timeline in `location`. Rejects if it cannot be read completely. */
 export async function readBackupTimelines(
   { store }: BackupLocation,
   listing?: Listing,

@@ -146,7 +146,9 @@ class Rebuild {
   #digestsCompared = 0;
   /** Index of a membership change, which replays inexactly: later state digests are not checked. */
   #uncheckedFrom = Number.POSITIVE_INFINITY;
-  /** Index of the latest one. Only a digest from there on includes the effects of all. */
+  /**
+   * Index of the latest membership change. Only a digest from there on reflects all the changes.
+   */
   #lastChange = 0;
   #hasMemberChange = false;
 

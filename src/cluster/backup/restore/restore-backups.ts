@@ -34,7 +34,7 @@ export interface RestoreBackupsOptions
   readonly skipDigests?: boolean;
   /** The backups in another location of the same cluster. */
   readonly elsewhere?: readonly BackupTimeline[];
-  /** Shows the writes that an explicit target gives up. The new cluster records them as waived. */
+  /** Reports the writes that the chosen target lacks. The new cluster records them as discarded. */
   readonly onLeftOut?: (backups: LeftOut) => void;
   readonly onPlan: (plan: RestorePlan) => void;
   readonly onState: (state: Replayed & { readonly revisionBump: number }) => void;

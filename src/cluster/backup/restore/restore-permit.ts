@@ -1,4 +1,4 @@
-/** Takes a restore through the gate, with the backups that it can see. Pure. */
+/** Checks that a restore does not silently lose writes that other known backups contain. Pure. */
 import {
   countLacking,
   coverageOfBackup,
@@ -18,8 +18,9 @@ export interface LeftOut {
 }
 
 /**
- * `isChosen`: an operator named the state, and so gives up what it lacks. The caller must show
- * `leftOut`. Otherwise throws BackupRefused unless the state covers all that could be restored.
+ * With `isChosen`, an operator selected the state, and so agreed to discard the writes that it
+ * lacks; the caller must show `leftOut`. Without it, throws BackupRefused if any restorable backup
+ * has writes that the state lacks.
  */
 export function permitToRestore(
   restored: Lineage,
@@ -48,7 +49,7 @@ export function permitToRestore(
   );
 }
 
-/** Those of `histories` that have a common past with `restored`. */
+/** The `timelines` that have a common past with `restored`. */
 export function relatedTo(
   restored: Lineage,
   timelines: readonly BackupTimeline[],

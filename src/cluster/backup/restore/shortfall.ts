@@ -2,10 +2,13 @@
 import { type BackupFile, type Chain, endOf } from "../location/chain.ts";
 import { formatTime } from "../format/names.ts";
 
-/** A restore may always stop one log period early. This allows for the default one. */
+/** A restore may always stop one log period early. This tolerance covers the default log period. */
 const EXPECTED_MS = 15_000;
 
-/** What the state at the end of `reached`, a file of `chain`, may lack of the one at `timeMs`. */
+/**
+ * Returns a warning if a restore that ends with the file `reached` may lack writes made before
+ * `timeMs`.
+ */
 export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): string | undefined {
   const later = [...chain.snapshots, ...chain.segments]
     .filter((file) => endOf(file) >= endOf(reached))
@@ -24,7 +27,10 @@ export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): 
   );
 }
 
-/** Lineage files are written first, so one beyond `reached` tells of a backup that is not there. */
+/**
+ * Returns a warning if a backup after `reached` is missing. Its lineage file, which is written
+ * first, reveals that.
+ */
 export function missingEndOf(reached: BackupFile, { lineages = [] }: Chain): string | undefined {
   const later = lineages.findLast(({ index }) => index > endOf(reached));
   if (later === undefined) return undefined;

@@ -30,7 +30,9 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
   return groupBy(chains, (chain) => timelineIdOf(chain).incarnation);
 }
 
-/** Like `groupByIncarnation`, but by Raft log. Each `id` selects its history in `--incarnation`. */
+/**
+ * Like `groupByIncarnation`, but by Raft log. Each `id` selects its timeline in `--incarnation`.
+ */
 export function groupByTimeline(chains: readonly Chain[]): Incarnation[] {
   return groupBy(chains, (chain) => selectorOf(timelineIdOf(chain)));
 }
@@ -62,7 +64,10 @@ function groupBy(chains: readonly Chain[], idOf: (chain: Chain) => string): Inca
   return ancestorsFirst(incarnations.sort((a, b) => a.firstMs - b.firstMs));
 }
 
-/** The times of files can mislead: clocks differ, and the early files of an ancestor expire. */
+/**
+ * Puts each incarnation after its ancestors. File times alone can mislead: clocks differ, and the
+ * early files of an ancestor expire.
+ */
 function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
   const ordered: Incarnation[] = [];
   const seen = new Set<Incarnation>();
@@ -78,7 +83,9 @@ function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
   return ordered;
 }
 
-/** Its ID, and the cluster ID under which it was backed up before it had one. */
+/**
+ * The incarnation's ID, and the cluster ID if backups began before the cluster had an incarnation.
+ */
 export function namesOf({ chains }: Incarnation): string[] {
   return chains.map(({ directory }) => readTimelineName(timelineNameOf(directory)).incarnation);
 }
@@ -87,7 +94,7 @@ export function timelineIdOf({ continuedBy, directory }: Chain): TimelineId {
   return readTimelineName(continuedBy ?? timelineNameOf(directory));
 }
 
-/** Assigns backups from before a cluster had an incarnation to the history that continues them. */
+/** Assigns backups from before a cluster had an incarnation to the timeline that continues them. */
 export function linkContinued(chains: readonly Chain[]): Chain[] {
   return chains.map((chain) => {
     const name = timelineNameOf(chain.directory);

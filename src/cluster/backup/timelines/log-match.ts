@@ -19,7 +19,10 @@ export class LogMatcher {
    * `.zst` and `.age`: a file that an operator has unpacked or compressed is still the member's.
    */
   readonly #written = new Map<string, number>();
-  /** A file under this member's ID that reaches beyond this index is in `#written`, or a copy's. */
+  /**
+   * If a file under this member's ID ends after this index and is not in `#written`, a copy of the
+   * member wrote it.
+   */
   #writtenAfter: number;
   /** The paths of the files that were found to match. */
   readonly #matching = new Set<string>();
@@ -31,7 +34,10 @@ export class LogMatcher {
     this.#writtenAfter = startIndex;
   }
 
-  /** Call it before the write: one that fails may still have stored the file. */
+  /**
+   * Records the file as this member's. Call it before writing, since a write that fails may still
+   * have stored the file.
+   */
   willWrite(path: string, lastIndex: number): void {
     this.#written.set(plainNameOf(path), lastIndex);
     for (const [oldest, index] of this.#written) {
@@ -42,8 +48,9 @@ export class LogMatcher {
   }
 
   /**
-   * `found` are directories of one history, listed before this call. Undefined if they are ahead of
-   * a member that has no quorum: it cannot tell whether it is merely behind.
+   * Compares the log with `found`, the directories of one timeline, listed before this call.
+   * Returns undefined if the files are ahead of the log and there is no quorum, since the member
+   * may merely be lagging.
    */
   async match(found: readonly MemberChain[]): Promise<Match | undefined> {
     const source = this.#source;
@@ -71,7 +78,9 @@ export class LogMatcher {
     );
   }
 
-  /** Whether the file's last entry is the log's. Undefined if either cannot be read. */
+  /**
+   * Whether the file's last entry is also in the member's log. Undefined if either cannot be read.
+   */
   async #endsInLog(file: SegmentFile): Promise<boolean | undefined> {
     if (this.#written.has(plainNameOf(file.path)) || this.#matching.has(file.path)) return true;
     const entries = await this.#source.appliedLog.read(file.last, file.last + 1, 1);

@@ -1,4 +1,4 @@
-/** Finds and reads the places in a history's files at which two diverging logs would show. */
+/** Finds and reads the WAL files that would reveal two different logs mixed in one timeline. */
 import { codeOf } from "#base";
 import type { ObjectStore, ReadableFile } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
@@ -15,13 +15,16 @@ import { forEachInSlices } from "../location/in-slices.ts";
 import type { BackupLocation } from "../location/location.ts";
 import { StreamedFile } from "../format/streamed-file.ts";
 
-/** Each one may cost a download. Older ones are left by takeovers, and were checked before. */
+/**
+ * The most loose ends to check, since each may cost a download. Older ones come from changes of
+ * uploader, and were checked before.
+ */
 const LOOSE_ENDS_MAX = 8;
 
 /**
  * The WAL files after which a writer stopped: no file in the same directory continues them, or
- * another one ends at the same entry. Newest first. Whoever wrote to a directory has left one, so
- * if all of them belong to a log, so do the other files.
+ * another one ends at the same entry. Newest first. Every writer leaves such a file, so if they all
+ * belong to one log, so do the other files.
  */
 export async function looseEndsOf(
   store: ObjectStore,
@@ -73,8 +76,9 @@ export function isSameEntry(a: Entry, b: Entry): boolean {
 }
 
 /**
- * Throws BackupRefused if the files of one history hold two logs where `plan` needs one.
- * That takes two writers that stopped before either noticed the other, or an earlier release.
+ * Throws BackupRefused if the files of one timeline hold two logs where `plan` needs one. This
+ * happens only if two writers stopped before either noticed the other, or with backups from an
+ * earlier release.
  */
 export async function refuseMixedLogs(
   location: BackupLocation,

@@ -4,7 +4,7 @@
  */
 import { SAFE_BUMP } from "../limits.ts";
 
-/** What the names of a history's files tell. `Incarnation` explains the fields. */
+/** What the names of a timeline's files tell. `Incarnation` explains the fields. */
 export interface FileFacts {
   /** Its incarnation, and the cluster ID under which it was backed up before it had one. */
   readonly names: readonly string[];
@@ -20,10 +20,12 @@ interface Backups {
   readonly files?: FileFacts;
 }
 
-/** After this long alone, a restored cluster has clearly replaced the one that it came from. */
+/** A restored cluster has clearly replaced its original once the original is inactive this long. */
 const REPLACED_AFTER_MS = 24 * 3_600_000;
 
-/** `ranBeside`: the other had a quorum while the heir was backed up. */
+/**
+ * `ranBeside` means that the other cluster still had a quorum while the successor was backed up.
+ */
 export function inferAmbiguity(
   { files: successor }: Backups,
   { files: other, revision }: Backups,

@@ -1,6 +1,7 @@
 /**
- * Watches the other histories in a member's backup location, and reports those that its cluster
- * does not succeed. A restore makes the same comparison, so it asks only if this reports.
+ * Watches the other timelines in a member's backup location, and reports those that its cluster
+ * does not supersede. A restore makes the same comparison, so it asks the operator to choose only
+ * in the cases that are reported here.
  */
 import { errorText, ignoring, shellLine } from "#base";
 import { formatId } from "#datadir";
@@ -29,9 +30,11 @@ const MESSAGES: Record<TimelineConflict["reason"], string> = {
 export class OtherTimelines {
   readonly #parts: Parts;
   readonly #metrics: Pick<BackupMetrics, "timelineConflict">;
-  /** The member's directory, and where the backups of its history begin. */
+  /** The member's directory, and where the backups of its timeline begin. */
   #own = { directory: "", firstMs: 0, firstRevision: 0 };
-  /** The last names in each other directory. While they stay, it is not listed in full again. */
+  /**
+   * The newest file names in each other directory. A full listing is needed only if they change.
+   */
   #tails = new Map<string, { readonly after: string; readonly names: string }>();
   #timelines: readonly BackupTimeline[] = [];
   #dueMs = Infinity;
@@ -41,7 +44,9 @@ export class OtherTimelines {
     this.#metrics = metrics;
   }
 
-  /** The member uses `directory`, whose history has `chains`. Makes the next check due. */
+  /**
+   * Records the member's directory and the chains of its timeline, and makes the next check due.
+   */
   setOwn(directory: string, chains: readonly Chain[]): void {
     const { clock, source } = this.#parts;
     const [own] = groupByTimeline(chains.filter(hasFiles));
@@ -50,7 +55,10 @@ export class OtherTimelines {
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** `directories` are all in the location. Never rejects: the member's backups must go on. */
+  /**
+   * `directories` lists every directory in the location. Never rejects: the member's backups must
+   * go on.
+   */
   async check(directories: readonly string[]): Promise<void> {
     const { source, location, clock, logger } = this.#parts;
     if (clock.monotonicMs() < this.#dueMs) return;
@@ -67,7 +75,9 @@ export class OtherTimelines {
     this.#dueMs = clock.monotonicMs() + SCAN_PERIOD_MS;
   }
 
-  /** Ends the report as soon as an operator has waived the writes. It makes no request. */
+  /**
+   * Clears the conflict once an operator has discarded the writes. Does not access the location.
+   */
   review(): void {
     if (this.#metrics.timelineConflict !== undefined) this.#report();
   }
@@ -141,7 +151,10 @@ export class OtherTimelines {
     );
   }
 
-  /** A restore would take a test restore for the successor of an idle cluster, if not for this. */
+  /**
+   * Writes a `beside` marker for each cluster that was restored from this one while it still runs.
+   * Otherwise a later restore would mistake a test restore for an idle cluster's successor.
+   */
   async #markDescendants(): Promise<void> {
     const { source, location } = this.#parts;
     const self = this.#self();

@@ -2,10 +2,10 @@
  * Chooses a member's backup directory, and leaves it when a copy of the cluster writes there too.
  *
  * A cloned machine, or a data directory that was put back from a copy, has the same incarnation and
- * member ID as the original but diverges from its log. The two logs must never form one chain, nor
- * expire each other's files. So a member compares what it lists with its own log: at startup,
- * before it writes or removes a file, and regularly. Whichever process finds the other's files
- * continues in a new history (directory-names.ts), and a restore asks which history to use.
+ * member ID as the original but its log forks from the original's log. The two logs must never form
+ * one chain, nor expire each other's files. So a member compares what it lists with its own log: at
+ * startup, before it writes or removes a file, and regularly. Whichever process finds the other's
+ * files continues in a new timeline (directory-names.ts), and a restore asks which timeline to use.
  */
 import { formatId } from "#datadir";
 import { coverage, isWithout } from "#lineage";
@@ -36,11 +36,14 @@ type Parts = Pick<
   readonly settings: Pick<BackupSettings, "hasOneUploader">;
 };
 
-/** How long a survey of all histories holds, unless the location's directories change. */
+/** How long a scan of all timelines stays valid, unless the location's directories change. */
 const SCAN_VALID_MS = {
-  /** Another history of this incarnation has a directory, and no file in it yet. */
+  /** Another timeline of this incarnation has a directory, and no file in it yet. */
   awaitingFiles: 0,
-  /** A directory is new, a copy's backups are there, or the histories could not be compared. */
+  /**
+   * A directory is new, a copy of the cluster has backups there, or the timelines could not be
+   * compared.
+   */
   unsettled: SCAN_PERIOD_MS,
   settled: Infinity,
 };
@@ -101,7 +104,7 @@ export class OwnDirectory {
     if (this.#inUse !== directory) throw new DirectoryLeft();
   }
 
-  /** Rejects with DirectoryLeft if `found`, a listing of its history, has diverged. */
+  /** Rejects with DirectoryLeft if `found`, a listing of the timeline, has forked from the log. */
   async compare(directory: string, found: readonly MemberChain[]): Promise<void> {
     const match = await this.#matcher.match(found);
     if (match === "forked" && this.#choice.state === "using" && this.#inUse === directory) {
@@ -126,15 +129,16 @@ export class OwnDirectory {
   }
 
   /**
-   * Call it before writing the file at `path`, which ends at `lastIndex`. Lists the
-   * recent files, and rejects with DirectoryLeft if some are a copy's.
+   * Call it before writing the file at `path`, which ends at `lastIndex`. Lists the recent files,
+   * and rejects with DirectoryLeft if a copy of the cluster wrote any of them.
    */
   async claim(directory: string, path: string, lastIndex: number): Promise<void> {
     const { source, location, clock } = this.#parts;
     this.require(directory);
     const after = listedAfter(clock.wallMs() - CHECK_MS);
     const nowMs = clock.monotonicMs();
-    // Only a history that stood still can have been continued by a copy of another member.
+    // A copy of another member can only have continued this timeline during a pause in our writes,
+    // so list the other members' directories only after a pause.
     if (nowMs - this.#claimedMs > PAUSE_MS) {
       await this.read(directory, { after });
     } else {
@@ -147,7 +151,7 @@ export class OwnDirectory {
 
   /**
    * If the cluster was backed up before it had an incarnation, records in `directory` that it
-   * continues those backups. A restore would otherwise take them for another cluster's.
+   * continues those backups. A restore would otherwise mistake them for backups of another cluster.
    */
   async linkToEarlier(directory: string): Promise<void> {
     const { source, location } = this.#parts;
@@ -167,7 +171,7 @@ export class OwnDirectory {
     return this.#directoryIn(nameTimeline({ incarnation: this.#incarnation, number }));
   }
 
-  /** Chooses the history, unless those of this incarnation cannot be compared yet. */
+  /** Chooses the timeline to write to, unless this incarnation's backups cannot be compared yet. */
   async #scan(directories: readonly string[], isChanged: boolean): Promise<Outlook> {
     const { entropy } = this.#parts;
     const incarnation = this.#incarnation;
@@ -190,7 +194,7 @@ export class OwnDirectory {
     return isChanged || found.some((one) => one.number !== number) ? "unsettled" : "settled";
   }
 
-  /** Where the log no longer shows it, the lineage tells whose history the files are. */
+  /** Compares the files with the member's log, or with its lineage if the log is inconclusive. */
   async #match(found: readonly MemberChain[]): Promise<Match | undefined> {
     const { source, location } = this.#parts;
     const match = await this.#matcher.match(found);
@@ -204,7 +208,7 @@ export class OwnDirectory {
     return match === "unknown" && coverage(own, lineage) === "holds" ? "held" : match;
   }
 
-  /** The histories of `incarnation` that have files. Undefined if one cannot be compared yet. */
+  /** The timelines of `incarnation` that have files. Undefined if one cannot be compared yet. */
   async #list(incarnation: string, directories: readonly string[]): Promise<Listed[] | undefined> {
     const { source, location } = this.#parts;
     const found: Listed[] = [];

@@ -1,4 +1,4 @@
-/** Reads what is compared of the histories in a location. It needs no identity. */
+/** Reads the facts by which the timelines in a location are compared. Needs no decryption key. */
 import type { ObjectStore } from "#io";
 import { type Chain, newestRevisionOf } from "../location/chain.ts";
 import { nameTimeline, readTimelineName } from "../format/directory-names.ts";
@@ -27,7 +27,7 @@ export async function timelinesOf(
   return timelines;
 }
 
-/** The directories of a history, with the one that reaches furthest first. */
+/** The directories of a timeline, with the one that reaches furthest first. */
 export function chainsOf({ name }: BackupTimeline, all: readonly Chain[]): Chain[] {
   return all
     .filter((chain) => nameTimeline(timelineIdOf(chain)) === name)

@@ -1,4 +1,4 @@
-/** Decides which history of backups may be restored in place of the others. Pure. */
+/** Decides which timeline of backups may be restored in place of the others. Pure. */
 import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
 import { readTimelineName } from "../format/directory-names.ts";
 import type { Marker } from "../location/marker-files.ts";
@@ -18,7 +18,7 @@ export interface BackupTimeline {
   readonly files?: FileFacts;
 }
 
-/** Why one history does not succeed another, from the most distant relation to the closest. */
+/** Why one timeline does not succeed another, from the most distant relation to the closest. */
 export const AMBIGUITY_REASONS = {
   unrelated: "unrelated cluster incarnations, as after a cluster lost its data and started empty",
   overlap:
@@ -77,7 +77,7 @@ export function uncoveredBy<T extends BackupTimeline>(
   others: readonly T[],
 ): T[] {
   const covered = new Set(others.filter((one) => ambiguityBetween(successor, one) === undefined));
-  // Records of the past are bounded, so only a history in between may know a distant ancestor.
+  // A timeline records only its recent ancestors, so follow intermediate timelines to older ones.
   const distant = others.filter(
     (one) =>
       ambiguityBetween(successor, one) === "unrelated" &&
@@ -89,13 +89,16 @@ export function uncoveredBy<T extends BackupTimeline>(
   return others.filter((one) => !covered.has(one));
 }
 
-/** Omits incarnations without a snapshot: a cluster lost before its first must come back. */
+/**
+ * Omits incarnations without a snapshot: a cluster that was lost before its first snapshot must
+ * still be restorable from earlier backups.
+ */
 export function restorableOf<T extends BackupTimeline>(all: readonly T[]): readonly T[] {
   const whole = new Set(all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation));
   return whole.size === 0 ? all : all.filter(({ incarnation }) => whole.has(incarnation));
 }
 
-/** The history that succeeds all others, or why an operator must choose. */
+/** The timeline that succeeds all others, or why an operator must choose. */
 export function chooseTimeline<T extends BackupTimeline>(
   all: readonly T[],
 ): { chosen: T; ambiguity?: undefined } | { chosen?: undefined; ambiguity: Ambiguity } {
@@ -106,7 +109,8 @@ export function chooseTimeline<T extends BackupTimeline>(
       timelines.filter((other) => other !== one),
     );
   const successors = timelines.filter((one) => rivalsOf(one).length === 0);
-  // Several heirs have the same writes, unless one restore was repeated to undo later ones.
+  // If there are several successors, they have the same writes, unless one restore was repeated to
+  // undo later ones.
   const isDiscarded = (one: T): boolean =>
     successors.some((other) => coverage(other.lineage, one.lineage) === "discarded");
   const chosen = successors

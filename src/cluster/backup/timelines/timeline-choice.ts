@@ -1,15 +1,18 @@
-/** Decides which of an incarnation's histories a member's backups belong to. Pure. */
+/** Decides which of an incarnation's timelines a member's backups belong to. Pure. */
 import { assert } from "#base";
 import type { Entropy } from "#io";
 
-/** Two copies that met in a new directory skip up to this many numbers. */
+/**
+ * If two copies of a cluster pick the same new timeline, each skips up to this many numbers, at
+ * random.
+ */
 const SKIP_MAX = 97;
 
-/** How the files of a history compare with the member's log. */
+/** How the files of a timeline compare with the member's log. */
 export type Match =
   /** An archived entry is also in the log, and none differs. */
   | "same"
-  /** Nothing to compare: the files end in the retained log, but show no entry. */
+  /** The files end within the retained log, but none of their entries can be compared with it. */
   | "plausible"
   /** The files end before the retained log, and the member's lineage has all their writes. */
   | "held"
@@ -20,19 +23,19 @@ export type Match =
 export interface FoundTimeline {
   readonly number: number;
   readonly match: Match;
-  /** The highest log index in its files. A history without files does not count as found. */
+  /** The highest log index in its files. A timeline without files does not count as found. */
   readonly lastIndex: number;
   /** Whether it has files in the directory of this member's ID. */
   readonly hasOwnFiles: boolean;
 }
 
-/** A member's place among the histories of its incarnation. */
+/** Which timeline of its incarnation a member writes to. */
 export type Choice =
   | { readonly state: "unchosen" }
-  /** It writes to history `number`. If that diverges, it writes nothing until it has moved. */
+  /** The member writes to timeline `number`. After a fork, it must switch before writing again. */
   | { readonly state: "using" | "forked"; readonly number: number; readonly hasMoved: boolean };
 
-/** The history to use after a comparison with all that the location has. */
+/** The timeline to use after comparing the log with every timeline in the location. */
 export function choose(
   before: Choice,
   found: readonly FoundTimeline[],
@@ -52,27 +55,27 @@ export function choose(
   return { state: "using", number, hasMoved: hasMoved || before.hasMoved };
 }
 
-/** At startup: the history that the member's log continues, or else the number of a new one. */
+/** At startup: the timeline that the member's log continues, or else the number of a new one. */
 export function timelineAtStart(found: readonly FoundTimeline[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
-  // If a copy of the cluster exists, a history that cannot be compared may be a copy's too.
+  // If a copy of the cluster exists, a timeline that cannot be compared may belong to a copy too.
   const hasCopy = found.some(({ match }) => match === "forked");
   const possible = found.filter(({ match }) => !hasCopy || match === "held");
   return possible.sort((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? highest(found) + 1;
 }
 
 /**
- * While the member uses history `current`. It follows members that have moved on, so that one log
- * does not stay in two histories. If `current` has diverged, it skips `skip` unused numbers: two
- * copies that keep meeting in the same new directory must come to different ones.
+ * The next timeline for a member that is using `current`. The member follows peers that have
+ * switched, so that one log is not split over two timelines. If `current` has forked, it skips
+ * `skip` unused numbers, so that two copies do not keep picking the same new directory.
  */
 export function timelineAfter(
   found: readonly FoundTimeline[],
   current: { readonly number: number; readonly hasForked: boolean },
   skip = 0,
 ): number {
-  // Files under this member's ID in a later history can only be a copy's.
+  // Files under this member's ID in a later timeline can only come from a copy.
   const later = found.filter(({ number, hasOwnFiles }) => number > current.number && !hasOwnFiles);
   const followed = newest(later, "same");
   if (followed !== undefined) return followed;

@@ -1,5 +1,5 @@
 /**
- * The backups of one history: the directories `<history>-<member>` of members that share a Raft
+ * The backups of one timeline: the directories `<timeline>-<member>` of members that share a Raft
  * log. Their files combine into one chain, so one member can continue where another stopped.
  */
 import { codeOf } from "#base";
@@ -29,8 +29,9 @@ export interface MemberChain {
 }
 
 /**
- * Lists the directory `own`, and those of the same history whose members `isWanted`. `after` omits
- * files with names up to it. Another member's directory that this user may not read is left out.
+ * Lists the directory `own`, and those of the same timeline whose member IDs pass `isWanted`. Only
+ * file names that sort after `after` are listed. Another member's directory that this user may not
+ * read is left out.
  */
 export async function readTimeline(
   store: ObjectStore,
@@ -53,7 +54,7 @@ export async function readTimeline(
   return found;
 }
 
-/** Combines the chains of one history. There must be at least one. */
+/** Combines the chains of one timeline. There must be at least one. */
 export function joinChains(chains: readonly Chain[]): Chain {
   const [first] = chains as [Chain];
   if (chains.length === 1) return first;
@@ -66,14 +67,14 @@ export function joinChains(chains: readonly Chain[]): Chain {
 }
 
 /**
- * Plans a restore from the chains of one history. It stays within the first directory that has the
+ * Plans a restore from the chains of one timeline. It stays within the first directory that has the
  * whole state, if there is one. Throws BackupRefused.
  */
 export function planTimeline(chains: readonly Chain[], target: RestoreTarget): RestorePlan {
   const joined = joinChains(chains);
   if (chains.length === 1) return planRestore(joined, target);
   const lastIndex = target.timeMs === undefined ? Infinity : indexAt(chains, joined, target.timeMs);
-  // No snapshot is that old. This throws with the oldest one.
+  // No snapshot is that old. This call throws an error that mentions the oldest snapshot.
   if (lastIndex === undefined) return planRestore(joined, target);
   const plan = (chain: Chain): RestorePlan =>
     planRestore(upTo(chain, lastIndex), lastIndex === Infinity ? target : {});

@@ -7,7 +7,7 @@ export type ArchiveState = { readonly error: string | undefined } & (
   | { readonly kind: "collecting"; readonly sinceMs: number }
   /** Shutdown waits for the open file. */
   | { readonly kind: "closing" }
-  /** Shutdown waits no longer, so a file in progress must not be completed. */
+  /** Shutdown has stopped waiting, so a file in progress must not be completed. */
   | { readonly kind: "closed" }
 );
 

@@ -51,7 +51,7 @@ interface Place {
   readonly check: ChainCheck;
   /** Undefined while the member stands by, or has to start over. */
   archiver?: LogArchiver | undefined;
-  /** The relations that the directory has markers of, as JSON. */
+  /** The relations for which marker files have been written to the directory, as JSON. */
   marked?: string | undefined;
 }
 
@@ -248,7 +248,10 @@ export class BackupService {
     return hold !== undefined;
   }
 
-  /** Whether the newest backup of the other members is encrypted, or else this member's. */
+  /**
+   * Whether the newest backup of the other members is encrypted. If they have no backups, this
+   * member's newest backup decides.
+   */
   async #othersEncrypt(): Promise<boolean> {
     const { location, clock, source } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -269,7 +272,7 @@ export class BackupService {
     return { kind: "failed", error: errorText(error) };
   }
 
-  /** The other member archives the entries of the open file. */
+  /** Stops uploading and drops the open WAL file, whose entries the uploading member archives. */
   #standBy(): void {
     this.#snapshotEvent({ kind: "standBy" });
     this.metrics.restorable = undefined;
@@ -279,7 +282,10 @@ export class BackupService {
     this.#place.check.damage = undefined;
   }
 
-  /** After a recovery without an agent, the fleet learns only later whether it is a copy. */
+  /**
+   * Writes marker files whenever the relations change. After a recovery without an agent, the fleet
+   * learns only later whether it is a copy.
+   */
   async #markRelations(place: Place): Promise<void> {
     const { location, relations } = this.#parts;
     const markers = relations?.() ?? [];
@@ -292,7 +298,8 @@ export class BackupService {
     const damaged = await place.check.run(place.own, place.directory);
     if (damaged === undefined) return;
     this.#reportRestorable(damaged);
-    // The check is repeated after a snapshot, and one that failed is retried.
+    // Do not request another snapshot if one is running or will be retried. The chain is checked
+    // again afterward.
     if (this.#isSnapshotting || this.#snapshots.failure !== undefined) return;
     this.#snapshotEvent({ kind: "gap" });
   }
@@ -418,7 +425,7 @@ export class BackupService {
       const delayMs = Math.max(0, phase.atMs - nowMs);
       this.#snapshotTimer = timers.after(delayMs, () => this.#snapshotEvent({ kind: "timer" }));
     } else if (phase.kind === "running" && before.kind !== "running") {
-      // Only `#begin` ends the standby, and it has a place.
+      // `#place` is set, because snapshots start only after `#begin`, which requires it.
       this.#snapshotting = this.#snapshot(this.#place as Place);
     }
   }

@@ -38,8 +38,8 @@ export class ChainCheck {
   }
 
   /**
-   * Checks if that is due, and then resolves with the whole chain if it is damaged. No WAL file may
-   * be in progress. Rejects if the location cannot be listed, and with DirectoryLeft.
+   * Runs the check if it is due, and resolves with the whole chain if it is damaged. No WAL file
+   * may be in progress. Rejects if the location cannot be listed, and with DirectoryLeft.
    */
   async run(own: OwnDirectory, directory: string): Promise<Chain | undefined> {
     const { clock, logger } = this.#parts;
@@ -52,7 +52,7 @@ export class ChainCheck {
     let chain = isFull
       ? await this.#listAll(own, directory)
       : (await own.read(directory, { after: listedAfter(lastSnapshot.timeMs) })).chain;
-    // Names sort by the uploader's clock, so a short listing may miss files.
+    // Names sort by the uploader's clock, so a listing of only the recent files may miss some.
     if (!isFull && damageOf(chain, archivedIndex) !== undefined) {
       ({ chain } = await own.read(directory));
     }

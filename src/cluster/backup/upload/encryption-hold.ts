@@ -1,4 +1,4 @@
-/** Keeps a member that lacks --backup-encrypt-to from uploading beside those that have it. */
+/** Keeps a member that lacks --backup-encrypt-to from uploading while other members encrypt. */
 import { writeWhole } from "#datadir";
 import type { PeerEncryption } from "#exchange";
 import type { BackupParts } from "../types.ts";

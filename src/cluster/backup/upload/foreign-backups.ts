@@ -1,4 +1,4 @@
-/** Finds out whether the backups that were there before a member's are encrypted. */
+/** Finds out whether the backups that a member finds in its location are encrypted. */
 import { errorText } from "#base";
 import type { Chain } from "../location/chain.ts";
 import { listIncarnations } from "../restore/locate.ts";

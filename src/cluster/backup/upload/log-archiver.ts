@@ -24,9 +24,15 @@ import { encodeNote, fingerprintOf } from "../format/segment-note.ts";
 import type { Mark, LogMarks } from "./log-marks.ts";
 import type { BackupMetrics, BackupSource } from "../types.ts";
 
-/** One call archives a backlog for about this long, so that slow progress is no stall. */
+/**
+ * One call archives a backlog for about this long, so that slow progress is not reported as a
+ * stall.
+ */
 const BACKLOG_MS = 5_000;
-/** A file of a backlog covers this many times what a write takes, so that the backlog shrinks. */
+/**
+ * Each file of a backlog spans up to this many times the duration of an upload, so that archiving
+ * catches up.
+ */
 const CATCH_UP_FACTOR = 4;
 
 export interface LogArchiverOptions {
@@ -77,7 +83,9 @@ export class LogArchiver {
   #completeMs = Number.NEGATIVE_INFINITY;
   /** How long the last file took to write. */
   #writeMs = 0;
-  /** The shorter of the last two writes: one that hung says nothing about the next. */
+  /**
+   * The shorter duration of the last two writes, so that one slow write does not skew the estimate.
+   */
   #usualWriteMs = 0;
   #archived: Archived | undefined;
   #open: OpenSegment | undefined;
@@ -184,7 +192,7 @@ export class LogArchiver {
       const end = logMarks.overdueAfter(index, startMs, CATCH_UP_FACTOR * this.#usualWriteMs);
       if (end === undefined) break;
       if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
-      // A file that was open when the delay began keeps its end.
+      // A file that was open when the delay began still ends at the same entry.
       this.#open ??= this.#begin(this.#archived, end);
       await this.#fill(this.#open);
       await this.finish();

@@ -1,5 +1,5 @@
 /**
- * Remembers where the log stood once every log period, for as long as it is not archived. Pure.
+ * Records the log position once per log period, and keeps each mark until it is archived. Pure.
  *
  * Entries carry no time, so a restore to a time can stop only at the end of a file. A backlog, as
  * after an outage of the location, is therefore cut into files at these marks.
@@ -7,7 +7,10 @@
 import type { Lineage } from "#lineage";
 import type { LogPoint } from "#wal";
 
-/** Beyond this, marks are kept half as often. It also bounds the number of files of a backlog. */
+/**
+ * Above this many marks, every second one is dropped. This also bounds the number of files of a
+ * backlog.
+ */
 const MARKS_MAX = 1_024;
 
 /** The last applied entry, and the revision after it, at one moment. */

@@ -1,5 +1,5 @@
 /**
- * Removes expired backups. It only ever touches the member's own history: the backups of other
+ * Removes expired backups. It only ever touches the member's own timeline: the backups of other
  * clusters and of earlier incarnations are for an operator to remove.
  */
 import { assert, codeOf, errorText } from "#base";
@@ -86,7 +86,8 @@ export class Pruner {
   /**
    * Removes oldest first, and a snapshot before the WAL that follows it, so that what remains can
    * always be restored. After several failures in a row it skips ever more files. A location that
-   * forbids deletion then gets few requests, and protected files do not shield later ones.
+   * forbids deletion then gets few requests, and protected files do not prevent the removal of
+   * later ones.
    */
   async #remove(backups: BackupFile[], lineages: LineageFile[]): Promise<Set<BackupFile>> {
     const { location, logger } = this.#parts;
@@ -128,7 +129,7 @@ export class Pruner {
     return removed;
   }
 
-  /** A listing is costly where nothing is removed, as the files pile up. */
+  /** Pauses pruning. Where nothing can be removed, files pile up and each listing is expensive. */
   #pause(): void {
     this.#pausedUntilMs = this.#parts.clock.monotonicMs() + PRUNE_PAUSE_MS;
   }

@@ -17,7 +17,7 @@ import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "../limits.ts";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** The length of each tier's interval. Months count with their shortest. */
+/** The length of each tier's interval. A month is taken as 28 days. */
 const TIER_INTERVAL_MS = {
   hourly: HOUR_MS,
   daily: DAY_MS,
@@ -44,12 +44,12 @@ type Files = Pick<Chain, "snapshots" | "segments">;
 
 export interface Now {
   readonly wallMs: number;
-  /** How long the caller has known the snapshot, by its monotonic clock. */
+  /** The time since the caller first listed the snapshot, by its monotonic clock. */
   readonly knownMs: (snapshot: SnapshotFile) => number;
 }
 
 /**
- * Returns the expired files of `chains`, which must be of one history: a restore may combine them.
+ * Returns the expired files of `chains`, which must be of one timeline: a restore may combine them.
  *
  * It keeps the newest snapshot that is at least `retentionMs` old and everything after it, unless
  * that exceeds the limits on the files of one directory, and the snapshots that the tiers select.
@@ -79,8 +79,8 @@ export function expiredFiles(
 }
 
 /**
- * The age of each snapshot. `counted` bounds the step from the one at a position to the next, or
- * to now. No snapshot is older than one before it.
+ * The age of each snapshot. `counted` limits the time step from the snapshot at index `at` to the
+ * next snapshot, or to now. No snapshot is older than one before it.
  */
 function agesOf(
   snapshots: readonly SnapshotFile[],
@@ -129,8 +129,9 @@ function firstWithinLimits(all: readonly SnapshotFile[], chain: Files): number {
 }
 
 /**
- * The snapshots that a tier keeps. Before the window, which begins at `first`, they are an interval
- * apart, so a step there counts for up to two. A step back undoes as much.
+ * The snapshots that a tier keeps. The retention window begins at index `first`. Snapshots before
+ * it are one tier interval apart, so a time step between them adds at most two intervals to the
+ * age. A backward clock step subtracts at most the same amount.
  */
 function keptBy(
   { every, keepMs }: RetentionTier,

@@ -1,7 +1,9 @@
 /** Chooses the time between snapshots by the size of the store. Pure. */
 import type { BackupSettings } from "../types.ts";
 
-/** The period is `periodMs` for each started step of the store's size, up to STEPS_MAX of them. */
+/**
+ * The period is `periodMs` per STEP_BYTES of store size, rounded up, and at most STEPS_MAX times.
+ */
 const STEP_BYTES = 2 * 1024 ** 3;
 const STEPS_MAX = 24;
 

@@ -7,7 +7,10 @@ import type { BackupSettings } from "../types.ts";
 /** Only a snapshot that starts after a gap in the archive closes it. Until then `hasGap` is set. */
 type Phase =
   | { readonly kind: "standingBy" | "closed" }
-  /** The period depends on the store's size, so decide at `atMs`, when the last has `ageMs`. */
+  /**
+   * The period depends on the store's size, so decide at `atMs`, when the last snapshot is `ageMs`
+   * old.
+   */
   | { readonly kind: "undecided"; readonly atMs: number; readonly ageMs: number }
   | { readonly kind: "scheduled"; readonly atMs: number; readonly hasGap: boolean }
   | { readonly kind: "running"; readonly hasGap: boolean };
@@ -22,7 +25,7 @@ export interface SnapshotState {
 }
 
 export type SnapshotEvent =
-  /** The member starts to upload. `ageMs` is that of the newest snapshot, or Infinity. */
+  /** The member starts to upload. `ageMs` is the age of the newest snapshot, or Infinity. */
   | { readonly kind: "begin"; readonly ageMs: number }
   /** `timer`: the phase's `atMs` has come. */
   | { readonly kind: "timer" | "gap" | "standBy" | "close" }
@@ -93,7 +96,7 @@ export function retryDelayMs(
   return failure?.retry ? Math.min(periodMs, RETRY_MS) : periodMs;
 }
 
-/** The phase that follows a snapshot of `ageMs`. */
+/** Schedules the next regular snapshot, given that the last one is `ageMs` old. */
 function regular(ageMs: number, { settings, nowMs, sizes }: SnapshotInputs): Phase {
   const delayMs = snapshotDelayMs(settings, { ageMs, ...sizes() });
   const atMs = nowMs + delayMs;

@@ -2,8 +2,8 @@
  * Takes one snapshot of the store and streams it to the backup location.
  *
  * A plain file in a directory is read back and compared with the running store (snapshot-file.ts).
- * Any other cannot be, without a download, a local copy or a key. Its rows are checked against
- * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
+ * Other files cannot be read back without a download, a local copy or a key. Their rows are checked
+ * against their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
 import { assert, closing } from "#base";
 import { requestOf } from "#datadir";
@@ -138,7 +138,7 @@ export class SnapshotUploader {
     if (this.#isStopped) throw new BackupStopped();
   }
 
-  /** Counts the stored bytes, and keeps the file from being completed if it must not be. */
+  /** Counts the stored bytes, and aborts the file if the member is stopping or quarantined. */
   async *#counted(
     chunks: AsyncIterable<Uint8Array>,
     sent: { bytes: number },

@@ -106,7 +106,10 @@ export class Takeover {
     return isLast && !this.#wouldLeaveGap(view, situation);
   }
 
-  /** Whether its log begins after another member's backups end, as when it has just joined. */
+  /**
+   * Whether this member's log begins after another member's backups end, as when it has just
+   * joined.
+   */
   #wouldLeaveGap(
     { ends }: LocationView,
     { appliedIndex, members, hasEntry }: TakeoverFacts,

@@ -1,4 +1,6 @@
-/** Lists the location for the takeover rule, and reports what the uploading member has achieved. */
+/**
+ * Lists the location for takeover.ts, and reports the uploading member's progress in the metrics.
+ */
 import { errorText } from "#base";
 import {
   type Chain,
@@ -59,7 +61,7 @@ export class UploadRole {
     const isFirst = !this.#hasListed;
     let found = isFirst ? undefined : await this.#listRecent(directory);
     let whole: Chain | undefined;
-    // Names sort by the uploader's clock, so a short listing may miss files.
+    // Names sort by the uploader's clock, so a listing of only the recent files may miss some.
     if (
       found === undefined ||
       this.#takeover.wouldTakeOver(this.#viewOf(found), this.#situation())
@@ -68,7 +70,7 @@ export class UploadRole {
       whole = joinChains(found.map(({ chain }) => chain));
       this.#snapshot = undefined;
     }
-    // A copy of the cluster must not pass for a member that keeps the backups up to date.
+    // A copy of the cluster must not be mistaken for a member that keeps the backups up to date.
     await own.compare(directory, found);
     this.#takeover.decide(this.#viewOf(found), this.#situation());
     this.#hasListed = true;
@@ -116,7 +118,7 @@ export class UploadRole {
     return { ends, snapshot: newest && { name: newest.name, ageMs: nowMs - newest.timeMs } };
   }
 
-  /** The metrics describe the location, so alerts hold on members that stand by too. */
+  /** The metrics describe the location, so alerts work on members that stand by too. */
   #report(found: readonly MemberChain[]): void {
     const metrics = this.#metrics;
     metrics.lastSnapshot = this.#snapshot;

@@ -126,7 +126,7 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     dataDirectory: resolve(dataDirectory),
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,
-    // The chart asks for the most voters that make sense, and its replicas give the number.
+    // The Helm chart passes --size as an upper limit. Its replica count sets the number of voters.
     isSizeLimit:
       placeOf(config, true).runner === "pod" &&
       flags.join.some((entry) => entry.startsWith("srv+")),

@@ -17,9 +17,9 @@ import { hostDisk } from "#host";
 import { abridged } from "#lineage";
 import { checksumIn } from "#snapshot";
 
-/** Most earlier incarnations that a report names. */
+/** The maximum number of earlier incarnations in a report. */
 const EARLIER_MAX = 32;
-/** Most spans that a report carries. */
+/** The maximum number of lineage spans in a report. */
 const SPANS_MAX = 64;
 
 /** Undefined if the location holds no backups. Rejects if it cannot be read. */
@@ -27,7 +27,7 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
   const listing = await listBackups(location.store);
   if (!(await hasBackups(location, listing))) return undefined;
   const all = await readBackupTimelines(location, listing);
-  // If none succeeds the others, the report carries the restore's refusal.
+  // If no timeline supersedes all others, the report includes the reason why a restore is refused.
   const last = chooseTimeline(all).chosen ?? all.at(-1);
   const originals = (last?.markers ?? []).filter(({ relation }) => relation === "copies");
   const others = all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation);
@@ -54,7 +54,9 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
   }
 }
 
-/** A snapshot file is known by its checksum. Hosts with different files do not choose one. */
+/**
+ * Identifies a snapshot file by its checksum, so that hosts with different files do not restore.
+ */
 export async function describeSnapshot(path: string): Promise<HostBackups> {
   const checksum = await closing(hostDisk.open(path, "read"), checksumIn);
   const id = checksum?.toString("hex", 0, 8) ?? "none";

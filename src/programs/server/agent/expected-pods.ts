@@ -29,7 +29,7 @@ export class ExpectedPods {
     return this.#check.run();
   }
 
-  /** `hosts` are all that the fleet knows, whether they respond or not. */
+  /** `hosts` lists every host that the fleet knows, whether they respond or not. */
   findings(hosts: readonly { readonly name: string }[], place: Place): Finding[] {
     return this.#names
       .filter((name) => !hosts.some((host) => host.name === name))

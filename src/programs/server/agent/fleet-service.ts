@@ -8,7 +8,7 @@ export function fleetService(agent: Agent): Service {
   const audit = always((bytes) => ({ command: clip(bytes.toString("utf8", 0, 1024)) }));
   const Command: Service["methods"][string] = {
     ...ROOT_ONLY,
-    // The agent has the leader decide, whatever the state of its own member.
+    // The leader decides on fleet commands, so they work even if this member is quarantined.
     inQuarantine: "served",
     handle: (_, call, request) => serveCommand(agent, publicHostId, call, request),
     audit: { ...audit, operation: "FleetCommand" },

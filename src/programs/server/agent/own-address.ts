@@ -1,5 +1,5 @@
 /**
- * The address that this host advertises by default: one of its own that --join names, else its
+ * The address that this host advertises by default: a local address that --join lists, else its
  * source address on the route to --join.
  */
 import { createSocket } from "node:dgram";
@@ -13,7 +13,10 @@ import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-address
 
 export interface Network {
   readonly dns: Dns;
-  /** The lasting local address that the kernel would send from. Undefined if there is no route. */
+  /**
+   * The non-temporary local address that the kernel would send from. Undefined if there is no
+   * route.
+   */
   sourceFor(target: string): Promise<string | undefined>;
   hasAddress(address: string): boolean;
 }
@@ -21,7 +24,9 @@ export interface Network {
 /** Any port will do: connecting a UDP socket sends nothing. */
 const PROBE_PORT = 2380;
 
-/** Flags of an IPv6 address, from linux/if_addr.h. The others: failed, deprecated, tentative. */
+/**
+ * Flags of an IPv6 address, from linux/if_addr.h. 0x08 is failed, 0x20 deprecated, 0x40 tentative.
+ */
 const TEMPORARY = 0x01;
 const UNUSABLE = TEMPORARY | 0x08 | 0x20 | 0x40;
 
@@ -87,7 +92,7 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
   const hosts = (await Promise.all(join.map(hostsOf))).flat();
   const targets = (await Promise.all(hosts.map(addressesOf))).flat();
   const remote = targets.filter((target) => !isLoopback(target));
-  // The other hosts and the clients were given this address, whichever one the route prefers.
+  // Prefer a local address that --join lists, since other hosts and clients already use it.
   const listed = remote.map(canonical).filter((target) => network.hasAddress(target));
   for (const target of remote.length === 0 && failures.length === 0 ? targets : remote) {
     const source = await network.sourceFor(target);

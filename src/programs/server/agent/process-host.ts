@@ -63,7 +63,7 @@ export class ProcessHost implements MemberHost {
   readonly #tokenKey: TokenKey;
   #standbyPorts: ClientPorts | undefined;
   #standbyHealth: StandbyHealth | undefined;
-  /** Of the client ports that were bound last. */
+  /** The TLS certificates of the most recently bound client ports. */
   #clientTls: ClientPorts["tls"];
   #serving: Promise<void> = Promise.resolve();
 
@@ -140,7 +140,7 @@ export class ProcessHost implements MemberHost {
     return { ...peerPorts, http, open: (handle) => this.answerPeers(handle), close };
   }
 
-  /** Only the leader reports them, so that each is shown once. */
+  /** Only the leader reports missing pods, so that each is shown once. */
   #missingPods(): Finding[] {
     const { agent, config } = this.#options;
     if (this.#expectedPods === undefined) return [];
@@ -217,7 +217,7 @@ export class ProcessHost implements MemberHost {
 
   get cannotRestart(): boolean {
     const { secret, tls, diallingTls } = this.#options.peerPorts;
-    // For the next report.
+    // Reread the key in the background. The next report uses the result.
     void this.#tokenKey.refresh();
     return [secret, tls, diallingTls, this.#clientTls, this.#tokenKey].some(
       (files) => files?.failure !== undefined,
@@ -244,7 +244,7 @@ export class ProcessHost implements MemberHost {
   }
 }
 
-/** Keeps the member from the peer URLs in its data that --join does not lead to. */
+/** After an address change, blocks requests to stored peer URLs that --join does not lead to. */
 function guardedClient(http: HttpClient, agent: Agent): HttpClient {
   return {
     request: (request) =>

@@ -59,7 +59,7 @@ export async function startAgent(
   const lock = await lockMemberDirectories(config);
   // Fail now, and not only when this host is needed as a member.
   await (await prepareAudit({ config, logger }))?.abandon?.();
-  // By then an upgrade may also have replaced the files with this code.
+  // Load this code now: an upgrade may replace its files before it is needed.
   await import("../recovery/disaster-work.ts");
   await prepareV2({ config, logger });
   // Finish interrupted renames first, or the directory could look empty.

@@ -5,7 +5,7 @@ import type { Logger } from "#io";
 import { ThreadMonitor } from "#thread";
 import type { ServerConfig } from "./config.ts";
 
-/** Has no identity: a member cannot read its encrypted backups. */
+/** The options include no decryption key, so a member cannot read its own encrypted backups. */
 export function backupAccess(
   { flags }: ServerConfig,
   logger: Logger,

@@ -88,7 +88,9 @@ export function variableOf(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** Variables that are read elsewhere, or that etcd reads although they are not flags. */
+/**
+ * Environment variables that are read elsewhere, or that etcd reads although they are not flags.
+ */
 const FOREIGN_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|VERSION)$/;
 
 /** Syntax that a shell removes from an environment file, and that Docker or systemd passes on. */

@@ -14,7 +14,7 @@ export interface TlsSide {
   readonly dialling: TlsOptions | undefined;
   /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
-  /** The certificates come from --cluster-secret-file, since no flag gives this side others. */
+  /** The certificates come from --cluster-secret-file, since no flag sets other certificates. */
   readonly usesSecret: boolean;
   /** This side presents a certificate of its own, and the cluster secret verifies its callers. */
   readonly verifiesBySecret: boolean;

@@ -5,7 +5,7 @@ import { FlagError, parseInitialCluster } from "#cli";
 import type { BootstrapMember } from "#recovery";
 import { ConfigError } from "./config-error.ts";
 
-/** Deleting a key would not do: an etcd member that waits never forgets a registration. */
+/** Deleting a registration is not enough, because a waiting etcd member never forgets one. */
 const START_OVER = "restart all members with a new token";
 
 /** A member's key, and its value in the syntax of --initial-cluster. */
@@ -39,7 +39,7 @@ export function nextDiscoveryStep(
   hasRegistered = false,
 ): DiscoveryStep {
   const size = sizeOf(registry);
-  // etcd skips such values, and all members must count alike.
+  // etcd skips values without "=", and all members must select the same registrations.
   const first = registry.registrations.filter(({ value }) => value.includes("=")).slice(0, size);
   const others = first.filter(({ key }) => key !== own.key);
   if (others.length === size) {

@@ -1,4 +1,7 @@
-/** `--discovery-endpoints`: the initial cluster from the members that register in another one. */
+/**
+ * `--discovery-endpoints`: the initial cluster from the members that register in a separate
+ * discovery cluster.
+ */
 import { readFile } from "node:fs/promises";
 import { errorText } from "#base";
 import { type Client, ClientError, type ClientOptions, connect } from "#client";

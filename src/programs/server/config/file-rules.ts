@@ -15,7 +15,8 @@ export function applyFileRules(settings: Settings, warn: Warn): void {
     settings.delete(name);
     warn(`ignoring a configuration file key that etcd 3.${minorVersion} no longer has`, name);
   }
-  // As a flag, listen-client-urls requires this one. In a file, etcd uses its default instead.
+  // On the command line, listen-client-urls requires advertise-client-urls. In a file, etcd uses
+  // its default instead.
   const advertised = "advertise-client-urls";
   if (settings.has("listen-client-urls") && !settings.has(advertised)) {
     const scheme = settings.get("cluster-secret-file") ? "https:" : "http:";

@@ -1,4 +1,4 @@
-/** What the server's options mean for an import of etcd's data. `utl rehearse` asks this too. */
+/** What the server's options mean for an import of etcd's data. `utl rehearse` uses this too. */
 import type { EtcdState } from "#datadir";
 import { FlagError } from "#cli";
 import { ConfigError } from "./config-error.ts";
@@ -8,7 +8,7 @@ import { resolveConfig } from "./server-config.ts";
 import { MINOR_VERSIONS } from "./versions.ts";
 
 export interface TriedOptions {
-  /** The defaults if the options are refused. */
+  /** The resolved configuration, or the default one if the options are refused. */
   readonly config: ServerConfig;
   /** Whether any option is set, by flag, variable or configuration file. */
   readonly isGiven: boolean;

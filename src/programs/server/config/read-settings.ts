@@ -40,7 +40,7 @@ async function allSettings(
   }
   let text: string;
   try {
-    // Not synchronously: it may be a pipe, and signals must be handled while it is empty.
+    // Read asynchronously: the file may be a pipe, and signals must be handled while it is empty.
     const bytes = await reportingHang(readFile(path), () =>
       print(STDERR, `holdfast: waiting for --config-file ${path}; check its mount or its writer\n`),
     );

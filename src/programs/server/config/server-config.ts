@@ -253,7 +253,9 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
   return undefined;
 }
 
-/** No gate changes Holdfast's behavior, so one of a later etcd must not stop a start. */
+/**
+ * No gate changes Holdfast's behavior, so an unknown gate from a later etcd must not stop a start.
+ */
 function checkGates(text: string, warnings: string[]): void {
   for (const part of readList(text)) {
     const [name = "", value] = part.split("=").map((word) => word.trim());

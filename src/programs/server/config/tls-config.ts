@@ -36,7 +36,9 @@ function usesSecret(flags: Flags, prefix: Prefix): boolean {
   return flags["cluster-secret-file"] !== "" && !hasOwn;
 }
 
-/** Beside the secret, the client port has a certificate of its own, but no CA for its clients. */
+/**
+ * Whether the cluster secret is set, and the client port has its own certificate but no client CA.
+ */
 function lacksClientCa(flags: Flags): boolean {
   if (flags["cluster-secret-file"] === "" || flags["tls-transition"]) return false;
   return flags["cert-file"] === "" ? flags["auto-tls"] : flags["trusted-ca-file"] === "";
@@ -145,7 +147,7 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
   return { files, dialling: { ...files, ...dialling }, ...common };
 }
 
-/** Rejects https URLs without a certificate, and warns of http URLs beside one. */
+/** Rejects https URLs without a certificate, and warns of http URLs if there is a certificate. */
 export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
   const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];

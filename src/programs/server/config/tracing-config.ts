@@ -31,7 +31,9 @@ export function tracingOf(flags: Flags, warnings: string[]): TracingSettings | u
   };
 }
 
-/** etcd takes a gRPC target, in which a resolver may come first and no host means this one. */
+/**
+ * etcd takes a gRPC target, in which a resolver may come first and an empty host means localhost.
+ */
 function addressOf(target: string): string | undefined {
   const path = /^unix:(?:\/\/)?(\/.+)$/.exec(target)?.[1];
   if (path !== undefined) return `unix://${path}`;

@@ -28,7 +28,7 @@ export async function convert(
 ): Promise<void> {
   logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
   const state = await inspectEtcd(place);
-  // A forced cluster contacts none of its former peers.
+  // With --force-new-cluster, the member does not contact its former peers.
   const isForced = config.flags["force-new-cluster"];
   if (!isForced) {
     const { nodeId: id, clusterId } = state.metadata;

@@ -1,7 +1,7 @@
 /**
- * What a start checks before it converts etcd's data. Whatever failed afterwards would leave a host
- * on which neither program runs. `utl rehearse` makes the same checks. They log nothing, since the
- * real start logs the same.
+ * The checks that run before etcd's data is converted. A failure after the conversion would leave a
+ * host on which neither etcd nor Holdfast starts. `utl rehearse` runs these checks too. They log
+ * nothing, since the real start repeats the same steps and logs them.
  */
 import { errorText } from "#base";
 import { type EtcdState, formatId } from "#datadir";
@@ -32,7 +32,7 @@ export interface TriedStart {
   readonly blocker?: string | undefined;
   /** No other member responded, so this one may have been removed while it was down. */
   readonly isMembershipUnknown?: boolean;
-  /** What may stop a start, unless it differs only because this is a rehearsal. */
+  /** Problems that may stop a real start, but may also be caused by the rehearsal's environment. */
   readonly warnings?: readonly string[];
 }
 

@@ -28,7 +28,8 @@ export async function prepareFeatures(
   parts: Parts,
   prepareDirectories: () => Promise<void>,
 ) {
-  // An invalid backup location must leave no data directory, and the audit log may be inside it.
+  // Create the data directory after validating the backup location, so that a failure leaves
+  // nothing behind, but before opening the audit log, which may be inside that directory.
   const startBackups = parts.prepare(await prepareBackups(starting));
   await prepareDirectories();
   const startAudit = parts.prepare(await prepareAudit(starting));
@@ -51,7 +52,7 @@ export async function prepareFeatures(
   };
 }
 
-/** What the features offer to the client API. That of a feature that is off is undefined. */
+/** What the features offer to the client API. A disabled feature's service is undefined. */
 export type Services = ReturnType<Awaited<ReturnType<typeof prepareFeatures>>>;
 
 function startCertificates({ config, member: { name }, ports, peerPorts }: Running): Feature {

@@ -13,7 +13,7 @@ import { ConfigError } from "../config/config-error.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Starting } from "./needs.ts";
 
-/** The longest line, of a request of 1.5 MiB that is all keys, takes a fifth of this. */
+/** The longest possible line, for a 1.5 MiB request of only keys, takes a fifth of this buffer. */
 const BUFFER_BYTES_MAX = 16 * 1024 * 1024;
 const WRITING = { batchMs: 10, retryMs: 500 };
 const STDOUT = 1;
@@ -37,7 +37,7 @@ export async function prepareAudit(
     member.observeChanges(audit.changes);
     return {
       service: audit,
-      // The member applies entries until it has closed.
+      // Close last, because the member applies entries, which are audited, until it has closed.
       close: { stage: "last", run: () => audit.log.close() },
       findings: () => [
         ...writeFindings(member.name, audit.log.problem, sink.error),

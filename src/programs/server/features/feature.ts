@@ -4,9 +4,9 @@ import type { Logger } from "#io";
 import type { MetricSource } from "#prometheus";
 import type { Finding } from "#runbook";
 
-/** The stages of a stop, in order. Within one, what started last closes first. */
+/** The stages of a stop, in order. Within a stage, the part that started last closes first. */
 const STAGES = [
-  // Clients are still served. End here what would keep their calls open.
+  // Clients are still served. Close here anything that would keep their calls open.
   "serving",
   // Open calls end, and then the client connections.
   "calls",
@@ -25,7 +25,7 @@ export interface Feature<Service = undefined> {
   /** What the client API and later features may call. */
   readonly service: Service;
   readonly close: Closing | undefined;
-  /** For authenticated users. They do not show on /readyz, so they may name paths. */
+  /** Findings for authenticated users. They do not appear on /readyz, so they may contain paths. */
   readonly findings: ((isRoot: boolean) => readonly Finding[]) | undefined;
   readonly metrics: readonly MetricSource[] | undefined;
 }
@@ -49,7 +49,10 @@ export class Parts {
     this.#logger = logger;
   }
 
-  /** For what is no feature: the directories, the ports and the member. */
+  /**
+   * Registers cleanup for the parts that are not features: the directories, the ports and the
+   * member.
+   */
   atClose(stage: Closing["stage"], run: Closing["run"]): void {
     this.#closings.add({ stage, run });
   }
@@ -60,7 +63,9 @@ export class Parts {
     return feature.service;
   }
 
-  /** Returns the function that starts the feature. `prepared` is undefined if that is off. */
+  /**
+   * Returns the function that starts the feature. `prepared` is undefined if the feature is off.
+   */
   prepare<Needs, Service>(
     prepared: Prepared<Needs, Service> | undefined,
   ): (needs: Needs) => Service | undefined {
@@ -111,7 +116,7 @@ export async function compose<T>(
   try {
     return await start(parts);
   } catch (error) {
-    // The caller needs the start's error. Those of closing are logged.
+    // Rethrow the error of the start. Errors while closing are only logged.
     await Promise.allSettled([parts.close()]);
     throw error;
   }

@@ -19,7 +19,7 @@ export function secretFileFindings(name: string, secret: PeerPorts["secret"]): F
   return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];
 }
 
-/** About the host's own secret and certificates. A generated certificate renews itself. */
+/** Findings about the host's own secret and certificates. A generated certificate renews itself. */
 export function tlsFileFindings(
   { name, clientTls, peerTls }: ServerConfig,
   ports: Pick<Running["ports"], "tls">,
@@ -37,7 +37,7 @@ export function startSettings(running: Running): Feature {
   const { config, logger, member, ports, peerPorts, isAgent } = running;
   const { name, listenPeerUrls } = config;
   const fromAgent = isAgent ? agentFindings(config) : [];
-  // The agent's warning and the transition's already say that the peer port is open.
+  // The warnings of the agent and of --tls-transition already say that the peer port is open.
   const isCovered = fromAgent.length > 0 || config.peerTls.movesFrom !== undefined;
   const settings = { name, listenPeerUrls, clientTls: ports.tls, peerTls: peerPorts.tls };
   const exposure = (find: typeof peerExposure): Finding[] =>

@@ -38,7 +38,7 @@ export async function prepareV2(
   return { start, abandon: undefined };
 }
 
-/** Under etcd's names. All are zero without --enable-v2. */
+/** The v2 metrics, under etcd's names. All are zero without --enable-v2. */
 export function v2Metrics({ counts }: Pick<V2Api, "counts">): MetricSource[] {
   const counterByAction = (name: string, help: string, isRead: boolean): MetricSource => ({
     name,

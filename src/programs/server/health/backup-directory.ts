@@ -1,4 +1,6 @@
-/** Lists whose backups a member sees, so that the hosts can tell whether they share a directory. */
+/**
+ * Lists the members that have backups in this host's directory, to detect whether hosts share it.
+ */
 import { readdir } from "node:fs/promises";
 import type { HostHealth } from "#exchange";
 import { systemTimers } from "#host";
@@ -15,7 +17,9 @@ export class BackupDirectory {
     this.#path = isS3Url(location) ? "" : location.replace(/\/+$/, "");
   }
 
-  /** Undefined without a prompt result. A hung mount holds only one thread. */
+  /**
+   * Undefined if the listing is slow. Only one runs at a time, so a hung mount blocks one thread.
+   */
   async read(incarnation: string | undefined): Promise<HostHealth["backupDirectory"]> {
     const path = this.#path;
     if (path === "" || incarnation === undefined || this.#isListing) return undefined;

@@ -10,7 +10,9 @@ import { type EffectFlagName, FLAGS, type FlagName } from "../config/flag-table.
 import { isExposedUrl } from "../config/tls-config.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
 
-/** What a host has made of its flags, and has read from the files that they name. */
+/**
+ * A host's resolved configuration, and what it has loaded from the files that its flags specify.
+ */
 export interface InEffect {
   readonly config: ServerConfig;
   readonly isAgent: boolean;
@@ -22,7 +24,10 @@ export interface InEffect {
   readonly signer: TokenSigner | undefined;
 }
 
-/** Hosts may spell these flags differently, or keep files at other paths. None gives a secret. */
+/**
+ * The values to compare for flags that hosts may spell differently, or point at different paths.
+ * None of these values contains a secret.
+ */
 const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
   "quota-backend-bytes": ({ config }) =>
     Math.max(0, config.flags["quota-backend-bytes"] || QUOTA_BYTES_DEFAULT),

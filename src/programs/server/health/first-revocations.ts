@@ -1,4 +1,7 @@
-/** A new member has saved no revocations of other hosts, so it asks before it admits a client. */
+/**
+ * A new member does not know the other hosts' revocations, so it fetches them before it admits
+ * clients.
+ */
 import { errorText } from "#base";
 import { pathsOf, readPeers } from "#datadir";
 import { hostDisk } from "#host";
@@ -9,7 +12,10 @@ import { openExchange, type PreparedHealth } from "./member-health.ts";
 /** A member that does not respond delays the first clients by this much. */
 const ANSWER_MS_MAX = 2_000;
 
-/** Call before the member opens. */
+/**
+ * Whether the member must fetch revocations before admitting clients. Call it before the member
+ * opens.
+ */
 export async function lacksRevocations({ config, secret, clientTls }: InEffect): Promise<boolean> {
   const checksClients = secret !== undefined || clientTls?.asksForCertificate === true;
   if (!checksClients || config.flags["force-new-cluster"]) return false;

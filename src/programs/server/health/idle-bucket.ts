@@ -13,7 +13,9 @@ type WithStore = (use: (store: Store) => Promise<void>) => Promise<void>;
 export class IdleBucket {
   readonly #withStore: WithStore;
   readonly #clock: Clock;
-  /** The same for every check, since a write that failed may have been stored. */
+  /**
+   * The test object's name. Every check reuses it, since a failed write may have left the object.
+   */
   readonly #name: string;
   #isWritten = false;
   #failure: string | undefined;

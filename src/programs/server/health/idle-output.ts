@@ -1,6 +1,6 @@
 /**
- * A path that a host does not write to now, and must be able to later: one of a standby, or the
- * backup directory of a member that leaves the uploads to another.
+ * Checks a path that a host does not write to now, but may need later: an output of a standby, or
+ * the backup directory of a member that is not the uploader.
  */
 import { resolve } from "node:path";
 import { errorText } from "#base";

@@ -41,27 +41,27 @@ const KEY_WAIT_MS = 200;
 
 const PROCESS = { startSeconds: performance.timeOrigin / 1000, release: HOLDFAST_VERSION };
 
-/** What needs no member. */
+/** The parts of health reporting that are set up before the member opens. */
 export interface PreparedHealth {
   readonly host: InEffect;
   readonly standbys: () => readonly KnownStandby[];
   readonly agentState?: (() => AgentState) | undefined;
   readonly revocations: SharedRevocations;
-  /** The member has lost its files, and the cluster goes on without it. */
+  /** Called when the member has lost its files, and the cluster goes on without it. */
   readonly onFatal: (error: Error) => void;
   readonly logger: Logger;
 }
 
 interface MemberHealthOptions extends Running, PreparedHealth {
   readonly audit: Audit | undefined;
-  /** Those of all features of the server. */
+  /** The findings of all features of the server. */
   readonly findings: (isRoot: boolean) => readonly Finding[];
 }
 
 type StartingHost = Bound &
   Pick<PreparedHealth, "standbys" | "agentState" | "onFatal"> & { readonly auth: AuthSettings };
 
-/** From here on, the other hosts' revocations apply. */
+/** Loads the saved revocations of other hosts, which are enforced from then on. */
 export async function prepareHealth(starting: StartingHost): Promise<PreparedHealth> {
   const { config, isAgent, ports, peerPorts, auth, standbys, onFatal } = starting;
   const logger = starting.logger.child("health");
@@ -125,7 +125,7 @@ export function openExchange(
 class MemberHealth {
   readonly reporter: Reporter;
   readonly collector: Collector;
-  /** Of the last background round; undefined before the first. */
+  /** The findings of the last background round; undefined before the first. */
   clusterFindings: readonly Finding[] | undefined;
   readonly #options: MemberHealthOptions;
   readonly #tokenKey: TokenKey;
@@ -207,7 +207,8 @@ class MemberHealth {
     revocations.endRound(member.leader !== 0n);
     revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
     const self = formatId(member.id);
-    // One round later, the others have noticed if their files were deleted at the same time.
+    // Wait one round, so that the other members notice if their files were deleted at the same
+    // time.
     const isReplaceable =
       this.#wasLost &&
       clusterReport.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);
@@ -218,7 +219,7 @@ class MemberHealth {
   }
 }
 
-/** Undefined if they are not to be compared with the member list. */
+/** The advertised peer URLs, or undefined if they should not be compared with the member list. */
 function advertisedPeerUrls({ host, member }: MemberHealthOptions): readonly string[] | undefined {
   const { config, isAgent } = host;
   const urls = config.advertisePeerUrls;

@@ -5,7 +5,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { isExposedUrl } from "../config/tls-config.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 
-/** On the standby's own machine. */
+/** Matches the address of a client on the standby's own machine. */
 const LOCAL = /^(127\.|\[::1\]|unix$)/;
 
 export function refusalOfRelayed(

@@ -4,9 +4,10 @@
  * its own files' lists and those of hosts that have left, but no others. So a revocation ends when
  * it has been taken out of every file, and does not end when its host is lost.
  *
- * A list that cannot be fetched again must not outlast the undoing of a mistake:
- * - What has been taken out of this host's own file is taken out of such a list too.
- * - Without a leader, only the own file applies to peers. The lists may be what keeps them apart.
+ * A mistaken revocation must be reversible even if its sender is unreachable:
+ * - An entry that is removed from this host's file is also removed from that sender's saved list.
+ * - Without a leader, only this host's file applies to peers, because the saved lists may be what
+ *   prevents the members from connecting.
  */
 import { errorText, ignoring } from "#base";
 import { readWhole, writeWhole } from "#datadir";
@@ -42,10 +43,10 @@ const SAVED = array(
 );
 type Learned = Infer<typeof SAVED>[number];
 
-/** In place of the digest of lists that were changed here, so that they are fetched again. */
+/** Marks the digest of lists that were changed here, so that they are fetched again. */
 const EDITED = "edited";
 
-/** Calls `keeps` with a text for each entry. */
+/** Returns the entries that `keeps` accepts. Each is passed as a string, such as "serial 1f". */
 function filtered(lists: Lists, keeps: (entry: string) => boolean): Lists {
   return {
     ...lists,
@@ -71,7 +72,10 @@ function entriesOf(all: readonly Lists[]): Set<string> {
   return entries;
 }
 
-/** Returns `learned` itself if `own`, the entries of this host's files, change nothing in it. */
+/**
+ * Adds to `shared` the entries that are also in `own`, this host's files. Returns the same object
+ * if nothing changes.
+ */
 function withShared(learned: Learned, own: ReadonlySet<string>): Learned {
   const before = new Set(learned.shared);
   const shared = [...entriesOf(learned.lists)].filter((one) => own.has(one) || before.has(one));
@@ -80,8 +84,9 @@ function withShared(learned: Learned, own: ReadonlySet<string>): Learned {
 }
 
 /**
- * The sender still revokes what this host's files no longer do, so its later silence must not lift
- * that. Peers are excepted: their revocation may be the cause of the silence.
+ * Called when the sender has responded. Entries that it still revokes, but this host does not, are
+ * removed from `shared`, so that they stay in force if the sender becomes unreachable. Peer entries
+ * are not removed, since revoking a peer may be what makes the sender unreachable.
  */
 function asConfirmed(learned: Learned, own: ReadonlySet<string>): Learned {
   const shared = learned.shared?.filter((entry) => own.has(entry) || entry.startsWith("peer "));
@@ -150,9 +155,11 @@ export class SharedRevocations {
   #present: readonly string[] | undefined;
   /** The senders that have responded since the last round. */
   readonly #heard = new Set<string>();
-  /** The start counts as one. A single one may be an election. */
+  /**
+   * Starts at 1, since there is no leader at startup. A single such round may be just an election.
+   */
   #roundsWithoutLeader = 1;
-  /** What the last comparison of the lists with this host's files was made of. */
+  /** The inputs of the last comparison in `endRound`, which is skipped while they are unchanged. */
   #compared: readonly unknown[] = [];
   #saving: Promise<void> = Promise.resolve();
 
@@ -227,7 +234,7 @@ export class SharedRevocations {
     if (kept.length < this.#learned.length) this.#change(kept);
   }
 
-  /** What this host's files lack. */
+  /** Reports the revocations that other hosts have and this host's files lack. */
   findings(isRoot: boolean): Finding[] {
     const others = this.#learned.flatMap(({ lists }) => lists);
     const [lists] = this.#own.published.lists;
@@ -238,7 +245,10 @@ export class SharedRevocations {
     );
   }
 
-  /** What the files of a standby that has just reported lack. It fetches no lists itself. */
+  /**
+   * Reports the revocations that a standby's files lack, since a standby does not fetch lists
+   * itself.
+   */
   findingsOf(name: string, peerUrls: readonly string[], isRoot: boolean): Finding[] {
     const [lists] = this.#learned.find(({ sender }) => sender === peerUrls.join())?.lists ?? [];
     const has = revocationStateOf(lists, this.#revocationState);

@@ -19,7 +19,7 @@ import { OwnRevocations } from "./revocations.ts";
 import type { TokenKey } from "./token-key.ts";
 
 const PERIOD_MS = 5_000;
-/** Neither the first report nor the start of a member waits longer for a disk that hangs. */
+/** The longest time that the first report, or the start of a member, waits for a hung disk. */
 const WAIT_MS = 1_000;
 /** A host is cut off once no other has responded at this many checks in a row. */
 const ALONE_CHECKS = 3;
@@ -45,7 +45,9 @@ export class StandbyHealth {
   readonly #writes: WriteCheck;
   readonly #timer: Timer;
   readonly #start = new FileCheck(START_PATHS, () => this.#checkStart());
-  /** A member serves while these fail, so they are reported and leave the host fit. */
+  /**
+   * A member can serve while these outputs fail, so a full disk there does not make the host unfit.
+   */
   readonly #audit: IdleOutput | undefined;
   readonly #witness: IdleOutput | undefined;
   readonly #backups: IdleOutput | IdleBucket | undefined;
@@ -86,7 +88,7 @@ export class StandbyHealth {
     });
   }
 
-  /** Why a member could not start here; undefined if nothing is known against it. */
+  /** Why a member could not start here; undefined if no problem is known. */
   get unfitness(): string | undefined {
     return (
       this.#writes.problem(systemClock.monotonicMs()) ??
@@ -98,7 +100,9 @@ export class StandbyHealth {
     );
   }
 
-  /** With only one other host, the fault is as likely to be there. */
+  /**
+   * Reports that no other host responds. If there was only one, names it: it may be the faulty one.
+   */
   #isolation(): string | undefined {
     if (this.#aloneChecks < ALONE_CHECKS || this.#options.neighbors().length > 0) return undefined;
     const before = this.#lastNeighbors.length === 1 ? `, but ${this.#lastNeighbors[0]} did` : "";
@@ -121,7 +125,7 @@ export class StandbyHealth {
     this.#audit?.check();
   }
 
-  /** What a member's start needs, and an agent does not. */
+  /** Checks what a member needs in order to start, beyond what the running agent already has. */
   async #checkStart(): Promise<string | undefined> {
     const { config } = this.#options;
     try {

@@ -8,7 +8,7 @@ import type { ServerConfig } from "../config/config.ts";
 const INTERVAL_MS_MIN = 1_000;
 
 export class TokenKey {
-  /** From the last read that succeeded. Undefined with simple tokens. */
+  /** The signer from the last successful read. Undefined with simple tokens. */
   signer: TokenSigner | undefined;
   readonly #check: FileCheck;
   #dueMs = 0;

@@ -2,7 +2,7 @@
 import type { ClientCertificates, TlsMaterial } from "#host";
 import { diagnose, type Finding } from "#runbook";
 
-/** Most clients that a finding names. */
+/** The maximum number of clients that a finding lists. */
 const CLIENTS_NAMED_MAX = 8;
 
 function expiryText(expiresAtMs: number, nowMs: number): string {
@@ -27,7 +27,7 @@ export function clientCertificateFindings(
   return [diagnose("client-certificate-expiring", { name, count: due.length, clients, expiry })];
 }
 
-/** `tls` is that of a port with certificate files. */
+/** Reports an expiring certificate. Pass `tls` only for a port that uses certificate files. */
 export function ownCertificateFindings(
   name: string,
   tls: TlsMaterial | undefined,

@@ -5,7 +5,10 @@
  */
 import type { Connection, HttpHandler } from "#io";
 
-/** Most connections held during recovery. Further ones are closed, and clients retry. */
+/**
+ * The maximum number of connections held during recovery. Further ones are closed, and clients
+ * retry.
+ */
 const HELD_MAX = 10_000;
 /** A held connection is paused once it has sent this much. */
 const HELD_BYTES_MAX = 64 * 1024;

@@ -1,4 +1,4 @@
-/** The memory for what clients keep open, and the health finding when one is refused. */
+/** Memory budgets for client connections and calls, and the finding for a refused client. */
 import { getHeapStatistics } from "node:v8";
 import { withinBudget } from "#base";
 import { type ConnectionAdmission, systemClock } from "#host";
@@ -7,13 +7,13 @@ import { diagnose, type Finding } from "#runbook";
 import { ClientMemory } from "#scheduler";
 import type { ServerConfig } from "../config/config.ts";
 
-/** An idle connection, measured as the growth of the process. */
+/** The memory that an idle connection uses, measured as the growth of the process. */
 const CONNECTION_BYTES = { plain: 20 * 1024, tls: 64 * 1024 };
 
 export interface ClientMemories {
   /** Watches, streams and waiting calls. */
   readonly calls: ClientMemory;
-  /** Kept apart, so that a host which leaks watches can still connect. */
+  /** A separate budget, so that a host which leaks watches can still connect. */
   readonly connections: ClientMemory;
 }
 

@@ -34,7 +34,7 @@ export interface ClientPorts {
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
   readonly tls: TlsMaterial | undefined;
-  /** The cluster secret's, while the port is in transition. */
+  /** The certificates derived from the cluster secret. Set only during --tls-transition. */
   readonly nextTls: TlsMaterial | undefined;
   readonly certificates: ClientCertificates;
   /** Clients that connect without the cluster secret. Empty unless the port is in transition. */
@@ -111,7 +111,7 @@ export async function bindClientPorts(
     const metricsUrls = await bind(listenMetricsUrls, {
       ...metricsPort.handlers,
       gate: metricsGate,
-      // A scraper on an http URL is no client that has to move.
+      // Metrics scrapers may stay on http, so do not report them as clients without the secret.
       transition: next && { secret: next.listening },
     });
     const served = { clientListener, metricsListener, clientUrls, metricsUrls, tls, nextTls };
@@ -122,7 +122,7 @@ export async function bindClientPorts(
   }
 }
 
-/** For a port without gRPC, which speaks HTTP/2 all the same. */
+/** The handlers for a port that serves HTTP, including HTTP/2, but not gRPC. */
 function httpOnly(
   http: HttpHandler,
   config: ServerConfig,
@@ -146,8 +146,8 @@ function httpOnly(
 }
 
 /**
- * For a port that is meant for gRPC alone. The tools know only that port, and must read the reports
- * below /health/ and /fleet/ while there is no leader, and so no gRPC.
+ * Limits HTTP on a gRPC-only port to /health/ and /fleet/. The command-line tools know only that
+ * port, and need these reports even when there is no leader and gRPC is not served.
  */
 function onlyReports(http: HttpHandler): HttpHandler {
   const hangUp: HttpResponse = { status: 404, headers: {}, body: "", hangsUp: true };

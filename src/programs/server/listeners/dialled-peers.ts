@@ -1,4 +1,6 @@
-/** Which peers accept the cluster secret, according to the connections of a transition. */
+/**
+ * Which peers accept the cluster secret, as seen by outgoing connections during --tls-transition.
+ */
 import { peerAddressOf } from "#base";
 import type { HttpClient, Timer, Timers } from "#io";
 

@@ -1,9 +1,9 @@
 /** The addresses of clients that still connect without the cluster secret during a transition. */
 import type { Clock, Logger } from "#io";
 
-/** A client counts for this long after its last connection has closed. */
+/** A client is still reported for this long after its last connection has closed. */
 export const RECENT_MS = 30_000;
-/** Addresses that are remembered. Beyond this, those without a connection are forgotten. */
+/** The most addresses to remember. Beyond this, addresses without a connection are forgotten. */
 const ADDRESSES_MAX = 1_000;
 
 interface ClientSocket {

@@ -33,7 +33,10 @@ export interface PeerPorts {
   readonly diallingTls: TlsMaterial | undefined;
   /** The client ports use it too. It is kept here because the peer ports outlive them. */
   readonly secret: ClusterSecret | undefined;
-  /** In transition, by `peerAddressOf`: whether the last connection to a peer used the secret. */
+  /**
+   * During --tls-transition, keyed by `peerAddressOf`: whether the last connection to a peer used
+   * the secret.
+   */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Starts to serve peer requests with `handle`. */
   open(handle: HttpStreamHandler): void;

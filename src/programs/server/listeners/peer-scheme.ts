@@ -13,7 +13,9 @@ export function differsInSchemeOnly(a: readonly string[], b: readonly string[]):
   return text(a) !== text(b) && text(a.map(peerAddressOf)) === text(b.map(peerAddressOf));
 }
 
-/** Starts once the member has caught up, and retries until it succeeds. The result cancels it. */
+/**
+ * Starts once the member has caught up, and retries until it succeeds. Returns a cancel function.
+ */
 export function followPeerScheme({ config, logger, member }: Running): () => void {
   const advertised = config.advertisePeerUrls;
   let timer: Timer | undefined;

@@ -120,7 +120,9 @@ async function tlsOfFiles(
   };
 }
 
-/** With `own`, that certificate is presented, and the result closes it. */
+/**
+ * If `own` is given, the port presents that certificate, and closing the result also closes `own`.
+ */
 async function tlsOfSecret(
   config: ServerConfig,
   port: "client" | "peer",

@@ -3,7 +3,7 @@ import { peerAddressOf } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 
-/** Most client addresses that a finding names. */
+/** The maximum number of client addresses that a finding lists. */
 const CLIENTS_NAMED_MAX = 8;
 
 export interface TransitionState {
@@ -12,7 +12,7 @@ export interface TransitionState {
   readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
   /** By address: whether the last connection to it used the secret. Absent if it is down. */
   readonly dialled: ReadonlyMap<string, boolean>;
-  /** Hosts that are no members count too, as in a fleet. */
+  /** Whether hosts that are not members, such as a fleet's standbys, also need the secret. */
   readonly hasStandbys: boolean;
   readonly oldClients: readonly string[];
 }

@@ -55,7 +55,7 @@ export function tlsMetrics(
   ];
 }
 
-/** It has no label for the client's name, because anyone may read the metrics. */
+/** The metric has no label for the client's name, because anyone may read the metrics. */
 export function clientCertificateMetrics(certificates: {
   readonly firstExpiryMs: number | undefined;
 }): MetricSource[] {

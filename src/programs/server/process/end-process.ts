@@ -1,14 +1,18 @@
 /**
  * Exits the process reliably. `process.exit` stops threads and then runs native exit hooks, which
  * can wait forever for a lock that a stopped thread holds. A helper process then kills this one.
- * It also waits for every file request, which never ends on a hung mount or a stopped terminal.
+ * `process.exit` also waits for every file request, which never ends on a hung mount or a stopped
+ * terminal.
  */
 import { spawn } from "node:child_process";
 import { exitWithStatus, IS_LINUX } from "#host/supervision";
 
 /** Time for the exit before SIGKILL. Generous, so that an overloaded host keeps the exit code. */
 const EXIT_SECONDS_MAX = 3;
-/** The same where the exit is expected to hang. A stop must stay under five seconds in all. */
+/**
+ * The time before SIGKILL when the exit is expected to hang. A stop must stay under five seconds in
+ * all.
+ */
 const STUCK_EXIT_SECONDS = 0.4;
 
 /** Container images often lack ps. */

@@ -56,7 +56,7 @@ export async function awaitPaths(
     .map((flag) => ({ flag, path: config.flags[flag] }))
     .filter(({ path }) => path !== "");
   await reach(discovery);
-  // Only reported: a member that joins a running cluster never reads these.
+  // Report a hang, but do not wait: a member that joins a running cluster never reads these paths.
   const restore = (["initial-restore-from", "initial-restore-identity"] as const)
     .map((flag) => ({ flag, path: config.flags[flag] }))
     .filter(({ path }) => path !== "" && !isS3Url(path));

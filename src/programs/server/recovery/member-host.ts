@@ -17,7 +17,8 @@ export function memberHost(
     freshHosts: async () => {
       const peerUrls = await monitor().peerUrls();
       await monitor().refresh();
-      // A follower would otherwise take its own cluster's last writes for another history's.
+      // Catch up first, or a follower would mistake its cluster's latest writes for another
+      // timeline.
       const caughtUp =
         monitor().report().member?.leader &&
         promised<void>((waiter) => monitor().member.readIndex(waiter));

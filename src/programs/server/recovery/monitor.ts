@@ -33,9 +33,9 @@ import type { ServerConfig } from "../config/config.ts";
 import type { PeerFacts } from "./peer-facts.ts";
 import type { ReplacedFile } from "./replaced-file.ts";
 
-/** While all hosts in sight follow one leader, they are polled every so many election timeouts. */
+/** The poll interval, in election timeouts, while all reachable hosts follow the same leader. */
 const CALM_TIMEOUTS = 10;
-/** A cluster that lists this address dials it every 100 ms. */
+/** How long to wait for an old cluster to connect. It dials its members' addresses every 100 ms. */
 const CALLERS_WAIT_MS = 300;
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
@@ -80,8 +80,9 @@ export class RecoveryMonitor {
   }
 
   /**
-   * Resolves when clients may be answered. A restored member first looks for its old cluster, and
-   * one that serves without an election among its peers for a cluster that has replaced its own.
+   * Resolves when clients may be answered. A restored member first looks for its old cluster. A
+   * replica or a sole voter can serve without its peers, so it first looks for a cluster that has
+   * replaced its own.
    */
   async start(): Promise<void> {
     const { id, members = [], isJustRestored } = this.report().member ?? {};
@@ -98,24 +99,25 @@ export class RecoveryMonitor {
     this.#isClosed = true;
     this.#options.peers.local = undefined;
     this.#next?.timer.cancel();
-    // Its round reports a failure.
+    // If the save fails, the polling round that started it logs the error.
     await Promise.allSettled([this.#saving]);
   }
 
   report(): HostFacts {
     const { config, member: running } = this.#options;
-    // The core also knows it while the store is lost.
+    // Ask the core, which knows the incarnation even while the store is lost.
     const incarnation = running.core.incarnation();
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;
-    // No agent will say whether a recovery was that of a copy. But nobody polls a copy.
+    // Without an agent, nothing decides whether a recovery replaced the old cluster or made a
+    // separate copy. Assume that it replaced it, which is safe because no host polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
     const { unsettled, copiedFrom, formerUrls } = own ?? {};
     const record = { predecessors, unsettled, copiedFrom, formerUrls };
     const { isPublished } = running.core.lifecycle;
     const member = memberFacts(running, { isPublished, record, others: this.#seen.others });
-    // A member without a store knows its peers only from its start.
+    // A member without a store knows only the peers that it loaded at startup.
     const known = running.core.recovered.knownPeers.map((row) => ({
       ...row,
       id: formatId(row.id),
@@ -158,12 +160,15 @@ export class RecoveryMonitor {
     return incarnation !== member.incarnation || member.members().every((row) => row.id !== id);
   }
 
-  /** Keeps these hosts in sight, although no member list has them. */
+  /** Keeps polling these hosts, even if they are not in the member list. */
   watch(hosts: readonly HostFacts[]): void {
     for (const { peerUrls } of hosts) this.#options.peers.learn(peerUrls[0]);
   }
 
-  /** Where this host is. As in etcd, its flags may be out of date, so they alone do not say. */
+  /**
+   * This host's actual peer URLs. As in etcd, the flags may be out of date, so the registered URLs
+   * are preferred if they lead to this process.
+   */
   async peerUrls(): Promise<readonly string[]> {
     const { config, peers } = this.#options;
     const self = this.report();

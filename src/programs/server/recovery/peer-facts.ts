@@ -1,6 +1,6 @@
 /**
  * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are only ever
- * fetched, so a host counts only if it is reached at the address that its member list gives it.
+ * fetched, so a host is trusted only if it is reached at the address that its member list gives it.
  */
 import { randomUUID } from "node:crypto";
 import { errorText, isTlsUrl } from "#base";
@@ -12,12 +12,15 @@ import { hasAddress, HOST_FACTS, type HostFacts, isAt, succeedOneCluster } from 
 import { parseAs } from "#schema";
 
 const TARGET = "/members/facts";
-/** The caller's peer URL if it wants to be asked in turn, or else "-". No browser can send it. */
+/**
+ * The caller's peer URL if it wants to be asked in turn, or else "-". Requiring this header keeps
+ * web pages from making the request.
+ */
 const FROM = "x-holdfast-facts-from";
 /** Random for each start, so that a member can tell its own response from that of a copy. */
 const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
-/** Most URLs that are polled besides the members'. Further ones wait until one is forgotten. */
+/** The most URLs of non-members that are polled. Further ones wait until one is forgotten. */
 const LEARNED_MAX = 32;
 const FORGET_MS = 600_000;
 
@@ -70,7 +73,10 @@ export class PeerFacts {
     this.local?.wake();
   }
 
-  /** Never rejects. `ownUrls` lead here. `servers` run etcd, an agent or an old release. */
+  /**
+   * Never rejects. `ownUrls` are this host's URLs. The returned `servers` are the URLs that run
+   * etcd, an agent or an old release.
+   */
   async poll(
     self: HostFacts,
     ownUrls: readonly string[],
@@ -80,7 +86,8 @@ export class PeerFacts {
     const others = new Map<string, HostFacts>();
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
-      // A former cluster that no longer calls has removed this host, and must not give way to it.
+      // Do not invite a former cluster to poll this host. If it no longer dials this host, it has
+      // removed it, and must not be replaced by this host's cluster.
       const isKnown = known.includes(url);
       const from = (isKnown && isUrgent && self.peerUrls[0]) || "-";
       try {
@@ -100,7 +107,10 @@ export class PeerFacts {
     return { others: [...others.values()], servers };
   }
 
-  /** `former`: where another recovery of the same cluster may run. A copy elsewhere has none. */
+  /**
+   * The URLs to poll. `former` lists where another recovery of the same cluster may be running. It
+   * is empty for a copy of the cluster at other addresses.
+   */
   #urlsFor(self: HostFacts, ownUrls: readonly string[]): { known: string[]; former: string[] } {
     for (const [url, atMs] of this.#learnedAtMs)
       if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);

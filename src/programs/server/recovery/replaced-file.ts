@@ -19,7 +19,7 @@ type Start = Pick<ServerConfig, "dataDirectory" | "walDirectory"> & {
 };
 
 export class ReplacedFile {
-  /** The cluster that has replaced the member's. `save` makes a change durable. */
+  /** The cluster that has replaced the member's cluster. `save` makes a change durable. */
   by: ClusterRef | undefined;
   readonly #disk: Disk;
   readonly #path: string;
@@ -32,10 +32,11 @@ export class ReplacedFile {
   ): Promise<ReplacedFile> {
     const paths = pathsOf(dataDirectory);
     const path = paths.replacedBy;
-    // A recorded rejoin takes the file aside with the data.
+    // Finish any pending rejoin first, since it moves this file aside with the data.
     if (await disk.exists(path)) await resumeRejoin(disk, dataDirectory, walDirectory);
     const file = new ReplacedFile(disk, path, (await readWhole(disk, path))?.toString() ?? "{}");
-    // That flag is a later choice of this member's data. If it is refused, nothing is saved.
+    // --force-new-cluster is a newer decision to keep this member's data, so it overrides the file.
+    // If the start is refused, the file stays unchanged.
     if (flags["force-new-cluster"] && !(await isForceLeftOver(disk, paths))) return file;
     const parsed = parseAs(FILE, file.#saved);
     if (parsed === undefined) {

@@ -32,7 +32,7 @@ const CHOSEN_TOO =
 export interface DisasterHost {
   report(): HostFacts;
   freshHosts(): Promise<Hosts>;
-  /** Commits the choice of this side, which has a leader. */
+  /** Commits the operator's decision to keep this host's timeline, which must have a leader. */
   keep(plan: DisasterPlan): Promise<void>;
   withMemberStopped<T>(work: () => Promise<T>): Promise<T>;
 }

@@ -34,7 +34,7 @@ export async function refuseRunningMember(
     const there = await fetchIdentity(options, url).catch(() => undefined);
     const isRunning = runsMember(known, there);
     if (isRunning !== undefined) return isRunning;
-    // etcd names only its cluster.
+    // etcd does not report its member ID, so compare the cluster ID.
     const cluster = await fetchCluster(options, [url]).catch(() => undefined);
     return cluster?.clusterId === known.clusterId;
   };

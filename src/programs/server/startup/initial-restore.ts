@@ -120,7 +120,10 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   });
 }
 
-/** The backups in --backup-location. A member starts without that location, so this does too. */
+/**
+ * The backups in --backup-location. A read error is only logged, since a member can start without
+ * that location.
+ */
 async function ownBackups(config: ServerConfig, logger: Logger): Promise<BackupTimeline[]> {
   const location = config.backup?.location;
   if (location === undefined) return [];

@@ -1,6 +1,7 @@
 /**
  * Keeps a member without an agent running. It starts again in the same process when it gets a new
- * ID: after a disk rollback, a recovery, or the choice of another side (docs/internals/integrity.md).
+ * ID: after a disk rollback, a recovery, or an operator's choice of another timeline
+ * (docs/internals/integrity.md).
  */
 import { assert, errorText, toError } from "#base";
 import { markForced, pathsOf } from "#datadir";
@@ -62,7 +63,10 @@ export async function runMember(given: ServerConfig, logger: Logger): Promise<Ru
 class RestartingMember {
   readonly #config: ServerConfig;
   readonly #logger: Logger;
-  /** The process has --force-new-cluster, which its next start must know to be used up. */
+  /**
+   * The process has --force-new-cluster, which must be recorded as applied after each restart so
+   * that the next process does not apply it again.
+   */
   readonly #wasForced: boolean;
   readonly #serving = Promise.withResolvers<void>();
   readonly #failed = Promise.withResolvers<Error>();
@@ -160,7 +164,7 @@ class RestartingMember {
       this.#failed.resolve(toError(error));
       throw error;
     }
-    // A failure of `work` is the caller's, and does not end the member.
+    // A failure of `work` is returned to the caller, and does not end the member.
     return result;
   }
 }
@@ -173,7 +177,7 @@ async function endOf(
   const ending = await Promise.race([ended, monitor.leaving]);
   if (ending === "replaced") return () => Promise.resolve();
   if (ending !== "removed") return ending;
-  // The side that an operator chose removes a member before it adds its host again.
+  // The cluster that an operator chose to keep removes a member before it adds its host again.
   await monitor.refresh();
   return monitor.isReplaced ? monitor.leaving : new MemberRemoved();
 }

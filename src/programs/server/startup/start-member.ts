@@ -53,7 +53,7 @@ import { memberOptions } from "./member-options.ts";
 import { followPeerScheme } from "../listeners/peer-scheme.ts";
 import { systemResolve } from "../config/same-urls.ts";
 
-/** All waits of a stop for peers and open calls share this, so that it stays under 5 s (FR-13). */
+/** The total time that shutdown waits for peers and open calls, to stay under 5 s (FR-13). */
 const STOP_WAIT_MS = 3_000;
 /** The member's own pending writes get this much more. */
 const LAST_WRITES_MS = 200;
@@ -146,7 +146,7 @@ async function attempt(
   const mustAsk = await lacksRevocations(health.host);
   if (!mustAsk) admitClients();
 
-  // Gather, decide and act.
+  // Open the member, which inspects its data and decides how to start.
   const { options, network } = memberOptions(bound, callers, supervisor?.startMode, {
     onFatal: (error) => end(explainFileError(error, config.dataDirectory)),
     onReplaced: () => end("replaced"),
@@ -216,7 +216,10 @@ function startRecovery(recovery: RecoveryMonitor, parts: Parts): Promise<void> {
   return recovery.start();
 }
 
-/** Returns a function that says how long a stop may still wait. Its first call starts that time. */
+/**
+ * Returns a function that says how long a stop may still wait. The countdown begins at its first
+ * call.
+ */
 function closeInTime(member: RaftMember, parts: Parts): () => number {
   let stopUntilMs: number | undefined;
   const untilMs = (): number => (stopUntilMs ??= systemClock.monotonicMs() + STOP_WAIT_MS);
@@ -230,7 +233,10 @@ async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: numbe
   await ports.stopAccepting();
 }
 
-/** Turns a removal that the member learns of at its start into a replacement, if it has one. */
+/**
+ * If the member learns at startup that it was removed, but the cluster has added it again under a
+ * new ID, resolves with "replaced" instead of "removed".
+ */
 async function unlessAddedAgain(
   ended: Promise<Ending>,
   recovery: RecoveryMonitor,
@@ -242,7 +248,8 @@ async function unlessAddedAgain(
   void member.published.then((isPublished) => (isStarting &&= !isPublished));
   parts.atClose("serving", () => void (isStarting = false));
   const ending = await ended;
-  // The learner that a chosen side adds is the monitor's to take, which restores its vote.
+  // If an operator replaced this cluster, leave the rejoin to the recovery monitor, which also
+  // restores the member's vote.
   if (ending !== "removed" || !isStarting || recovery.isReplaced) return ending;
   const outcome = takeNewRegistration(member, options).then(
     (isTaken): Ending => (isTaken ? "replaced" : ending),

@@ -88,7 +88,7 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   }
   // The address may be reused, so keep only clusters that match by ID, peer URL or member name.
   const listed = otherUrls(config);
-  // A restored or recovered cluster has other IDs than a lone member's flags give.
+  // A restored or recovered cluster has other IDs than those derived from a lone member's flags.
   const isOwnRow = (row: PeerMember): boolean =>
     row.name === config.name && (!isNew || row.peerUrls.some((url) => peerUrls.includes(url)));
   const related = reports.filter(
@@ -290,7 +290,7 @@ function shownCluster(clusterId: bigint, members: readonly PeerMember[]): string
 
 /**
  * Returns the minor version to join as, which must be compatible with the cluster version (PV-03,
- * PV-04). Without --compat, a member takes that of a newer cluster.
+ * PV-04). Without --compat, a member adopts the version of a newer cluster.
  */
 async function checkVersions(
   parts: StartModeParts,
