@@ -268,9 +268,15 @@ function reasonOf(error: NodeJS.ErrnoException): string {
     case "EADDRINUSE":
       return "the address is already in use by another process";
     case "EADDRNOTAVAIL":
-      return "the address is not assigned to any interface of this machine";
+      return (
+        "the address is not assigned to any interface of this machine; " +
+        'use an address that "ip addr" shows'
+      );
     case "EACCES":
-      return "permission denied";
+      return (
+        "permission denied; a port below 1024 needs CAP_NET_BIND_SERVICE, " +
+        "and a unix socket needs a writable directory"
+      );
     case "ENOTFOUND":
       return "the host name cannot be resolved";
     default:
