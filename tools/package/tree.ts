@@ -57,7 +57,7 @@ export function finishTree(tree: string, arch: Architecture): void {
   for (const path of unused) rmSync(join(tree, path), { recursive: true });
 }
 
-/** Adds V8's compiled code, which only the tree's own Node.js can make (docs/internals/runtime.md). */
+/** Adds V8's compiled code, which only the tree's own Node.js can make. */
 export function compileTree(tree: string, arch: Architecture): void {
   if (process.platform !== "linux" || arch !== process.arch) return;
   output(join(tree, "runtime/bin/node"), [

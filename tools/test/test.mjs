@@ -3,7 +3,7 @@
  * `--full` runs the other test files instead, and `--long` all of them at full length.
  *
  * With patterns only the matching test files of either tier run, without the checks; a pattern that
- * is in no file's path selects tests by name instead. docs/internals/testing.md describes the options.
+ * is in no file's path selects tests by name instead. docs/internals/testing.md has the options.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";

@@ -2,7 +2,8 @@
  * Sends the same seeded requests to two servers. Comparing etcd with etcd shows that the comparison
  * has no false positives. Comparing etcd with Holdfast is the actual test.
  *
- * DIFF_RUNS sets the number of requests, and SEED selects them. See docs/internals/testing.md to repeat one.
+ * DIFF_RUNS sets the number of requests, and SEED selects them.
+ * See docs/internals/testing.md to repeat one.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

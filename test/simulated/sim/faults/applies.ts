@@ -3,8 +3,8 @@
  *
  * The divergence must be detectable. Suppose the leader diverges, the only member that has applied
  * as much is cut off before it reports its digest, and the third needs a snapshot. Then no member
- * sees a mismatch, and the wrong state has a majority (docs/internals/testing.md). That takes two faults at
- * once, so no other fault begins until the next heartbeats have been answered.
+ * sees a mismatch, and the wrong state has a majority (docs/internals/testing.md). That takes two
+ * faults at once, so no other fault begins until the next heartbeats have been answered.
  */
 import type { Mistake } from "../../cluster/mistakes.ts";
 import { anyNode, type FaultRun, leaderOrAny } from "./run.ts";
