@@ -145,7 +145,7 @@ export class Router {
     if (local === remote) {
       throw new Refused(
         412,
-        "forked history: this member lacks your writes; see `holdfast health`",
+        "forked timeline: this member lacks your writes; see `holdfast health`",
       );
     }
     const text = `incarnation mismatch: local ${local}, remote ${remote}`;

@@ -122,8 +122,9 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   // Exit with 0, as etcd does: nothing has failed, and a restart would not help.
   logger.warn("server error", { error: failure.message });
   logger.warn(
-    "this member was removed; keep its data-dir until the remaining cluster is known to have all " +
-      "data (after --force-new-cluster on another member, it may hold the only copy of recent writes)",
+    "this member was removed; keep its data-dir until the remaining cluster is known to have " +
+      "all data (after --force-new-cluster on another member, it may hold the only copy of " +
+      "recent writes)",
     { "data-dir": config.dataDirectory },
   );
   end(member, logger);
@@ -241,7 +242,8 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
   const { config, warnings } = planned;
   const logger = openLog(config.log);
   const hung = await logger.open().catch((error: unknown) => {
-    print(STDERR, `holdfast: --log-outputs cannot be opened: ${errorText(error)}\n`);
+    const remedy = "check that the log file's directory exists and is writable";
+    print(STDERR, `holdfast: --log-outputs cannot be opened: ${errorText(error)}; ${remedy}\n`);
     return endProcess(1);
   });
   // The log may be on the file system that hangs.

@@ -18,7 +18,7 @@ import {
 import { copyData } from "../../support/harness/sparse-files.ts";
 import { skipMinute, TIME_JUMP_ENV } from "../../support/harness/time-jump.ts";
 
-const ASKS = /diverging histories.*incarnation \w+\.1: .*incarnation \w+\.2: .*--incarnation/s;
+const ASKS = /forked timelines.*incarnation \w+\.1: .*incarnation \w+\.2: .*--incarnation/s;
 
 async function utl(...args: string[]) {
   let output = "";

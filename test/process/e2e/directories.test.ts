@@ -134,7 +134,7 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   assertExplained(await holdfast(...automatic, ...(await serverFlags())), /unrelated cluster/);
   const chosen = await restore("--incarnation", old);
   assert.equal(chosen.code, 0, chosen.stderr);
-  assert.match(chosen.stderr, /giving up writes.*"writes":1,/);
+  assert.match(chosen.stderr, /discarding writes.*"writes":1,/);
   assert.match(chosen.stderr, /"msg":"restored snapshot".*"keys":3\}/);
 });
 

@@ -182,7 +182,8 @@ async function askToChoose(
   return new BackupRefused(
     `${location.store.describe("")} holds backups of ${AMBIGUITY_REASONS[ambiguity]}:\n` +
       `${await describeIncarnations(location, groups)}\n` +
-      `Choose one with --incarnation ${id}, or move the directories of the others out of the location`,
+      `Choose one with --incarnation ${id}, or move the directories of the others out of the ` +
+      "location",
   );
 }
 
@@ -254,7 +255,8 @@ export async function chainsIn(
   if (chains.length === 0) {
     throw new BackupRefused(
       `${root} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
-        "it or one level below. Give the members' --backup-location, not its parent or a single file",
+        "it or one level below. Give the members' --backup-location, not its parent or a single " +
+        "file",
     );
   }
   return chains.sort((a, b) => newestMs(b) - newestMs(a));
@@ -285,7 +287,8 @@ async function readSubdirectory(store: ObjectStore, name: string): Promise<Chain
     if (!(store instanceof DirectoryStore)) throw error;
     throw new BackupRefused(
       `${store.describe(name)} cannot be read (${codeOf(error)}), and may hold the newest ` +
-        "backups: run as its owner, give this user read access, or move it out of the backup location",
+        "backups: run as its owner, give this user read access, or move it out of the backup " +
+        "location",
       { cause: error },
     );
   }

@@ -170,8 +170,9 @@ class Rebuild {
         if (!(error instanceof WalCorrupt)) throw error;
         throw new WalCorrupt(
           error,
-          "if other members have backups there, move this file out of the location and try again; " +
-            `otherwise use another copy of it, or give up its writes with --to-revision ${revision}`,
+          "if other members have backups there, move this file out of the location and try " +
+            "again; otherwise use another copy of it, or discard its writes with --to-revision " +
+            `${revision}`,
         );
       }
       revision = segment.revision;
@@ -235,12 +236,14 @@ class Rebuild {
     if (note.incarnation !== known && note.incarnation !== "" && known !== "") {
       throw new BackupRefused(
         `backup ${file.path} belongs to incarnation "${note.incarnation}" of a cluster, ` +
-          `${this.#options.plan.snapshot.name} to "${known}": they cannot be combined`,
+          `${this.#options.plan.snapshot.name} to "${known}": they cannot be combined; move the ` +
+          "files of each incarnation into a separate directory",
       );
     }
     if (head.after.index + 1 !== segment.first) {
       throw new BackupRefused(
-        `backup ${file.path} begins with entry ${head.after.index + 1}, its name says ${segment.first}`,
+        `backup ${file.path} begins with entry ${head.after.index + 1}, its name says ` +
+          `${segment.first}`,
       );
     }
     // If the file overlaps what is already applied, it may start at a lower revision.
@@ -275,8 +278,8 @@ class Rebuild {
     if (agrees !== false) return;
     throw new BackupRefused(
       `backup ${file.path} fails the state digest check at entry ${entryDigest.index}, against ` +
-        `the digest in entry ${index}: this file or an earlier one is corrupt; ` +
-        "--skip-hash-check restores it anyway",
+        `the digest in entry ${index}: this file or an earlier one is corrupt; try another ` +
+        "member's backups first; as a last resort, --skip-hash-check restores it anyway",
     );
   }
 
@@ -293,8 +296,8 @@ class Rebuild {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;
     throw new BackupRefused(
-      `backup ${file.path} has term ${term} for entry ${index}, but the preceding files have term ` +
-        `${applied.term}: they belong to different logs`,
+      `backup ${file.path} has term ${term} for entry ${index}, but the preceding files have ` +
+        `term ${applied.term}: they belong to different logs`,
     );
   }
 }

@@ -69,7 +69,7 @@ export function loggedRestore(
   return {
     revisionBump: givenBump,
     onLeftOut: ({ name, revision, writes }) =>
-      logger.warn("giving up writes that the chosen state lacks; their backups are kept", {
+      logger.warn("discarding writes that the chosen state lacks; their backups are kept", {
         backups: `${name}-*`,
         writes,
         "up-to-revision": revision,

@@ -104,9 +104,11 @@ export async function refuseMixedLogs(
         ({ path, revision }) => `  ${location.store.describe(path)}, up to revision ${revision}`,
       );
       throw new BackupRefused(
-        `two copies of the cluster wrote diverging histories to the same backups, as after a ` +
-          `machine was cloned. These files differ at entry ${index}:\n${lines.join("\n")}\n` +
-          "Move the unwanted one out of the location, with the WAL files and snapshots that continue it",
+        "two copies of the cluster wrote forked timelines to the same backups, as after a " +
+          `machine was cloned. These files differ at entry ${index}:\n` +
+          `${lines.join("\n")}\n` +
+          "Move the unwanted one out of the location, with the WAL files and snapshots that " +
+          "continue it",
       );
     }
   }

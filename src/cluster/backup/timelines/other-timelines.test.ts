@@ -61,7 +61,7 @@ test("OtherTimelines: a rollback that the log no longer shows → the lost write
   back.member.firstIndex = 45;
   await archive(back, 5);
   assert.equal(reasonOf(back), "missing-writes");
-  await assert.rejects(locatePlan(back.location, {}), /diverging histories/);
+  await assert.rejects(locatePlan(back.location, {}), /forked timelines/);
   await discard(back, lost);
   await back.pass(1_000);
   assert.equal(reasonOf(back), undefined);

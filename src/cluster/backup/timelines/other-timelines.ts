@@ -21,10 +21,14 @@ type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger" | "rel
 
 const MESSAGES: Record<TimelineConflict["reason"], string> = {
   unrelated:
-    "this cluster started without the data in its backup location; if it lost its data, stop it and restore",
+    "this cluster started without the data in its backup location; if it lost its data, stop " +
+    "it and restore",
   "missing-writes":
-    "the backup location holds writes that this cluster lacks; keep those backups, and see `holdfast health`",
-  copy: "another copy of this cluster has written to the backup location; stop the copy that is not in use, and move its backups out of the location",
+    "the backup location holds writes that this cluster lacks; keep those backups, and see " +
+    "`holdfast health`",
+  copy:
+    "another copy of this cluster has written to the backup location; stop the copy that is not " +
+    "in use, and move its backups out of the location",
 };
 
 export class OtherTimelines {
@@ -70,7 +74,7 @@ export class OtherTimelines {
       if (directories.includes(this.#own.directory)) await this.#markDescendants();
     } catch (error) {
       const fields = { location: location.store.describe(""), error: errorText(error) };
-      logger.warn("cannot check the backups of other histories", fields);
+      logger.warn("cannot check the backups of other timelines", fields);
     }
     this.#dueMs = clock.monotonicMs() + SCAN_PERIOD_MS;
   }
@@ -182,7 +186,8 @@ export class OtherTimelines {
       timelineConflict &&
       JSON.stringify(timelineConflict) !== JSON.stringify(this.#metrics.timelineConflict)
     ) {
-      const from = `--from ${shellLine(location.store.describe(""))} --incarnation ${uncovered.at(-1)?.name}`;
+      const root = shellLine(location.store.describe(""));
+      const from = `--from ${root} --incarnation ${uncovered.at(-1)?.name}`;
       logger.warn(MESSAGES[reason], {
         "own-backups": own,
         "other-backups": others.join(", "),

@@ -21,7 +21,7 @@ import { OwnDirectory } from "./own-directory.ts";
 const SECOND = "/backups/00112233445566aa.2-8e9e";
 const IN_FIRST = { incarnation: `${INCARNATION}.1` };
 const IN_SECOND = { incarnation: `${INCARNATION}.2` };
-const ASKS = /diverging histories[^]*incarnation \w+\.1: [^]*incarnation \w+\.2: [^]*--incarnation/;
+const ASKS = /forked timelines[^]*incarnation \w+\.1: [^]*incarnation \w+\.2: [^]*--incarnation/;
 
 /** A member with 20 writes that are the same for every `seed`, then `count` that depend on it. */
 async function grown(seed: number, count: number): Promise<FakeMember> {
@@ -206,7 +206,7 @@ for (const isCompressed of [false, true]) {
       timelines.map(({ id }) => ({ incarnation: id })),
       [IN_FIRST, IN_SECOND],
     );
-    assert.match(ambiguity ?? "", /diverging/);
+    assert.match(ambiguity ?? "", /forked timelines/);
     await assertRestoresOwn(real);
     const plan = await locatePlan(real.location, IN_FIRST);
     assert.equal((await real.restore({}, plan)).revision, clone.member.position.revision);

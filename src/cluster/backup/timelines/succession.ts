@@ -27,7 +27,8 @@ export const AMBIGUITY_REASONS = {
     "cluster incarnations of which none has all writes, as after a restore of an older snapshot",
   beside: "cluster incarnations that ran at the same time, as after a rehearsal of a restore",
   sameIncarnation:
-    "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy",
+    "forked timelines of one cluster, as after a machine was cloned or a data directory was " +
+    "put back from a copy",
 };
 export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
 const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];

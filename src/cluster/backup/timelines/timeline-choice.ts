@@ -50,8 +50,8 @@ export function choose(
   const skip = before.hasMoved ? entropy.bytes(2).readUInt16BE() % SKIP_MAX : 0;
   const number = timelineAfter(found, { number: before.number, hasForked }, skip);
   const hasMoved = number > before.number;
-  assert(number >= before.number, "a member must not go back to an earlier history", number);
-  assert(hasMoved || !hasForked, "a member must leave a history that has diverged", number);
+  assert(number >= before.number, "a member must not go back to an earlier timeline", number);
+  assert(hasMoved || !hasForked, "a member must leave a timeline that has forked", number);
   return { state: "using", number, hasMoved: hasMoved || before.hasMoved };
 }
 

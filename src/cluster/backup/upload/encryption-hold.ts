@@ -12,7 +12,8 @@ export function encryptionHold(
   { encrypting, unknown }: PeerEncryption,
   wasEncrypted: boolean,
 ): string | undefined {
-  if (encrypting.length > 0) return `those of ${encrypting.toSorted().join(", ")} are encrypted`;
+  if (encrypting.length > 0)
+    return `the backups of ${encrypting.toSorted().join(", ")} are encrypted`;
   if (unknown.length === 0 || !wasEncrypted) return undefined;
   const names = unknown.toSorted().join(", ");
   return `backups were encrypted, and the flags of ${names} are not known`;

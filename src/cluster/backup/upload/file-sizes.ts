@@ -84,7 +84,8 @@ export class FileSizes {
     const { logger, sizesFile } = this.#parts;
     if (!this.#isFailing) {
       logger.warn(
-        "cannot keep the sizes of the backup files; one that is cut short during a restart may go unnoticed",
+        "cannot keep the sizes of the backup files; one that is cut short during a restart may " +
+          "go unnoticed",
         { path: sizesFile?.path, error: errorText(error) },
       );
     }

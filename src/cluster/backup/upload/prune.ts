@@ -116,7 +116,8 @@ export class Pruner {
     if (failuresInRow >= PRUNE_FAILURES_MAX) this.#pause();
     if (failure !== undefined && !this.#isFailing) {
       logger.warn(
-        "cannot remove an expired backup; it keeps using space. If the location forbids deletion on purpose, set --backup-retention forever",
+        "cannot remove an expired backup; it keeps using space. If the location forbids " +
+          "deletion on purpose, set --backup-retention forever",
         failure,
       );
     }

@@ -143,7 +143,8 @@ function bootstrapExpectOf({ flags, name }: ServerConfig): number {
   const count = new Set(hosts).size;
   if (expected < quorumSize(count) || expected > count) {
     throw new ConfigError(
-      `--bootstrap-hosts names ${count} hosts, so --bootstrap-expect must be from ${quorumSize(count)} to ${count}`,
+      `--bootstrap-hosts lists ${count} hosts, so --bootstrap-expect must be from ` +
+        `${quorumSize(count)} to ${count}`,
     );
   }
   return hosts.includes(name) ? expected : 0;

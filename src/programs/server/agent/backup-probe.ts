@@ -79,7 +79,7 @@ export class BackupProbe {
       return { backups: "restorable", newest };
     const refusal =
       `${location} holds backups, which may be newer than ${restoreFrom}; ` +
-      "name those in --initial-restore-from, or use an empty --backup-location";
+      "set --initial-restore-from to that location, or use an empty --backup-location";
     return { backups: "restorable", newest: { ...newest, refusal } };
   }
 }

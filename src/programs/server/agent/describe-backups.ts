@@ -64,7 +64,8 @@ export async function describeSnapshot(path: string): Promise<HostBackups> {
     ...{ incarnation: `snapshot ${id}`, earlier: [], revision: 0, index: 0, isShared: true },
     directory: `a snapshot with the checksum ${id}`,
     ...(checksum === undefined && {
-      refusal: `${path} is not a whole, uncompressed snapshot; save one with "etcdctl snapshot save"`,
+      refusal:
+        `${path} is not a whole, uncompressed snapshot; save one with ` + '"etcdctl snapshot save"',
     }),
   };
 }

@@ -36,7 +36,8 @@ export function parseJoinEntry(text: string, own: { scheme: string; port: number
     ENTRY.exec(isIP(text) === 6 ? `[${text}]` : text) ?? [];
   if (host === undefined || Number(port) > 65_535 || Number(port) === 0 || (srv && port)) {
     throw new ConfigError(
-      `--join: cannot read "${text}"; use a peer URL, HOST, HOST:PORT or srv+NAME, separated by commas`,
+      `--join: cannot read "${text}"; use a peer URL, HOST, HOST:PORT or srv+NAME, separated ` +
+        "by commas",
     );
   }
   const name = { scheme: scheme.toLowerCase(), host: host.replaceAll(/[[\]]/g, "") };

@@ -253,7 +253,7 @@ function guardedClient(http: HttpClient, agent: Agent): HttpClient {
         : Promise.reject(
             new Error(
               `not connecting to ${request.url}: this host has changed its address, and --join ` +
-                "has not led to that one since; add it to --join if it belongs to this cluster",
+                "has not led to that URL since; add it to --join if it belongs to this cluster",
             ),
           ),
     close: () => http.close(),

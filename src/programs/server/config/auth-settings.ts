@@ -20,7 +20,8 @@ export async function openAuthSettings(
   let cost = flags["bcrypt-cost"];
   if (cost < BCRYPT_COST.min || cost > BCRYPT_COST.max) {
     logger.warn(
-      `--bcrypt-cost ${cost} is not between ${BCRYPT_COST.min} and ${BCRYPT_COST.max}; using ${BCRYPT_COST.default}`,
+      `--bcrypt-cost ${cost} is not between ${BCRYPT_COST.min} and ${BCRYPT_COST.max}; using ` +
+        `${BCRYPT_COST.default}`,
     );
     cost = BCRYPT_COST.default;
   }

@@ -87,8 +87,9 @@ function mismatch(config: Wanted, mine: readonly string[], difference: string): 
   const { name, advertisePeerUrls: advertised } = config;
   const notAdvertised = mine.filter((url) => !advertised.includes(url));
   if (notAdvertised.length > 0) {
+    const entries = notAdvertised.map((url) => `${name}=${url}`).join(",");
     return new ConfigError(
-      `--initial-cluster has ${notAdvertised.map((url) => `${name}=${url}`).join(",")} but missing ` +
+      `--initial-cluster has ${entries} but missing ` +
         `from --initial-advertise-peer-urls=${advertised.toSorted().join(",")} (${difference})`,
     );
   }

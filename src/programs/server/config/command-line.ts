@@ -128,8 +128,8 @@ export function readEnvironment(
     }
     if (settings.has(flag.name)) {
       throw new ConfigError(
-        `conflicting environment variable "${variable}" is shadowed by corresponding command-line ` +
-          "flag (either unset environment variable or disable flag)",
+        `conflicting environment variable "${variable}" is shadowed by corresponding ` +
+          "command-line flag (either unset environment variable or disable flag)",
       );
     }
     if (value === "") continue;

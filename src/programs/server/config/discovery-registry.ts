@@ -45,8 +45,8 @@ export function nextDiscoveryStep(
   if (others.length === size) {
     throw new ConfigError(
       `discovery: cluster is full: token ${registry.token} has size ${size}, and lists ` +
-        `${first.map(({ value }) => value).join(",")}; to join that cluster, run "member add" and ` +
-        "replace the --discovery-* flags with those that it prints; for a new cluster, use a " +
+        `${first.map(({ value }) => value).join(",")}; to join that cluster, run "member add" ` +
+        "and replace the --discovery-* flags with those that it prints; for a new cluster, use a " +
         "new token",
     );
   }

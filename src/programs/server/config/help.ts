@@ -58,7 +58,8 @@ const EXAMPLES = `Examples:
     --cert-file server.pem --key-file server.key --trusted-ca-file ca.pem
     A member that requires client certificates from the network, and serves localhost without TLS.
 
-  holdfast --listen-client-urls unix:///run/holdfast.sock --advertise-client-urls unix:///run/holdfast.sock
+  holdfast --listen-client-urls unix:///run/holdfast.sock \\
+    --advertise-client-urls unix:///run/holdfast.sock
     A member that listens on a unix socket.
 
 Every flag can also be set in the environment: --data-dir as ETCD_DATA_DIR. Setting an option

@@ -47,7 +47,10 @@ export function configConflict(
   }
   const given = givenVersion(config);
   if (given !== undefined && given < (minorVersion ?? 0)) {
-    return `its cluster version is 3.${minorVersion}, above --compat 3.${given}; drop the flag, or use executables built for 3.${minorVersion}`;
+    return (
+      `its cluster version is 3.${minorVersion}, above --compat 3.${given}; drop the flag, or ` +
+      `use executables built for 3.${minorVersion}`
+    );
   }
   if (state.hasV2Keys && config.flags["enable-v2"]) {
     return (

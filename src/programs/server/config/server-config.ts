@@ -281,7 +281,7 @@ function checkJoinIncarnation(flags: ServerConfig["flags"], warnings: string[]):
   }
   if (flags["force-new-cluster"] || flags["accept-rollback"]) {
     throw new ConfigError(
-      "--join-incarnation gives up this member's data, while --force-new-cluster and " +
+      "--join-incarnation moves this member's data aside, while --force-new-cluster and " +
         "--accept-rollback keep it; use only one of them",
     );
   }

@@ -81,7 +81,8 @@ function checkSecretSide(flags: Flags, prefix: Prefix): void {
   if (given === undefined) return;
   throw new ConfigError(
     `--${given} does not apply to certificates from --cluster-secret-file; remove it, or give ` +
-      `the ${side} port your own CA with --${prefix}cert-file, --${prefix}key-file and --${prefix}trusted-ca-file`,
+      `the ${side} port your own CA with --${prefix}cert-file, --${prefix}key-file and ` +
+      `--${prefix}trusted-ca-file`,
   );
 }
 
@@ -199,7 +200,8 @@ function checkSide(
   for (const name of verifying) {
     if (!tls.isAuto || tls.files !== undefined || tls.verifiesBySecret || !flags[name]) continue;
     warnings.push(
-      `--${name} has no effect with --${prefix}auto-tls, as in etcd: ${what} certificates are not verified`,
+      `--${name} has no effect with --${prefix}auto-tls, as in etcd: ${what} certificates are ` +
+        "not verified",
     );
   }
   if (tls.isAuto && tls.files !== undefined) {
@@ -210,13 +212,14 @@ function checkSide(
     const hasCertificate = tls.files !== undefined || tls.usesSecret;
     if (isSecure && !hasCertificate && !tls.isAuto) {
       throw new ConfigError(
-        `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${what} url ` +
-          `${url} with HTTPS scheme, or --${prefix}auto-tls`,
+        `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${what} ` +
+          `url ${url} with HTTPS scheme, or --${prefix}auto-tls`,
       );
     }
     if (isSecure || !hasCertificate || tls.movesFrom !== undefined) continue;
     const effect = tls.usesSecret
-      ? "--cluster-secret-file does not protect it; change the URL to https to require a certificate"
+      ? "--cluster-secret-file does not protect it; change the URL to https to require a " +
+        "certificate"
       : `--${prefix}client-cert-auth does not apply to it`;
     warnings.push(`the scheme of ${url} is http: it is served without TLS, and ${effect}`);
   }

@@ -11,7 +11,8 @@ export function tracingOf(flags: Flags, warnings: string[]): TracingSettings | u
   const samplesPerMillion = flags["distributed-tracing-sampling-rate"];
   if (samplesPerMillion < 0 || samplesPerMillion > MILLION) {
     throw new ConfigError(
-      `--distributed-tracing-sampling-rate must be from 0 to ${MILLION} (set to ${samplesPerMillion})`,
+      `--distributed-tracing-sampling-rate must be from 0 to ${MILLION} (set to ` +
+        `${samplesPerMillion})`,
     );
   }
   const given = flags["distributed-tracing-address"];

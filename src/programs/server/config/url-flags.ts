@@ -14,7 +14,8 @@ export function listenUrlsOf(
     if (address.kind !== "tcp" || address.host === "localhost") continue;
     if (!/^[0-9.]*$/.test(address.host) && !address.host.includes(":")) {
       throw new ConfigError(
-        `--${name}: expected IP in URL for binding (${url}); use an IP address, localhost or a unix socket`,
+        `--${name}: expected IP in URL for binding (${url}); use an IP address, localhost or a ` +
+          "unix socket",
       );
     }
   }

@@ -67,7 +67,7 @@ test("rehearseStart: only peers of the same cluster tell whether the member was 
   assert.match((await tried([2, 3])).blocker ?? "", /no longer list this member/);
   assert.deepEqual(await tried([2, 3], 0xdn), { isMembershipUnknown: true });
   const elsewhere = ["--name=a", "--initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:1"];
-  assert.match((await tried([1, 2], 0xcn, elsewhere)).warnings?.join() ?? "", /for a copy/);
+  assert.match((await tried([1, 2], 0xcn, elsewhere)).warnings?.join() ?? "", /as a copy/);
 });
 
 test("tryLaterSteps: a client port in use, or a missing certificate → rejected", async (t) => {

@@ -77,8 +77,8 @@ async function startWarnings(
   directories: readonly string[],
 ): Promise<string[]> {
   const foreign =
-    "--initial-cluster and the peer URL name none of the stored members' addresses, so a start " +
-    "takes this data for a copy and exits, unless the member's stored peer URL leads to it";
+    "--initial-cluster and the peer URL match none of the stored members' addresses, so a start " +
+    "treats this data as a copy and exits, unless the member's stored peer URL leads to this host";
   const warnings = areFlagsForeign(config, newest.members) ? [foreign] : [];
   try {
     for (const path of directories) await requireWritable("data-dir", path, "directory", false);

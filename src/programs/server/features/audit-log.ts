@@ -85,7 +85,8 @@ async function openTarget(
   });
   if (isOpen) return { target, isMidLine: await endsMidLine(path, logger) };
   logger.error(
-    "the file system of --audit-log does not respond; starting anyway, and keeping audit lines in memory until it does",
+    "the file system of --audit-log does not respond; starting anyway, and keeping audit lines " +
+      "in memory until it does",
     { path },
   );
   return { target, isMidLine: false };

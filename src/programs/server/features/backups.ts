@@ -51,7 +51,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       allowsInstanceMetadata,
     }).catch((error: unknown) => {
       logger.warn(
-        "cannot note the backup location; `holdfast disaster` will need ETCD_BACKUP_LOCATION",
+        "cannot record the backup location; `holdfast disaster` will need ETCD_BACKUP_LOCATION",
         { error: errorText(error) },
       );
     });

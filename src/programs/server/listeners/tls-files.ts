@@ -135,7 +135,8 @@ async function tlsOfSecret(
   const invalid = extra.find((host) => certificateHostOf(host) === undefined);
   if (invalid !== undefined) {
     throw new ConfigError(
-      `--tls-san: "${invalid}" is neither an IP address nor a host name in ASCII, without scheme or port`,
+      `--tls-san: "${invalid}" is neither an IP address nor a host name in ASCII, without ` +
+        "scheme or port",
     );
   }
   const { advertiseClientUrls = [], advertisePeerUrls, listenMetricsUrls, name } = config;

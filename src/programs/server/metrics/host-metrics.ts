@@ -115,7 +115,8 @@ export function requestMetrics(rpc: Rpc): MetricSource[] {
   return [
     counter(
       "holdfast_server_calls_sent_on_total",
-      "Calls and streams that this member forwarded or redirected, because it could not serve or was slow.",
+      "Calls and streams that this member forwarded or redirected, because it could not serve " +
+        "or was slow.",
       () => rpc.forwardedOrRedirected(),
     ),
     {

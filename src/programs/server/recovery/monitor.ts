@@ -222,7 +222,8 @@ export class RecoveryMonitor {
     const hosts = this.hosts();
     const verdict = verdictOn(hosts);
     const { by } = this.#options.replaced;
-    const replaced = by && `an operator has chosen other data, of cluster ${by.id}`;
+    const replaced =
+      by && `\`holdfast disaster\` replaced this member's cluster with cluster ${by.id}`;
     this.member.fleet.fence(
       replaced ?? this.#fence.update(verdict, hosts, systemClock.monotonicMs()),
     );

@@ -41,7 +41,8 @@ export class ReplacedFile {
     const parsed = parseAs(FILE, file.#saved);
     if (parsed === undefined) {
       throw new DataDirectoryError(
-        `${path} is corrupt; start the cluster that replaced this member's, and remove the file`,
+        `${path} is corrupt; start the cluster that replaced this member's cluster, and remove ` +
+          "the file",
       );
     }
     file.by = parsed.cluster;

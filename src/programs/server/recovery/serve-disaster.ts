@@ -19,15 +19,17 @@ import type { ServerConfig } from "../config/config.ts";
 const BACKUPS_WAIT_MS = 15_000;
 
 const SERVICE_IS_BACK =
-  "The service is back. Hosts that run or return with their data join it and move that data aside,\n" +
-  "unless they have writes that this host lacks, or this host has another address than before.\n" +
+  "The service is back. Hosts that run or return with their data join it and move that data " +
+  "aside,\n" +
+  "unless they have writes that this host lacks, or this host has another address than " +
+  "before.\n" +
   '"holdfast health" shows them.\n';
 const NEW_AGENTS = "New hosts join by themselves.\n";
 const NEW_MEMBERS = 'Add new hosts with "holdfast ctl member add" (docs/operating/cluster.md).\n';
 
 const CHOSEN_TOO =
-  "the other side was chosen at the same time, so this host's data is out of service, but not deleted; " +
-  'run "holdfast health" to see which side serves, and choose on one side only';
+  "the other side was chosen at the same time, so this host's data is out of service, but not " +
+  'deleted; run "holdfast health" to see which side serves, and choose on one side only';
 
 export interface DisasterHost {
   report(): HostFacts;
@@ -64,7 +66,7 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
       const before = host.report();
       let text = "This host's data is kept. Any host with other data moves it aside, and joins.\n";
       if (plan.kind === "keep") {
-        logger.warn("giving up the writes of another history, as the operator asked");
+        logger.warn("discarding the writes of another timeline, as the operator asked");
         await host.keep(plan);
       } else {
         logger.warn("recovering the cluster from this host's data, as the operator asked");

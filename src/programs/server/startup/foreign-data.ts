@@ -41,8 +41,9 @@ export async function refuseForeignMember(
   if (checks.some((check) => check.status === "fulfilled" && check.value)) return;
   throw new DataDirectoryError(
     `${dataDirectory} holds the data of member ${formatId(own.id)} of the cluster at ` +
-      `${known.members.flatMap(({ peerUrls }) => peerUrls).join(",")}, and --initial-cluster names ` +
-      "none of these. If the member has moved, run `member update` with its new peer URL, or name " +
-      "one of the others in --initial-cluster. To run a copy of that cluster, restore a snapshot of it",
+      `${known.members.flatMap(({ peerUrls }) => peerUrls).join(",")}, and --initial-cluster ` +
+      "names none of these. If the member has moved, run `member update` with its new peer URL, " +
+      "or name one of the others in --initial-cluster. To run a copy of that cluster, restore a " +
+      "snapshot of it",
   );
 }

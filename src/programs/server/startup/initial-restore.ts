@@ -96,7 +96,8 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     logger.warn("no backups found; bootstrapping a new cluster", {
       location: from,
       remedy:
-        "if you expected a restore, stop this member, remove its new data directory and correct --initial-restore-from",
+        "if you expected a restore, stop this member, remove its new data directory and " +
+        "correct --initial-restore-from",
     });
     return;
   }
@@ -152,8 +153,9 @@ async function restoreWith(
   const { initialCluster, dataDirectory } = config;
   if (initialCluster.length > 1) {
     throw new ConfigError(
-      `--initial-restore-from needs a cluster of this member alone, --initial-cluster names ` +
-        `${initialCluster.length}: start one, then add the others to it (etcdctl member add)`,
+      "--initial-restore-from needs a cluster of this member alone, but --initial-cluster " +
+        `lists ${initialCluster.length} members: start one, then add the others to it (etcdctl ` +
+        "member add)",
     );
   }
   const place = { ...config, disk: hostDisk };

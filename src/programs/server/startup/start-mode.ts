@@ -153,10 +153,10 @@ export async function startModeOf(
       );
     case "succeeded":
       throw new ConfigError(
-        `a peer of --initial-cluster runs the recovered or restored cluster ` +
-          `${formatId(start.report.clusterId)}, which does not have ${config.name}; to add it, run ` +
-          `${add("--learner")} and ` +
-          "restart it; to bootstrap an empty cluster instead, stop that peer first",
+        "a peer of --initial-cluster runs the recovered or restored cluster " +
+          `${formatId(start.report.clusterId)}, which does not have ${config.name}; to add it, ` +
+          `run ${add("--learner")} and restart it; to bootstrap an empty cluster instead, stop ` +
+          "that peer first",
       );
     case "bootstrapped":
       throw new ConfigError(
@@ -251,9 +251,9 @@ async function match(
 ): Promise<bigint> {
   const wrong = (reason: string): ConfigError =>
     new ConfigError(
-      `error validating peerURLs ${shownCluster(clusterId, members)}: ${reason}; --initial-cluster ` +
-        "must list exactly the members that the cluster has now, this one included (run member " +
-        "add before starting it)",
+      `error validating peerURLs ${shownCluster(clusterId, members)}: ${reason}; ` +
+        "--initial-cluster must list exactly the members that the cluster has now, this one " +
+        "included (run member add before starting it)",
     );
   if (members.length !== config.initialCluster.length) throw wrong("member count is unequal");
   let mine: bigint | undefined;
@@ -334,7 +334,8 @@ async function checkVersions(
   if (refused.length === 0 && minors.some((minor) => minor !== undefined)) return own;
   const reason =
     refused.length > 0
-      ? `the cluster has version ${refused.join(", ")}, but this member has 3.${config.minorVersion}.0`
+      ? `the cluster has version ${refused.join(", ")}, but this member has ` +
+        `3.${config.minorVersion}.0; raise --compat to the cluster's version`
       : "no member reported the cluster version";
   throw new ConfigError(`incompatible with current running cluster: ${reason}`);
 }

@@ -6,7 +6,9 @@ export const ACCESS_FLAGS = {
     kind: "string",
     agreement: "effect",
     default: "simple",
-    help: "Type of authentication tokens: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m.",
+    help:
+      "Type of authentication tokens: simple, or " +
+      "jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m.",
   },
   "bcrypt-cost": {
     kind: "uint",

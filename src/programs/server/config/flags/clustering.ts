@@ -16,25 +16,33 @@ export const CLUSTERING_FLAGS = {
     kind: "urls",
     agreement: "none",
     default: "http://localhost:2380",
-    help: "Peer URLs at which other members reach this one. With the cluster token they determine the member ID.",
+    help:
+      "Peer URLs at which other members reach this one. With the cluster token they determine " +
+      "the member ID.",
   },
   "initial-cluster": {
     kind: "string",
     agreement: "none",
     default: "default=http://localhost:2380",
-    help: "Members to bootstrap with, as name=peerURL,name=peerURL. Repeat a name for each of its URLs. Only used at the first start.",
+    help:
+      "Members to bootstrap with, as name=peerURL,name=peerURL. Repeat a name for each of its " +
+      "URLs. Only used at the first start.",
   },
   "initial-cluster-state": {
     kind: "string",
     agreement: "none",
     default: "new",
-    help: 'new to bootstrap a cluster, or existing to join one after "member add". Only used at the first start.',
+    help:
+      'new to bootstrap a cluster, or existing to join one after "member add". Only used at the ' +
+      "first start.",
   },
   "initial-cluster-token": {
     kind: "string",
     agreement: "none",
     default: "etcd-cluster",
-    help: "Token from which the cluster ID and member IDs are derived. Use a different one for each cluster.",
+    help:
+      "Token from which the cluster ID and member IDs are derived. Use a different one for each " +
+      "cluster.",
   },
   "strict-reconfig-check": {
     kind: "bool",
@@ -47,7 +55,9 @@ export const CLUSTERING_FLAGS = {
     kind: "bool",
     agreement: "value",
     default: "true",
-    help: "Use Raft's pre-vote phase, so that a member that rejoins after a partition does not disrupt the leader.",
+    help:
+      "Use Raft's pre-vote phase, so that a member that rejoins after a partition does not " +
+      "disrupt the leader.",
     setting: "preVote",
   },
   "max-learners": {
@@ -60,12 +70,16 @@ export const CLUSTERING_FLAGS = {
   "discovery-srv": {
     kind: "string",
     agreement: "none",
-    help: "DNS domain whose SRV records _etcd-server-ssl._tcp and _etcd-server._tcp list the initial members. Replaces --initial-cluster.",
+    help:
+      "DNS domain whose SRV records _etcd-server-ssl._tcp and _etcd-server._tcp list the initial " +
+      "members. Replaces --initial-cluster.",
   },
   "discovery-srv-name": {
     kind: "string",
     agreement: "none",
-    help: "Suffix of the SRV service names, as in _etcd-server-SUFFIX._tcp, for several clusters in one domain.",
+    help:
+      "Suffix of the SRV service names, as in _etcd-server-SUFFIX._tcp, for several clusters in " +
+      "one domain.",
   },
   "discovery-token": {
     kind: "string",
@@ -75,7 +89,9 @@ export const CLUSTERING_FLAGS = {
   "discovery-endpoints": {
     kind: "list",
     agreement: "none",
-    help: "Endpoints of the v3 discovery service. Replaces --initial-cluster. Only used at the first start.",
+    help:
+      "Endpoints of the v3 discovery service. Replaces --initial-cluster. Only used at the first " +
+      "start.",
   },
   "discovery-dial-timeout": {
     kind: "duration",

@@ -8,13 +8,17 @@ export const MAINTENANCE_FLAGS = {
     kind: "string",
     agreement: "none",
     default: "periodic",
-    help: "How to read --auto-compaction-retention: periodic for a time, revision for a number of revisions.",
+    help:
+      "How to read --auto-compaction-retention: periodic for a time, revision for a number of " +
+      "revisions.",
   },
   "auto-compaction-retention": {
     kind: "string",
     agreement: "effect",
     default: "0",
-    help: "History to retain: hours (1), a duration (30m), or a number of revisions. 0 disables automatic compaction.",
+    help:
+      "History to retain: hours (1), a duration (30m), or a number of revisions. 0 disables " +
+      "automatic compaction.",
   },
   "compaction-batch-limit": {
     kind: "int",
@@ -28,7 +32,9 @@ export const MAINTENANCE_FLAGS = {
     kind: "duration",
     agreement: "none",
     default: "1ms",
-    help: "Shortest pause between two compaction batches. It grows while compaction delays clients.",
+    help:
+      "Shortest pause between two compaction batches. " +
+      "It grows while compaction delays clients.",
     zeroIsDefault: true,
     setting: "compactRestMs",
   },
@@ -36,7 +42,9 @@ export const MAINTENANCE_FLAGS = {
     kind: "duration",
     agreement: "value",
     default: "10m",
-    help: "Interval between progress notifications to idle watches that asked for them. At least 100ms.",
+    help:
+      "Interval between progress notifications to idle watches that asked for them. At least " +
+      "100ms.",
     atLeast: "100ms",
     zeroIsDefault: true,
   },
@@ -73,7 +81,8 @@ export const MAINTENANCE_FLAGS = {
     agreement: "none",
     help: "etcd's feature gates, as Name=true,Name=false. An unknown name gets a warning.",
     ignored:
-      "Holdfast always checks for corruption and checkpoints leases, and the other gates select code that only etcd has",
+      "Holdfast always checks for corruption and checkpoints leases, and the other gates " +
+      "select code that only etcd has",
   },
 } as const satisfies FlagSpecs;
 
@@ -88,7 +97,9 @@ export const UNSAFE_FLAGS = {
     kind: "bool",
     agreement: "none",
     default: "false",
-    help: "Start although the data directory was rolled back to an older state. The writes that it lost stay lost. On an intact member, give up the writes that a rolled-back cluster lacks.",
+    help:
+      "Start although the data directory was rolled back to an older state. The writes that it " +
+      "lost stay lost. On an intact member, discard the writes that a rolled-back cluster lacks.",
   },
   "unsafe-no-fsync": {
     kind: "bool",

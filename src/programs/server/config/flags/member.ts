@@ -20,18 +20,24 @@ export const MEMBER_FLAGS = {
     kind: "string",
     agreement: "none",
     path: "store",
-    help: "Path of a dedicated directory for the write-ahead log (WAL). By default the WAL is in the data directory.",
+    help:
+      "Path of a dedicated directory for the write-ahead log (WAL). By default the WAL is in the " +
+      "data directory.",
   },
   "listen-client-urls": {
     kind: "urls",
     agreement: "effect",
     default: "http://localhost:2379",
-    help: "URLs to listen on for client traffic, gRPC and HTTP. Hosts must agree on whether one serves the network without TLS.",
+    help:
+      "URLs to listen on for client traffic, gRPC and HTTP. Hosts must agree on whether one " +
+      "serves the network without TLS.",
   },
   "listen-client-http-urls": {
     kind: "urls",
     agreement: "none",
-    help: "URLs to listen on for HTTP client traffic. If set, --listen-client-urls serve only gRPC, the health reports and the fleet's status.",
+    help:
+      "URLs to listen on for HTTP client traffic. If set, --listen-client-urls serve only gRPC, " +
+      "the health reports and the fleet's status.",
   },
   "listen-peer-urls": {
     kind: "urls",
@@ -51,7 +57,9 @@ export const MEMBER_FLAGS = {
     kind: "uint",
     agreement: "value",
     default: "1000",
-    help: "Milliseconds without a heartbeat before a follower starts an election. At least 5 heartbeat intervals, at most 50000.",
+    help:
+      "Milliseconds without a heartbeat before a follower starts an election. At least 5 " +
+      "heartbeat intervals, at most 50000.",
     positive: true,
     setting: "electionTimeoutMs",
   },
@@ -59,7 +67,9 @@ export const MEMBER_FLAGS = {
     kind: "bool",
     agreement: "none",
     default: "true",
-    help: "Shorten the first election timeout after a start, so that a cluster elects a leader sooner.",
+    help:
+      "Shorten the first election timeout after a start, so that a cluster elects a leader " +
+      "sooner.",
     setting: "electionTickAdvance",
   },
   "snapshot-count": {
@@ -74,7 +84,9 @@ export const MEMBER_FLAGS = {
     kind: "uint",
     agreement: "none",
     default: "5000",
-    help: "Number of entries kept after the log is released, so that a slow follower can catch up without a snapshot.",
+    help:
+      "Number of entries kept after the log is released, so that a slow follower can catch up " +
+      "without a snapshot.",
     zeroIsDefault: true,
     setting: "snapshotCatchUpEntries",
   },
@@ -96,7 +108,9 @@ export const MEMBER_FLAGS = {
     kind: "int",
     agreement: "effect",
     default: "0",
-    help: "Store size in bytes above which the NOSPACE alarm is raised. 0 means 2 GiB; a negative value disables the quota.",
+    help:
+      "Store size in bytes above which the NOSPACE alarm is raised. 0 means 2 GiB; a negative " +
+      "value disables the quota.",
     setting: "quotaBytes",
   },
   "backend-bbolt-freelist-type": {
@@ -145,13 +159,17 @@ export const MEMBER_FLAGS = {
     kind: "duration",
     agreement: "none",
     default: "5s",
-    help: "Minimum interval between keepalive pings from a client. A client that pings more often is disconnected. 0 means 5m.",
+    help:
+      "Minimum interval between keepalive pings from a client. A client that pings more often is " +
+      "disconnected. 0 means 5m.",
   },
   "grpc-keepalive-interval": {
     kind: "duration",
     agreement: "none",
     default: "2h",
-    help: "Idle time after which the server pings a client. At least 1s. If this or --grpc-keepalive-timeout is 0, both use their defaults.",
+    help:
+      "Idle time after which the server pings a client. At least 1s. If this or " +
+      "--grpc-keepalive-timeout is 0, both use their defaults.",
   },
   "grpc-keepalive-timeout": {
     kind: "duration",
@@ -169,7 +187,9 @@ export const MEMBER_FLAGS = {
     kind: "bool",
     agreement: "none",
     default: "false",
-    help: "Set SO_REUSEADDR on the listeners, so that a port in TIME_WAIT can be bound. Holdfast always sets it.",
+    help:
+      "Set SO_REUSEADDR on the listeners, so that a port in TIME_WAIT can be bound. Holdfast " +
+      "always sets it.",
   },
   "enable-grpc-gateway": {
     kind: "bool",

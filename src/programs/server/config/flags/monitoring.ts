@@ -11,13 +11,17 @@ export const MONITORING_FLAGS = {
     kind: "string",
     agreement: "none",
     default: "basic",
-    help: "Level of detail of the metrics: basic, or extensive to add a latency histogram for each gRPC method.",
+    help:
+      "Level of detail of the metrics: basic, or extensive to add a latency histogram for each " +
+      "gRPC method.",
   },
   "enable-pprof": {
     kind: "bool",
     agreement: "none",
     default: "false",
-    help: "Serve CPU and heap profiles for go tool pprof under /debug/pprof/ on the client URLs. With authentication on, they need root.",
+    help:
+      "Serve CPU and heap profiles for go tool pprof under /debug/pprof/ on the client URLs. " +
+      "With authentication on, they need root.",
   },
   "warning-unary-request-duration": {
     kind: "duration",
@@ -42,7 +46,9 @@ export const MONITORING_FLAGS = {
     kind: "string",
     agreement: "none",
     default: "localhost:4317",
-    help: "The collector, as host:port or unix:///path. It gets OTLP over gRPC, with TLS if OTEL_EXPORTER_OTLP_CERTIFICATE is set.",
+    help:
+      "The collector, as host:port or unix:///path. It gets OTLP over gRPC, with TLS if " +
+      "OTEL_EXPORTER_OTLP_CERTIFICATE is set.",
   },
   "distributed-tracing-service-name": {
     kind: "string",
@@ -59,7 +65,9 @@ export const MONITORING_FLAGS = {
     kind: "int",
     agreement: "none",
     default: "0",
-    help: "Calls to trace per million, among those that bring no trace context. The others are traced if their caller samples them.",
+    help:
+      "Calls to trace per million, among those that bring no trace context. The others are " +
+      "traced if their caller samples them.",
   },
 } as const satisfies FlagSpecs;
 
@@ -68,7 +76,9 @@ export const LOGGING_FLAGS = {
     kind: "string",
     agreement: "none",
     default: "zap",
-    help: "Logger to use. The only one is zap, which writes structured logs; capnslog is treated as zap.",
+    help:
+      "Logger to use. The only one is zap, which writes structured logs; capnslog is treated as " +
+      "zap.",
   },
   "log-outputs": {
     kind: "list",
@@ -100,7 +110,9 @@ export const LOGGING_FLAGS = {
     agreement: "none",
     default:
       '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
-    help: "Log rotation settings: file size in MiB, days and number of old files to retain (0 retains all), local time in their names, and gzip compression.",
+    help:
+      "Log rotation settings: file size in MiB, days and number of old files to retain (0 " +
+      "retains all), local time in their names, and gzip compression.",
   },
 } as const satisfies FlagSpecs;
 
@@ -110,13 +122,17 @@ export const AUDIT_FLAGS = {
     kind: "string",
     agreement: "presence",
     path: "output",
-    help: "File that gets a JSON line for each change and each denial, or - for stdout. Empty turns the audit log off.",
+    help:
+      "File that gets a JSON line for each change and each denial, or - for stdout. Empty turns " +
+      "the audit log off.",
   },
   "audit-log-maxsize": {
     kind: "uint",
     agreement: "none",
     default: "100",
-    help: "Size in MiB at which the audit log is rotated. 0 leaves rotation to a tool such as logrotate.",
+    help:
+      "Size in MiB at which the audit log is rotated. 0 leaves rotation to a tool such as " +
+      "logrotate.",
   },
   "audit-log-maxbackup": {
     kind: "uint",
@@ -129,7 +145,9 @@ export const AUDIT_FLAGS = {
     kind: "uint",
     agreement: "none",
     default: "0",
-    help: "At a rotation, delete rotated audit logs that are older than this many days. 0 sets no limit.",
+    help:
+      "At a rotation, delete rotated audit logs that are older than this many days. 0 sets no " +
+      "limit.",
   },
   "audit-log-compress": {
     kind: "bool",
