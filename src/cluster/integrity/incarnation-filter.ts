@@ -9,7 +9,7 @@
  *   "=<incarnation>"     the sender has applied this incarnation
  *   "?<proposed>,..."    the sender has not applied one yet, but its log proposes these
  *
- * Other messages are judged by their sender's last claim. A peer without a claim (etcd, or the
+ * Other messages are filtered by their sender's last claim. A peer without a claim (etcd, or the
  * first release) is always admitted.
  */
 import { requestOf } from "#datadir";

@@ -271,7 +271,7 @@ export class RollbackRecovery {
               why: "the leader lacks entries that this member knows to be committed",
               done:
                 "leaving Raft and keeping the data until an operator chooses which timeline to " +
-                "keep; run `holdfast ctl health` for the steps",
+                "keep; run `holdfast health` for the steps",
             }
           : {
               why:
