@@ -129,7 +129,7 @@ export class Agent {
       await this.#poll();
       // A host that remembers no peers polls again, to reach those that the first reports named.
       if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
-      // A large store opens slowly, and its member is fenced only on reports that are still valid.
+      // Keep polling while a large store opens, because the fencing decision needs fresh reports.
       const polling = timers.every(settings.electionTimeoutMs / 2, () => void this.#poll());
       await this.#act().finally(() => polling.cancel());
     });
@@ -209,7 +209,7 @@ export class Agent {
     const [self, ...others] = this.hosts();
     if (others.some((other) => other.omitsLineage === true && !areInStep(self, other)))
       await this.#poll();
-    // A follower would otherwise take its own cluster's last backup for another history's.
+    // Catch up first, or a follower could mistake its cluster's latest backup for another timeline.
     const caughtUp = self.member?.leader && this.#running?.local.barrier();
     await waitAtMost(timers, settings.electionTimeoutMs, Promise.allSettled([caughtUp]));
     return this.hosts();
@@ -265,14 +265,15 @@ export class Agent {
     this.#updateFence();
   }
 
-  /** On the leader only. */
+  /** Commits an operator's choice of timeline. Rejects unless this host is the leader. */
   async choose(choice: Choice): Promise<void> {
     if (this.#running?.local.leaderTerm === undefined) throw errors.NotLeader;
     await this.#running.manager.choose(choice);
   }
 
   /**
-   * Stops the member, runs `work` on its data, and starts it. A held member stays so if it fails.
+   * Stops the member, runs `work` on its data, and starts the member. If `work` fails, a member
+   * that was already stopped stays stopped.
    */
   withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#exclusively(async () => {
@@ -353,7 +354,7 @@ export class Agent {
       await this.#readDirectory();
     await this.#memory.remember(this.hosts());
     const original = await this.#memory.findOriginal(this.hosts());
-    // --join may only just have led to the original. Its report must come before any decision.
+    // The original may have just become reachable through --join. Get its report before deciding.
     if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
     await this.#memory.apply({ kind: "searched", original });
     let step: HostStep;
@@ -386,7 +387,7 @@ export class Agent {
         return this.#startMember({ kind: decision.kind });
       case "join":
         await this.#storage.refuseLateMount();
-        // The new member would resume a WAL that has been mounted since the last look.
+        // Check again for a WAL that was mounted late, which the new member would wrongly resume.
         if ((await this.#storage.findWal()) !== undefined) return this.#readDirectory();
         return this.#startMember(joinMode(decision));
       case "suspend":
@@ -410,11 +411,14 @@ export class Agent {
         });
         return this.#readDirectory();
       case "bootstrap-vote":
-        assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
-        // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
+        assert(
+          !this.#hasData && this.#cluster() === undefined,
+          "bootstrap vote of a host in a cluster",
+        );
+        // Otherwise two candidates could both count this host's bootstrap vote.
         assert(
           !this.#memory.state.pledge || !decision.bootstrapVote,
-          "second pledge before the first has ended",
+          "second bootstrap vote before the first has ended",
         );
         this.#ticket = this.#random();
         return this.#memory.save({ pledge: decision.bootstrapVote });
@@ -443,7 +447,10 @@ export class Agent {
     assert(start.kind === "resume" || !this.#hasData, "new member over existing data", start.kind);
     if (start.kind === "bootstrap") {
       assert(this.#cluster() === undefined, "bootstrap by a host in a cluster");
-      assert(this.#memory.state.pledge === undefined, "bootstrap by a host that has pledged");
+      assert(
+        this.#memory.state.pledge === undefined,
+        "bootstrap by a host that has voted for another",
+      );
     }
     this.#hasData = true;
     this.#storedWrites = undefined;
@@ -498,7 +505,7 @@ export class Agent {
   async #leave(reason: string, permit: Permit): Promise<void> {
     const { clock, logger } = this.#options;
     const incarnation = this.#cluster()?.incarnation;
-    assert(this.#running === undefined, "data is given up only after its member has stopped");
+    assert(this.#running === undefined, "data is discarded only after its member has stopped");
     const { committed } = await this.#options.host.readStoredWrites();
     const directory = await this.#storage.setAside(
       reason,

@@ -38,8 +38,8 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
 }
 
 /**
- * A load balancer must not send clients to a host before its member serves. A new member knows its
- * role only once it has caught up, which a passed health check has waited for.
+ * Fails /health on a learner, so that load balancers do not send it clients. This runs after the
+ * normal check has passed, because a new member knows its role only once it has caught up.
  */
 function unlessLearner(health: HttpResponse, agent: Agent): HttpResponse {
   const { member } = agent.report();

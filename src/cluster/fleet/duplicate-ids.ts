@@ -6,7 +6,7 @@ interface Identified {
   readonly peerUrls: readonly string[];
 }
 
-/** The groups of two or more. An empty id is unknown, and equals no other. */
+/** Groups the hosts that share an ID. An empty ID means unknown, and is never a duplicate. */
 export function duplicatesAmong<Host extends Identified>(hosts: readonly Host[]): Host[][] {
   const ids = new Set(hosts.map(({ id }) => id).filter((id) => id !== ""));
   const groups = [...ids].map((id) => hosts.filter((host) => host.id === id));

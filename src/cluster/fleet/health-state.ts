@@ -68,7 +68,7 @@ function successorsIn(view: FleetView): string[] {
   return [...learners, ...linked].map(({ name }) => name);
 }
 
-/** The hosts without a member whose health counts: those that stand by, or are missed. */
+/** The hosts without a member that health checks cover: responding and missing standbys. */
 export function knownStandbys(view: FleetView): KnownStandby[] {
   return [
     ...view.free.map(({ name, zone, peerUrls, version }) => {

@@ -1,4 +1,4 @@
-/** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
+/** The agent's interface to its running member. Member IDs are hex strings in this interface. */
 import { formatId } from "#datadir";
 import { errors } from "#errors";
 import type { StoredWrites } from "#lineage";
@@ -64,7 +64,7 @@ export class LocalMember {
     return isQuarantined && (!fleet.isFenced() || fleet.hasLostData());
   }
 
-  /** With a reason, the member refuses clients. */
+  /** Makes the member refuse clients for `reason`. Undefined lets it serve again. */
   fence(reason: string | undefined): void {
     this.#member.fleet.fence(reason);
   }
@@ -148,12 +148,12 @@ export class LocalMember {
     return promised((waiter) => this.#member.readIndex(waiter));
   }
 
-  /** Commits an operator's choice of this cluster's history over another. */
+  /** Commits an operator's choice of this cluster's timeline over another. */
   async choose({ waived, replaces }: Choice, wallMs: number): Promise<void> {
     await this.barrier();
     const { record } = this.report([]);
     if (record === undefined) throw errors.NotLeader;
-    const text = "an operator kept this history, and gave up another";
+    const text = "an operator kept this timeline, and discarded another";
     const event = { at: new Date(wallMs).toISOString(), text };
     await this.commit(amend(replacing(record, replaces), {}, event), JSON.stringify(waived));
   }

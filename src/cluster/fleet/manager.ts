@@ -12,7 +12,7 @@ import type { PlanStep } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
 import { amend } from "./record.ts";
 
-/** Most plan steps that are carried out in one tick. */
+/** The maximum number of plan steps per tick. */
 const STEPS_MAX = 8;
 
 export interface ManagerOptions {
@@ -66,7 +66,7 @@ export class Manager {
     });
   }
 
-  /** Commits an operator's choice of this cluster's history over another. */
+  /** Commits an operator's choice of this cluster's timeline over another. */
   choose(choice: Choice): Promise<void> {
     return this.#inTurn(() => this.#options.local.choose(choice, this.#options.clock.wallMs()));
   }

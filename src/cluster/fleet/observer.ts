@@ -1,6 +1,6 @@
 /**
- * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
- * member observes, so that a new leader does not start --dead-after from zero.
+ * Tracks reports over time: how long each member has been down, and whether it keeps up. This runs
+ * on every member, so that a new leader does not restart the --dead-after timer.
  */
 import { storePassMsMax } from "#base";
 import type { Clock } from "#io";
@@ -30,7 +30,7 @@ export interface ObserverOptions {
   readonly askedMs: (host: HostReport) => number | undefined;
 }
 
-/** This host's member, if it runs, and the reports of all responding hosts with this one first. */
+/** The parts of the local member that the observer reads. */
 type Observed = Pick<
   LocalMember,
   "leaderTerm" | "committed" | "storeBytes" | "repairing" | "outdated"
@@ -150,7 +150,7 @@ export class Observer {
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
     const isServing = report !== undefined && report.isServing && report.isStalled !== true;
-    // It answers heartbeats, but stores nothing. A leader in that state hands over by itself.
+    // A follower with a hung disk still answers heartbeats. A leader in that state resigns itself.
     if (id !== source.leader && (report?.diskStalledMs ?? 0) >= HUNG_TIMEOUTS * electionTimeoutMs)
       return { isActive: false, isCaughtUp: false, isHung: true, downMs };
     // A member that never had an agent sends no reports, so its state comes from Raft alone.

@@ -1,4 +1,4 @@
-/** What an agent says about its fleet, from one set of the hosts' reports. It changes nothing. */
+/** A read-only view of the fleet's status and health, computed from one set of host reports. */
 import type { AgentState } from "#assessment";
 import type { KnownStandby } from "#exchange";
 import { forkFindings, isLeader, isSameCluster, leaderAmong, withoutForks } from "#recovery";
@@ -13,7 +13,7 @@ import { zoneFindings } from "./zone-findings.ts";
 
 export class Overview {
   readonly hosts: ObserverInput["hosts"];
-  /** Leaves out the hosts whose history has forked from this one's. */
+  /** The observer's input, without the hosts that have forked from this host. */
   readonly input: ObserverInput;
   readonly #observer: Observer;
   readonly #initialSize: number;
@@ -36,7 +36,7 @@ export class Overview {
     return statusOf(view, next, this.hosts, lagOf);
   }
 
-  /** For `holdfast health`. Only the leader reports most of them, so that each is shown once. */
+  /** The findings for `holdfast health`. Except for forks, only the leader reports them. */
   findings(conflicts: readonly string[]): Finding[] {
     const { hosts } = this;
     const forks = forkFindings(hosts);

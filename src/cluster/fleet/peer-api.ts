@@ -15,7 +15,7 @@ import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts"
 import { HOST_REPORT, type HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
-/** The caller's peer URL. A browser cannot send this header to another origin. */
+/** The header with the caller's peer URL. Requiring it blocks cross-origin browser requests. */
 const FROM = "x-holdfast-agent";
 /** Asks for the lineage in a report. Releases before 0.6.0 ignore it. */
 const WITH_LINEAGE = "x-holdfast-with-lineage";
@@ -94,7 +94,7 @@ export function httpTransport(
   };
   return {
     report: (url, withLineage) => reportAt(url, withLineage ? { [WITH_LINEAGE]: "true" } : {}),
-    // An agent of any release ignores a caller that gives the agent's own URL.
+    // Send the agent's own URL as the caller, so that agents of any release do not learn our URL.
     peek: (url) => reportAt(url, { [FROM]: url }),
     status: async (url, asksLeader) => {
       const headers = asksLeader ? { [ASK_LEADER]: "true" } : {};

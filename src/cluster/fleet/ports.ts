@@ -23,7 +23,7 @@ export interface AgentSettings {
   readonly walDirectory: string | undefined;
   /** The wanted number of voters (--size), or 0 if it was not given. */
   readonly size: number;
-  /** Something else decides how many hosts there are, so fewer than the size is no shortage. */
+  /** An orchestrator sets the number of hosts, so having fewer than `size` is not a problem. */
   readonly isSizeLimit?: boolean;
   readonly bootstrapExpect: number;
   readonly deadAfterMs: number;
@@ -84,21 +84,21 @@ export interface MemberHost {
   startMember(start: Start): Promise<HostedMember>;
   /** Which writes the stopped member holds. They are unknown if its files are corrupt. */
   readStoredWrites(): Promise<StoredWrites>;
-  /** No member runs for now. May be called repeatedly. */
+  /** Puts the host in standby mode, without a member. May be called repeatedly. */
   standBy(): Promise<void>;
-  /** What is known now. It does not wait for the backup location. */
+  /** Returns the latest known state of the backups, without waiting for the backup location. */
   findBackups(): FoundBackups;
-  /** While no member runs: why one could not, if anything is known against it. */
+  /** While no member runs: why this host could not run one. Undefined if no problem is known. */
   readonly unfitness?: string | undefined;
   /** A secret or TLS file has become unusable, so the process would not start again. */
   readonly cannotRestart?: boolean;
   /** Closes the agent and starts the installed program in its place. */
   restart(): void;
-  /** The process has to end. */
+  /** Ends the process with a fatal error. */
   fail(error: Error): void;
 }
 
-/** Something answers at a peer URL, and is no agent: etcd, or a member that was not adopted yet. */
+/** The server at a peer URL is not an agent: it is etcd, or a member that runs without one. */
 export class NotAnAgent extends Error {
   constructor(status: number) {
     super(`the server there runs without an agent (status ${status})`);

@@ -7,7 +7,7 @@ import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from 
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
-/** Those of the earliest recoveries are dropped first. */
+/** The limit on `formerUrls`. URLs from the earliest recoveries are dropped first. */
 const FORMER_URLS_MAX = 32;
 
 /** Which host a member runs on. It is still known when the host is down. */
@@ -19,7 +19,7 @@ const PLACEMENT = object({
   zone: string,
 });
 
-/** A host that has stood by, or has lost its member. It is still known when the host is down. */
+/** A standby, or a host whose member was removed. The record remains while the host is down. */
 export type RecordedStandby = Infer<typeof RECORDED_STANDBY>;
 const RECORDED_STANDBY = object({
   host: string,
@@ -27,7 +27,7 @@ const RECORDED_STANDBY = object({
   peerUrls: array(string),
   /** Since 0.6.0, as is `seat`. */
   zone: string.optional(),
-  /** Of a voter that was removed as dead: "vacant", and "taken" once a standby has replaced it. */
+  /** Set if the host's voter was removed as dead: "vacant", then "taken" once it is replaced. */
   seat: string.optional(),
 });
 
@@ -57,7 +57,9 @@ const FLEET_EVENT = object({
 
 export type FleetRecord = Infer<typeof FLEET_RECORD>;
 export const FLEET_RECORD = object({
-  /** Grows with every change. A leader that finds a higher one on another member takes that. */
+  /**
+   * Incremented by every change. A leader adopts another member's record if that record is newer.
+   */
   revision: count,
   incarnation: string,
   /** The number of voters wanted; 0 until the first leader has set it. */
@@ -148,7 +150,7 @@ interface Recovery {
   readonly incarnation: string;
   readonly at: string;
   readonly isCopy?: boolean | undefined;
-  /** Other clusters whose data the operator has given up. */
+  /** Other clusters whose data the operator has discarded. */
   readonly replaces?: readonly ClusterRef[] | undefined;
   /** A peer URL of each member of the lost cluster. */
   readonly peerUrls?: readonly string[];
@@ -168,7 +170,10 @@ export function voterZonesAfter(
   return [...new Set([own, ...zones])].sort();
 }
 
-/** `chain` ends with the cluster that was recovered. */
+/**
+ * The record fields that say whether a recovered cluster replaces the clusters in `chain`, or is a
+ * copy. The last element of `chain` is the cluster whose data was recovered.
+ */
 export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
   const origin = isCopy
     ? { predecessors: [], copiedFrom: chain.at(-1), formerUrls: undefined }

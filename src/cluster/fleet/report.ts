@@ -13,9 +13,9 @@ const MEMBER_REPORT = object({
   keptMinorVersion: count.optional(),
   /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
-  /** It hears a leader, but has long had no results for its clients. Absent up to 0.5.0. */
+  /** The member has a leader, but has stopped completing client requests. Absent up to 0.5.0. */
   isStalled: boolean.optional(),
-  /** Its disk is "unwritable" or "slow", without a break. Absent up to 0.5.0. */
+  /** For how long the disk has been continuously "unwritable" or "slow". Absent up to 0.5.0. */
   diskFault: object({ kind: string, forMs: count }).optional(),
   /** The member's copy of the fleet record. Undefined until the cluster has an incarnation ID. */
   record: FLEET_RECORD.optional(),
@@ -25,15 +25,17 @@ const MEMBER_REPORT = object({
 export type HostBackups = Infer<typeof HOST_BACKUPS>;
 const HOST_BACKUPS = object({
   incarnation: string,
-  /** The incarnations that it records as its ancestors, or that precede it in the location. */
+  /**
+   * Earlier incarnations: the backup's recorded ancestors, and its predecessors in the location.
+   */
   earlier: array(string),
   /** The name of the directory with that state. Hosts that report the same one share a location. */
   directory: string,
   revision: count,
   index: count,
-  /** The last spans of that state. Absent if a release before 0.6.0 wrote or reports it. */
+  /** The end of the backup's lineage. Absent if the writer or the reporter predates 0.6.0. */
   lineage: LINEAGE.optional(),
-  /** The location is not one host's own, such as a bucket. */
+  /** The location is shared between hosts, as a bucket is. */
   isShared: boolean,
   /** Why the state cannot be restored. */
   refusal: string.optional(),
@@ -44,7 +46,7 @@ export const HOST_REPORT = object({
   ...HOST_FIELDS,
   id: string,
   zone: string,
-  /** The host's --voter-zones. Absent up to 0.4.0, which cannot run in a fleet that has any. */
+  /** The host's --voter-zones. Absent up to 0.4.0; those releases do not support voter zones. */
   voterZones: array(string).optional(),
   version: string,
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
@@ -86,7 +88,7 @@ export const HOST_REPORT = object({
   note: string.optional(),
 });
 
-/** Several hosts report a member if one is a clone, or if its host has just moved. */
+/** The host that runs a member. Several hosts may claim it after a clone or a recent move. */
 export function hostRunning(
   { id, peerUrls }: Pick<MemberRow, "id" | "peerUrls">,
   hosts: readonly HostReport[],

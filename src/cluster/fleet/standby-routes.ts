@@ -1,4 +1,4 @@
-/** The client and metrics URLs of a host without a member. It is alive, and not ready. */
+/** The client and metrics routes of a host without a member. /livez passes, and /readyz fails. */
 import { STANDBY_REASON } from "#assessment";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
 import { exposition } from "#prometheus";

@@ -28,9 +28,9 @@ export interface HostStatus {
   readonly role: "leader" | "voter" | "learner" | "replica" | "standby" | "waiting" | "foreign";
   readonly health: "healthy" | "catching-up" | "down";
   readonly memberId?: string | undefined;
-  /** How many entries the member's apply was behind the leader when it reported. */
+  /** How many committed entries the member had not yet applied when it reported. */
   readonly lag?: number | undefined;
-  /** Of a replica: the time since it last had every committed write. */
+  /** For a replica: the time since it was last up to date. */
   readonly lagSeconds?: number;
   /** The IDs of the running voters to which its member has no connection, if there are any. */
   readonly cutOffFrom?: readonly string[];

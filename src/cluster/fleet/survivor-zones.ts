@@ -11,7 +11,7 @@ export function survivorZones(hosts: readonly [HostReport, ...HostReport[]]): st
     .map(({ zone }) => zone);
 }
 
-/** What the command says about that before it asks. */
+/** The note on the new voter zones that `holdfast disaster` prints before it asks to confirm. */
 export function voterZonesNotes(hosts: readonly [HostReport, ...HostReport[]]): string[] {
   const { id: memberId = "", record } = hosts[0].member ?? {};
   const after =

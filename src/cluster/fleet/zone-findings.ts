@@ -17,7 +17,7 @@ export function zoneFindings(
       .filter((host) => isSameCluster(host.cluster, cluster) && is(host))
       .map(({ name }) => name);
   const members = namesWhere(({ zone }) => zone === "" && stored.length > 0);
-  // Releases without the flag report none.
+  // Older releases do not report --voter-zones, and are treated as matching.
   const differing = namesWhere(
     ({ voterZones = stored }) => voterZones.toSorted().join() !== stored.toSorted().join(),
   );

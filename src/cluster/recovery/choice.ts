@@ -1,4 +1,4 @@
-/** An operator's choice between two histories, made on a cluster that has a leader. No I/O. */
+/** An operator's choice between two timelines, made on a cluster that has a leader. No I/O. */
 import { isWithout, permitByConsent, SPANS } from "#lineage";
 import { array, type Infer, object } from "#schema";
 import type { DisasterPlan } from "./disaster-check.ts";
@@ -13,12 +13,12 @@ const STOP_TIMEOUTS = 10;
 export type Choice = Infer<typeof CHOICE>;
 export const CHOICE = object({ waived: SPANS, replaces: array(CLUSTER_REF) });
 
-/** What the leader commits. Writes since the operator was asked are not part of it. */
+/** The choice for the leader to commit. It discards only the writes that the operator was shown. */
 export function choiceOf({ lineage }: HostFacts, { shown, replaces }: DisasterPlan): Choice {
   return { waived: permitByConsent(lineage, shown).waived, replaces };
 }
 
-/** Whether a member of a history that this host's has replaced may still take writes. */
+/** Whether a member of a timeline that this host's side has replaced may still accept writes. */
 export function isOtherSideRunning([self, ...others]: Hosts): boolean {
   const side = withoutForks(self, others);
   return others.some((other) => {
@@ -29,8 +29,8 @@ export function isOtherSideRunning([self, ...others]: Hosts): boolean {
 }
 
 /**
- * Resolves when the members that this side has replaced have stopped, or have had the time. `pause`
- * waits for one election timeout.
+ * Resolves when the replaced members have stopped, or after STOP_TIMEOUTS election timeouts.
+ * `pause` waits for one election timeout.
  */
 export async function untilOthersStop(
   host: { freshHosts(): Promise<Hosts> },
@@ -42,7 +42,7 @@ export async function untilOthersStop(
   }
 }
 
-/** Whether a host that was chosen `before` has given way, as the other side was chosen too. */
+/** Whether the chosen host has since been replaced, because the other side was chosen too. */
 export function hasGivenWay(before: HostFacts, now: HostFacts): boolean {
   return now.replacedBy !== undefined || !now.hasData || isWithout(now.lineage, before.lineage);
 }

@@ -61,7 +61,7 @@ export function decideCopy(
   return isSettled && !mayHaveOwnWrites ? { kind: "discard-copy" } : { kind: "wait", reason };
 }
 
-/** A cluster that works does not stop for a copy that cannot take its place. */
+/** Whether `self` keeps serving although a clone is preferred, as the clone cannot replace it. */
 function keepsServing(self: HostFacts, preferred: HostFacts): boolean {
   if (self.member?.leader === undefined) return false;
   // Two copies of a single voter may both be accepting writes. Only an operator can choose.
@@ -70,7 +70,10 @@ function keepsServing(self: HostFacts, preferred: HostFacts): boolean {
   return preferred.member?.leader === undefined && !isTakenForCopy(self);
 }
 
-/** Copies that ran apart have counted different entries, so their writes come before the index. */
+/**
+ * The running member with the newest data. Compares writes first, because the log indexes of clones
+ * that ran separately are not comparable.
+ */
 function newestMember(hosts: readonly HostFacts[]): MemberFacts | undefined {
   const running = hosts.filter(({ member }) => member !== undefined);
   return running
@@ -84,7 +87,7 @@ function newestMember(hosts: readonly HostFacts[]): MemberFacts | undefined {
 export function copyText({ cluster, hasData }: HostFacts, url: string): string {
   return (
     `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, and ` +
-    "--join does not lead there, so the host stays out of service. If it is a copy that is to " +
+    "--join does not lead there, so the host stays out of service. If it is a copy that should " +
     `become a separate cluster, run "holdfast disaster DATA-DIR" on one copy${hasData ? "" : " that has data"}. ` +
     `If the host has moved and belongs to that cluster, add ${url} to --join`
   );

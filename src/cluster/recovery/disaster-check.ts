@@ -32,30 +32,31 @@ import {
 } from "./hosts.ts";
 
 export const CUT_LINK_WARNING =
-  "Stop the lost voters and their clients first: a cut link looks the same from here, and they would\n" +
-  "go on accepting writes that the new cluster never gets.";
+  "Stop the lost voters and their clients first. They may still be running behind a network\n" +
+  "partition, and would keep accepting writes that the new cluster never receives.";
 
 const TAKEOVER_WARNING =
-  "When they reach the new cluster, they stop and join it. One with writes that it lacks keeps its data\n" +
-  "until you run this command again.";
+  "When the lost hosts reach the new cluster, they stop and join it. A host with writes that\n" +
+  "the new cluster lacks keeps its data until you run this command again.";
 
 const APART_NOTE =
-  "This data comes from another address, so it may be a copy. The new cluster stays apart from the\n" +
-  "hosts at the old addresses. If it is to replace them, move their data directories aside before they\n" +
-  "start again, and their backups out of the backup location.";
+  "This data comes from another address, so it may be a copy. The new cluster stays apart from\n" +
+  "the hosts at the old addresses. If it should replace them, move their data directories aside\n" +
+  "before they start again, and move their backups out of the backup location.";
 
 const OTHER_HOSTS_NOTE =
-  "The hosts of the other side stop, move their data aside and join this one. Restart their clients.";
+  "The hosts of the other side stop, move their data aside and join this side. Restart their clients.";
 
 const NEWER_BACKUPS_NOTE =
   "To keep the writes in those newer backups, restore them instead (docs/operating/restore.md).";
 
 export interface DisasterPlan {
   /**
-   * "keep" leaves a cluster that has a leader running, and only gives up the other side's writes.
+   * "recover" creates a new cluster from this host's data. "keep" leaves a cluster that has a
+   * leader running, and only discards the other side's writes.
    */
   readonly kind: "recover" | "keep";
-  /** The other sides' data that the text describes. Nothing else is given up. */
+  /** The other sides' lineages as shown to the operator. Only these writes may be discarded. */
   readonly shown: readonly Lineage[];
   /** Further clusters whose hosts are to join this one. */
   readonly replaces: readonly ClusterRef[];
@@ -91,7 +92,7 @@ export function checkDisaster(
   const hasLeader = self.member?.leader !== undefined;
   const isCopy = !hasLeader && isTakenForCopy(self);
   const saved = typeof backups === "string" ? [] : backups;
-  // Backups without a lineage cannot be waived.
+  // A running cluster records discarded writes by lineage, so it skips backups that have none.
   const newer = newerBackups(self, saved).filter(({ lineage }) => !hasLeader || lineage);
   const isKept = hasLeader && !related.some((other) => leadsIdleSide(other, self));
   const rivals = related.filter((other) => {
@@ -104,7 +105,7 @@ export function checkDisaster(
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
-    // A copy does not replace its original, so it gives up none of its backups.
+    // A copy does not replace the original cluster, so it must not discard the original's backups.
     shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
     replaces: sides.replaces,
     revisionSeen: highestRevision(related, saved),
@@ -126,7 +127,10 @@ export function checkDisaster(
   return { text: `${lines.join("\n")}\n`, plan };
 }
 
-/** Such a side has no write to waive, and gives way only to a new incarnation. */
+/**
+ * Whether `other` leads a side that lacks this host's writes and has none of its own. With no
+ * writes to discard, "keep" would have no effect on that side: only a new incarnation replaces it.
+ */
 function leadsIdleSide(other: HostFacts, self: HostFacts): boolean {
   return (
     isLeader(other) &&
@@ -143,7 +147,9 @@ function isOtherCopy({ unconfirmed = [], member }: HostFacts, self: HostFacts): 
   );
 }
 
-/** The hosts of this host's cluster that Raft could bring together with it, this one first. */
+/**
+ * This host, followed by the hosts of its cluster that normal Raft replication could sync with it.
+ */
 function peersOf([self, ...others]: Hosts): HostFacts[] {
   const isApart = (other: HostFacts): boolean =>
     other.member?.leader !== undefined && hasOwnWrites(self, other);
@@ -154,7 +160,7 @@ function peersOf([self, ...others]: Hosts): HostFacts[] {
   return [self, ...own.filter((other) => !(isLeaderApart && isApart(other)))];
 }
 
-/** Those that are not among `peers`, or have lost what they acknowledged. */
+/** The voters that are not among `peers`, or that have lost writes which they acknowledged. */
 export function lostVoters(
   own: MemberFacts | undefined,
   peers: readonly HostFacts[],
@@ -164,12 +170,12 @@ export function lostVoters(
   return voterRows(own).filter(({ id }) => !isThere(id));
 }
 
-/** The host keeps its member stopped until an operator chooses. */
+/** Whether the host keeps its member stopped until an operator chooses which data to keep. */
 function isHeld({ hasData, member, lineage, isOpening }: HostFacts): boolean {
   return hasData && member === undefined && lineage !== undefined && isOpening !== true;
 }
 
-/** For a host whose member has no leader. */
+/** Why the first host, whose member has no leader, must not recover. Undefined if it may. */
 function refusalOf(hosts: Hosts): string | undefined {
   const [self] = hosts;
   const own = self.member;
@@ -177,18 +183,21 @@ function refusalOf(hosts: Hosts): string | undefined {
   if (peers.some(isLeader)) return HAS_LEADER;
   const recovered = hosts.filter((host) => {
     const found = coverage(host.lineage, writesToPreserve(self));
-    // A host that has stopped for a leaderless successor may have writes that cannot be compared.
+    // If this host was replaced by a cluster that has no leader, and their data cannot be compared,
+    // assume that the new cluster lacks some of this host's writes.
     const mayLack = found === "unknown" && self.replacedBy !== undefined && !isLeader(host);
     return found !== "lacks" && !mayLack && succeeds(host, self.cluster);
   });
   if (recovered.length > 0) {
     const next = recovered.some(isLeader)
       ? "this host will join it"
-      : "start its other voters, or run this there";
+      : "start its other voters, or run this command there";
     return `the cluster is already recovered on ${namesOf(recovered)}; ${next}`;
   }
   if (self.originalAt !== undefined)
-    return self.hasData ? undefined : `${self.name} has no data; run this on a copy that has`;
+    return self.hasData
+      ? undefined
+      : `${self.name} has no data; run this command on a copy that has data`;
   const able = peers.filter((host) =>
     isHeld(host)
       ? host === self || !isTakenForCopy(host)
@@ -200,8 +209,8 @@ function refusalOf(hosts: Hosts): string | undefined {
     const others = holders.filter((host) => host !== self);
     const advice =
       others.length > 0
-        ? `run this on ${others.length > 1 ? "one of " : ""}${namesOf(others)}`
-        : "start a host that has the data, and run this there; if none is left, restore a backup";
+        ? `run this command on ${others.length > 1 ? "one of " : ""}${namesOf(others)}`
+        : "start a host that has the data, and run this command there; if none is left, restore a backup";
     const lack =
       (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
     return `${self.name} ${lack}; ${advice}`;
@@ -211,7 +220,7 @@ function refusalOf(hosts: Hosts): string | undefined {
     return "a majority of the voters is running; wait for the election, and check their logs";
   const ahead = able.filter((host) => isAhead(host, self));
   if (ahead.length === 0) return undefined;
-  return `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; run this there`;
+  return `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; run this command there`;
 }
 
 function situationText(
@@ -223,18 +232,18 @@ function situationText(
   const [self] = hosts;
   const own = self.member;
   const loss =
-    lines.length === 0 ? [] : [`Keeping the data of ${self.name} gives up these writes:`, ...lines];
+    lines.length === 0 ? [] : [`Keeping the data of ${self.name} discards these writes:`, ...lines];
   if (self.originalAt !== undefined) return [separationText(self), ...loss];
   if (own !== undefined && own.leader === undefined && !plan.isContested)
     return quorumLossText(hosts, own, wallMs, loss);
   return [
-    `Cluster ${self.cluster?.id} has more than one history. ${self.name} is at revision ${revisionOf(self)}.`,
+    `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ${revisionOf(self)}.`,
     ...loss,
     ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];
 }
 
-/** `loss` describes the writes that are known to be given up. */
+/** The report for a lost quorum. `loss` describes the writes that are known to be discarded. */
 function quorumLossText(
   hosts: Hosts,
   own: MemberFacts,
@@ -280,7 +289,7 @@ function separationText({ name, cluster, originalAt }: HostFacts): string {
   );
 }
 
-/** A member gives its name to the cluster once it has caught up. */
+/** Whether the member has never caught up. A member publishes its name only after catching up. */
 function isIncomplete(member: MemberFacts | undefined): boolean {
   const row = member?.members.find(({ id }) => id === member.id);
   return row === undefined || (row.isLearner && row.name === "");
@@ -296,8 +305,8 @@ function lastHeardText({ name, member }: HostFacts, wallMs: number): string[] {
 }
 
 /**
- * Whether a recovery should use `host` in place of `than`. Committed writes come first, since terms
- * alone would mislead after a rollback or a copy, which elects leaders of its own.
+ * Whether `host` is a better source for a recovery than `than`. Compares committed writes before
+ * Raft terms, because a rolled-back or copied cluster can reach a higher term with older data.
  */
 export function isAhead(host: HostFacts, than: HostFacts): boolean {
   const [theirs, ours] = [storedWritesIn(host), storedWritesIn(than)];

@@ -1,4 +1,4 @@
-/** What `holdfast disaster` gives up on other hosts and in backups, and how it says so. Pure. */
+/** Finds and describes the writes on other hosts and in backups that a recovery discards. Pure. */
 import {
   countLacking,
   coverage,
@@ -13,7 +13,7 @@ import type { ClusterRef, HostFacts } from "./facts.ts";
 import { storedWritesIn } from "./forks.ts";
 import { isLeader, isSameCluster } from "./hosts.ts";
 
-/** The newest state of one history in the host's backup location. */
+/** The newest state of one timeline in the host's backup location. */
 export interface BackupSide {
   readonly name: string;
   readonly incarnation: string;
@@ -76,7 +76,7 @@ export function otherSides(
     own === undefined || theirs === undefined || coverage(own, theirs) === "unknown"
       ? `writes that ${self.name} may lack`
       : countLacking(own, theirs) === 0 && coverage(own, theirs) === "lacks"
-        ? "a recovery or choice of its own, but no further write"
+        ? "a run of holdfast disaster of its own, but no further write"
         : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
   const foreign = hosts.filter((host) => isUnreplaced(host, self));
   const losers = hosts.filter(
@@ -105,7 +105,7 @@ function isServingLeader(host: HostFacts): boolean {
   return isLeader(host) && host.member?.isFenced !== true;
 }
 
-/** Whether `host` is of another cluster, and would not join that of `self` by itself. */
+/** Whether the host belongs to another cluster, which the cluster of `self` has not replaced. */
 export function isUnreplaced({ cluster }: HostFacts, self: HostFacts): boolean {
   const { predecessors = [], copiedFrom } = self.member?.record ?? {};
   return ![self.cluster, copiedFrom, ...predecessors].some((one) => isSameCluster(one, cluster));

@@ -1,4 +1,4 @@
-/** What a host says about its data, with or without an agent, and the state that follows. */
+/** The facts that a host reports about its data, and the data state derived from those facts. */
 import { LINEAGE } from "#lineage";
 import { array, boolean, count, hexId, type Infer, object, string } from "#schema";
 
@@ -12,11 +12,19 @@ export const CLUSTER_REF = object({
 export const SUCCESSION_FIELDS = {
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
-  /** The predecessors after a recovery without an agent, until the agent shows where it runs. */
+  /**
+   * After an offline recovery, holds the predecessors until the host starts. Its address then shows
+   * whether it replaces those clusters or is a copy.
+   */
   unsettled: array(CLUSTER_REF).optional(),
-  /** The cluster from a copy of which this one was made. Only the other copies join it. */
+  /**
+   * The original cluster, if this one was made from a copy. Only other copied hosts join this one.
+   */
   copiedFrom: CLUSTER_REF.optional(),
-  /** A peer URL of each member before a recovery, where another may have been made. Since 0.7.0. */
+  /**
+   * A peer URL of each member from before a recovery, used to detect a second, independent recovery
+   * on one of those hosts. Since 0.7.0.
+   */
   formerUrls: array(string).optional(),
 };
 
@@ -43,9 +51,9 @@ export const MEMBER_FIELDS = {
   isServing: boolean,
   /** Its disk was rolled back, so it does not vote. Absent up to 0.4.0. */
   hasLostData: boolean.optional(),
-  /** Of a replica that has caught up once: the time since it last had every committed write. */
+  /** For a replica that has caught up at least once: the time since it was last up to date. */
   lagMs: count.optional(),
-  /** Why this replica would stop all writes if it had a vote. */
+  /** Why promoting this replica to voter would stop all writes. */
   unfit: string.optional(),
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
@@ -91,11 +99,14 @@ export const HOST_FIELDS = {
   orphanedWal: string.optional(),
   /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */
   lineage: LINEAGE.optional(),
-  /** Without a leader: the writes of its whole log, if those are more. */
+  /**
+   * All writes in the log, including uncommitted ones. Set only without a leader, and if it differs
+   * from `lineage`.
+   */
   logged: LINEAGE.optional(),
   /** The host has a lineage, but the caller did not ask for it, or it has not been read yet. */
   omitsLineage: boolean.optional(),
-  /** The member serves no client, because an operator has chosen the data of that cluster. */
+  /** The cluster whose data an operator chose instead. While set, the member serves no clients. */
   replacedBy: CLUSTER_REF.optional(),
   /** The member is stopped, because its cluster has removed it. */
   isRemoved: boolean.optional(),
@@ -106,7 +117,7 @@ export const HOST_FIELDS = {
 export type HostFacts = Infer<typeof HOST_FACTS>;
 export const HOST_FACTS = object({ ...HOST_FIELDS, member: MEMBER_FACTS.optional() });
 
-/** All hosts that respond, the deciding one first. */
+/** All hosts that respond. The first is the host that makes the decision. */
 export type Hosts = readonly [HostFacts, ...HostFacts[]];
 
 export type DataState =
@@ -116,7 +127,9 @@ export type DataState =
   /** An operator has chosen the data of another cluster, or of another side of its own. */
   | { readonly name: "replaced"; readonly by: ClusterRef }
   | { readonly name: "removed" }
-  /** Its cluster runs at a URL that --join does not lead to. */
+  /**
+   * The host seems to be a copy: its cluster runs at a URL that is not reachable through --join.
+   */
   | { readonly name: "copy"; readonly originalAt: string }
   | { readonly name: "stopped" }
   | { readonly name: "running"; readonly member: MemberFacts };

@@ -6,8 +6,8 @@ import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, withReplacedStopped } from "./hosts.ts";
 
 /**
- * Whether a leader's report may only be older than the last writes that it sent to `host`, as just
- * after a removal. If it does lack them, it reports that itself.
+ * Whether the leader's report may simply predate the last writes that it sent to `host`, as just
+ * after a removal. If the leader really lacks those writes, it reports the fork itself.
  */
 function mayBeOutdated({ member, lineage }: HostFacts, host: HostFacts): boolean {
   const id = host.member?.id ?? host.stored?.memberId;

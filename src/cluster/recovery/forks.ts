@@ -17,14 +17,14 @@ export function storedWritesIn({ lineage, logged }: HostFacts): StoredWrites {
 }
 
 /**
- * The writes that a host must not give up unasked. In a cluster that was replaced, no leader will
- * ever say which of the last entries were acknowledged, so they all count.
+ * The writes that a host must not discard without an operator's consent. For a replaced cluster
+ * this is the whole log, because no leader will ever determine which of the last entries committed.
  */
 export function writesToPreserve(host: HostFacts): Lineage | undefined {
   return host.replacedBy === undefined ? host.lineage : storedWritesIn(host).logged;
 }
 
-/** Whether both follow one leader. Raft then keeps their data alike, and nothing is compared. */
+/** Whether both hosts follow the same leader, so that their data need not be compared. */
 export function areInStep({ cluster, member: own }: HostFacts, other: HostFacts): boolean {
   const theirs = other.member;
   if (own?.leader === undefined || own.leader !== theirs?.leader) return false;
@@ -38,7 +38,7 @@ export function areInStep({ cluster, member: own }: HostFacts, other: HostFacts)
   );
 }
 
-/** `others` without the forks of this host's cluster, whose addresses and removals do not count. */
+/** `others` without hosts that have forked from this host. Their member lists must be ignored. */
 export function withoutForks<Host extends HostFacts>(
   self: HostFacts,
   others: readonly Host[],
@@ -55,8 +55,9 @@ function clustersOf({ cluster, member, replacedBy }: HostFacts): (ClusterRef | u
 }
 
 /**
- * Whether two hosts have data of what an operator takes for one cluster, across its recoveries and
- * restores. A cluster that a wrong --join leads to is not, and nor is a declared copy.
+ * Whether two hosts have data of the same logical cluster, across recoveries and restores. False
+ * for an unrelated cluster reached through a wrong --join, and for a copy made into its own
+ * cluster.
  */
 export function areRelated(a: HostFacts, b: HostFacts): boolean {
   if ([a, b].some((host) => stateOf(host).name === "empty")) return false;
@@ -66,7 +67,7 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
   if (first?.id !== second?.id) return false;
   // A cluster that was restored on other hosts is a copy too.
   const isInPlace = lists(a, b) || lists(b, a);
-  // A restore of etcd's snapshot has no write in common, nor has a second bootstrap.
+  // A restored etcd snapshot or a second bootstrap shares no writes, so compare addresses.
   if ((a.member?.isJustRestored && lists(b, a)) || (b.member?.isJustRestored && lists(a, b)))
     return true;
   if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
@@ -75,8 +76,8 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
 }
 
 /**
- * Whether `holdfast disaster` offers a choice between the two. That includes a cluster which was
- * created again, with other IDs, on nothing but hosts of the other.
+ * Whether `holdfast disaster` offers a choice between the two hosts. This includes a cluster that
+ * was bootstrapped again with new IDs, entirely on hosts of the other cluster.
  */
 export function areRivals(a: HostFacts, b: HostFacts): boolean {
   const isWithin = ({ member: inner }: HostFacts, { member: outer }: HostFacts): boolean => {
@@ -107,7 +108,7 @@ export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
     // A leader gets no entries from a copy of itself.
     (isLeader(host) && host.member?.id === member.id) ||
     host.member?.removed.includes(member.id) === true ||
-    // The host has applied other entries in their place.
+    // `host` has already applied different entries at the indexes of those writes.
     (host.member?.applied ?? 0) >= (lineage?.spans.at(-1)?.index ?? 0) ||
     (member.leader === undefined && !host.member?.members.some(({ id }) => id === member.id))
   );

@@ -1,4 +1,4 @@
-/** Questions about hosts, their clusters and their addresses. Pure. */
+/** Predicates and lookups for hosts, their clusters and their addresses. Pure. */
 import { compareKeys, peerAddressOf } from "#base";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
 
@@ -25,8 +25,8 @@ export function leaderAmong<Host extends HostFacts>(hosts: readonly Host[]): Hos
 }
 
 /**
- * Of hosts that have the same member's data, the one that is to run it: the one at the listed
- * address, else one that runs it. Every host makes the same choice.
+ * Chooses which host runs a member when several have its data. Prefers the host at the address in
+ * the member list, then a host that already runs it. Every host makes the same choice.
  */
 export function preferredHost<Host extends HostFacts>(
   hosts: readonly Host[],
@@ -55,8 +55,9 @@ export function hasAddress(urls: readonly string[], url: string): boolean {
 }
 
 /**
- * Whether a recovery on this host must leave its cluster's hosts alone. At another address than
- * its member's, it may be a copy behind a firewall, whose original runs.
+ * Whether this host is treated as a copy, so that a recovery on it must not replace the original
+ * cluster. A host that is not at its member's listed address may be a copy, with the original still
+ * running behind a firewall.
  */
 export function isTakenForCopy({ originalAt, member, stored, peerUrls }: HostFacts): boolean {
   const listed =
@@ -84,7 +85,7 @@ export function voterRows(member: MemberFacts | undefined): MemberRow[] {
   return member?.members.filter(({ isLearner }) => !isLearner) ?? [];
 }
 
-/** Without an agent, a replaced member only refuses clients. It counts as stopped all the same. */
+/** Treats replaced members as stopped. Without an agent they keep running, but refuse clients. */
 export function withReplacedStopped([self, ...others]: Hosts): Hosts {
   const counted = (host: HostFacts): HostFacts =>
     host.replacedBy === undefined || host.member === undefined

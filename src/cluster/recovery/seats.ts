@@ -1,6 +1,7 @@
 /**
- * How a host without an agent joins the side that an operator chose. The leader reaches the host's
- * verdict from the same facts, and adds a learner at its address, which the host then takes. Pure.
+ * Lets a host without an agent join the side that an operator chose. The leader computes the host's
+ * verdict from the same facts, and adds a learner at the host's address. The host then starts as
+ * that learner. Pure.
  */
 import type { HostFacts, Hosts, MemberRow } from "./facts.ts";
 import { isAt } from "./hosts.ts";
@@ -28,7 +29,10 @@ export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
   return old ? { kind: "remove", id: old.id } : { kind: "add", peerUrls: host.peerUrls };
 }
 
-/** For "stop-removed": the member's addition was rolled back, so no peer will tell it to stop. */
+/**
+ * Given a "stop-removed" verdict: whether the member's addition was rolled back. In that case no
+ * peer knows of a removal, so no peer will tell the member to stop.
+ */
 export function isUnlisted([self, ...others]: Hosts): boolean {
   const { id = "", leader, hasLostData } = self.member ?? {};
   const isTold = others.some(({ member }) => member?.removed.includes(id));

@@ -1,5 +1,5 @@
 /**
- * Leaves one writer when two sides of a cluster each have a leader, and reach each other. Pure.
+ * Chooses which side serves when two sides of a cluster have leaders and reach each other. Pure.
  *
  * The other side is fenced: its members refuse clients, but keep their data and their leader. So
  * both sides go on seeing the same facts, and the fenced one can take over if the other stops.
@@ -24,7 +24,7 @@ import {
 export interface Fenced {
   readonly kind: "fence";
   readonly reason: string;
-  /** The leader of the side that serves. Undefined if this member only follows its own leader. */
+  /** The leader of the serving side. Undefined if this member is fenced because its leader is. */
   readonly writer: HostFacts | undefined;
 }
 
@@ -37,13 +37,13 @@ interface Side {
 /** Undefined if the running member of `self` may serve. */
 export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced | undefined {
   const all = [self, ...others];
-  // A single voter leads a moment after its start.
+  // Treat a sole voter as the leader, because it elects itself right after it starts.
   const voters = voterRows(self.member);
   const leads = isLeader(self) || (voters.length === 1 && voters[0]?.id === self.member?.id);
   const found = leads ? self : others.find((host) => isLeader(host) && areInStep(self, host));
   if (found === undefined || self.member?.hasLostData === true) return undefined;
   const ours = sideOf(found, all);
-  // A leader sends its followers no lineage, unless it is asked. They then follow its verdict.
+  // Followers usually lack their leader's lineage. They then copy its fenced state, below.
   const rivals = found.omitsLineage === true ? [] : others.filter((host) => host !== found);
   for (const writer of rivals.filter((host) => isLeader(host) && areSplit(found, host))) {
     const theirs = sideOf(writer, all);
@@ -52,14 +52,18 @@ export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced |
     if (order < 0) return { kind: "fence", reason: reasonOf(self, theirs), writer };
   }
   if (found === self || found.member?.isFenced !== true) return undefined;
-  return { kind: "fence", reason: "another side of the cluster serves", writer: undefined };
+  return {
+    kind: "fence",
+    reason: "another side of the cluster serves the clients",
+    writer: undefined,
+  };
 }
 
 function sideOf(leader: HostFacts, all: readonly HostFacts[]): Side {
   return { leader, hosts: all.filter((host) => host === leader || areInStep(leader, host)) };
 }
 
-/** Whether the two lead different histories for the same clients. */
+/** Whether the two hosts lead different timelines that serve the same clients. */
 function areSplit(a: HostFacts, b: HostFacts): boolean {
   if (b.omitsLineage === true || !areRelated(a, b) || isCopyOf(a, b)) return false;
   if (!isSameCluster(a.cluster, b.cluster)) return true;
@@ -72,7 +76,7 @@ function areSplit(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** Whether `a` has applied other entries in the place of a write or a removal of `b`. */
+/** Whether `a` lacks a write or member removal of `b`, although it has applied past that index. */
 function hasSkipped(a: HostFacts, b: HostFacts): boolean {
   const { applied = 0, members = [] } = a.member ?? {};
   if (coverage(a.lineage, b.lineage) === "lacks")
@@ -82,7 +86,7 @@ function hasSkipped(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** A copy at other addresses has clients of its own. */
+/** Whether one side is a copy at other addresses. A copy has its own clients, so is not fenced. */
 function isCopyOf(a: HostFacts, b: HostFacts): boolean {
   const isElsewhere = ({ id, peerUrls }: MemberRow): boolean =>
     b.member?.members.some((row) => row.id === id && !isAt(row, peerUrls)) === true;
@@ -93,7 +97,10 @@ function isCopyOf(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** As when `holdfast disaster` ran on two survivors that were cut off from each other. */
+/**
+ * Whether both hosts' clusters replaced the same cluster independently, as when `holdfast disaster`
+ * ran on two survivors that could not reach each other.
+ */
 export function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
   if (isSameCluster(a.cluster, b.cluster) || isRecoveredFrom(a, b) || isRecoveredFrom(b, a))
     return false;
@@ -119,7 +126,7 @@ function hasRemoved(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** Positive if `a` serves. */
+/** Positive if side `a` should serve, and negative if side `b` should. */
 function compareSides(a: Side, b: Side): number {
   const [first, second] = [rankOf(a, b), rankOf(b, a)];
   const order = first.map((one, at) => one - (second[at] ?? 0)).find((one) => one !== 0);
@@ -128,7 +135,7 @@ function compareSides(a: Side, b: Side): number {
   return order ?? compareKeys(keyOf(a), keyOf(b));
 }
 
-/** What speaks for a side, the weightiest first. */
+/** The criteria for choosing the serving side, most important first. Higher values win. */
 function rankOf(side: Side, other: Side): number[] {
   const [own, theirs] = [side.leader, other.leader];
   const { member, lineage } = own;
@@ -137,7 +144,7 @@ function rankOf(side: Side, other: Side): number[] {
     isRecoveredFrom(own, theirs) ||
     overrules(lineage, theirs.lineage) ||
     hasRemoved(own, theirs);
-  // A side that still lists a host of the other has the voters from before the split.
+  // If a side still lists a host of the other side, its voter list predates the split.
   const isListed = side.hosts.some((host) => lists(theirs, host));
   const common = [
     ...(other.hosts.some((host) => lists(own, host)) ? voterRows(member) : []),
@@ -148,7 +155,7 @@ function rankOf(side: Side, other: Side): number[] {
     Number(isChosen),
     Number(hasData),
     Number(member?.isJustRestored !== true || !isListed),
-    // The clients stay where they are, even if hosts fail later.
+    // Prefer the side that already serves, so that later host failures do not move the clients.
     Number(member?.isFenced !== true),
     side.hosts.filter(({ peerUrls }) => common.some((row) => isAt(row, peerUrls))).length,
     Number(coverage(lineage, theirs.lineage) === "holds"),
@@ -158,6 +165,6 @@ function rankOf(side: Side, other: Side): number[] {
 
 function reasonOf({ member }: HostFacts, { hosts }: Side): string {
   return member?.isJustRestored === true
-    ? `it was restored while the cluster on ${namesOf(hosts)} has a leader and lists its address`
-    : `the cluster has split, and the side of ${namesOf(hosts)} serves`;
+    ? `it was restored from a backup, but the old cluster still runs on ${namesOf(hosts)}`
+    : `the cluster has split, and the side of ${namesOf(hosts)} serves the clients`;
 }

@@ -1,8 +1,8 @@
 /**
- * The one decision about a host's data, with or without an agent. Pure.
+ * Decides whether a host serves, waits or moves its data aside, with or without an agent. Pure.
  *
  * Invariants:
- * - Data is given up only with a permit of #lineage, and only after the member has stopped serving.
+ * - Data is discarded only with a permit from #lineage, and only after the member has stopped serving.
  * - A host whose cluster an operator has replaced serves no client until it has joined the new one.
  */
 import {
@@ -23,17 +23,17 @@ import { type Fenced, fenceOf } from "./split.ts";
 type LeaveReason = "copy" | "disaster" | "removed" | "wal";
 
 export type DataVerdict =
-  /** Nothing speaks against this host's data. */
+  /** The host may use its data. */
   | { readonly kind: "run" }
   | Fenced
   | Exclude<CopyDecision, { kind: "discard-copy" }>
   /** Stops the member, and sets `isRemoved` in the host's facts. */
   | { readonly kind: "stop-removed" }
-  /** Stops serving, and stores `replacedBy`. Undefined lets the member serve again. */
+  /** Stops serving, and stores `by` as `replacedBy`. If `by` is undefined, serving may resume. */
   | { readonly kind: "set-replaced"; readonly by: ClusterRef | undefined }
   /** Reads the lineage of the stopped member from its disk. */
   | { readonly kind: "inspect" }
-  /** Moves the data aside, since `successor` has its writes or an operator has given them up. */
+  /** Moves the data aside, since `successor` has its writes or an operator has discarded them. */
   | {
       readonly kind: "leave";
       readonly reason: LeaveReason;
@@ -46,12 +46,12 @@ const RUN: DataVerdict = { kind: "run" };
 export function verdictOn(hosts: Hosts): DataVerdict {
   const [self, ...others] = withReplacedStopped(hosts);
   const verdict = succession(self, others) ?? byState(self, others);
-  // Other hosts and `holdfast disaster` must see what a host holds while it waits.
+  // Read the lineage first: other hosts and `holdfast disaster` need it while this host waits.
   const isUnread = self.omitsLineage === true && ["wait", "leave"].includes(verdict.kind);
   return isUnread ? { kind: "inspect" } : verdict;
 }
 
-/** What follows from an operator's choice of another history, in whatever state the host is. */
+/** The verdict if an operator has chosen another timeline. It overrides the host's own state. */
 function succession(self: HostFacts, others: readonly HostFacts[]): DataVerdict | undefined {
   if (!self.hasData || others.some((other) => isJoining(self, other))) return undefined;
   const leadersOf = (cluster: ClusterRef | undefined): HostFacts[] =>
@@ -70,7 +70,10 @@ function succession(self: HostFacts, others: readonly HostFacts[]): DataVerdict 
   return by && { kind: "set-replaced", by };
 }
 
-/** Until a new member learns its incarnation, it also matches those that its cluster replaced. */
+/**
+ * Whether this host is a new member of the cluster of `other`. Until it learns its incarnation, it
+ * could be mistaken for a member of the replaced cluster, which has the same cluster ID.
+ */
 function isJoining({ cluster, member }: HostFacts, other: HostFacts): boolean {
   return (
     cluster?.incarnation === undefined &&
@@ -98,12 +101,13 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
       return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(state.by));
     }
     case "removed":
-      // If the removal was rolled back, no host reports it, and the leader takes its place.
+      // If the removal was rolled back, no host reports it, so compare with the leader's data.
       return leaveFor(removerOf(self, own) ?? leader, self, "removed");
     case "copy":
       return wait(copyText(self, state.originalAt));
     case "stopped": {
-      // A copy that is alone with its writes does not start beside its original.
+      // With no leader on this side, include forked hosts: a clone must not start beside its
+      // original.
       const copy = decideCopy(self, leader === undefined ? others : withoutForks(self, others));
       if (copy?.kind !== "discard-copy") return copy ?? RUN;
       const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
@@ -122,7 +126,9 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
   }
 }
 
-/** The cluster with a leader that `holdfast disaster` has put in the place of this host's. */
+/**
+ * The cluster that replaced this host's cluster through `holdfast disaster`, if it has a leader.
+ */
 export function successorOf(self: HostFacts, others: readonly HostFacts[]): ClusterRef | undefined {
   const own = withoutForks(self, others).filter(({ cluster }) =>
     isSameCluster(cluster, self.cluster),
@@ -134,7 +140,10 @@ export function successorOf(self: HostFacts, others: readonly HostFacts[]): Clus
   return others.find((other) => isLeader(other) && isSuccessor(other))?.cluster;
 }
 
-/** Nothing but the comparison says that the cluster has the writes of such a WAL. */
+/**
+ * The verdict for a host with a WAL but an empty data directory. The WAL is moved aside only if the
+ * lineages prove that this is safe, because there is no other evidence.
+ */
 function withWalOnly(
   self: HostFacts,
   directory: string,
@@ -149,11 +158,14 @@ function withWalOnly(
       : [`cannot be compared with the data of ${successor.name}`, "move that WAL aside"];
   return wait(
     `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or its ` +
-      `mount and restart this host, or, to give up those writes, ${otherwise}`,
+      `mount and restart this host, or, to discard those writes, ${otherwise}`,
   );
 }
 
-/** A successor lacks a leader if, for example, its other voters are back on their old disks. */
+/**
+ * The cluster that replaced this host's cluster, even if it has no leader. It can lose its leader
+ * if, for example, its other voters restart from their old disks.
+ */
 function leaderlessSuccessor(
   self: HostFacts,
   others: readonly HostFacts[],
@@ -164,12 +176,13 @@ function leaderlessSuccessor(
 }
 
 /**
- * Whether the member was added in a history that has ended, as after a rollback of the others. No
- * leader will remove it. One with a write that the member lacks is not merely unaware of it yet.
+ * Whether the member was added on an abandoned timeline, as after a rollback of all other members,
+ * so that no leader will ever remove it. The leader must have a write that the member lacks;
+ * otherwise the leader's report may simply predate the addition.
  */
 function isLeftOver({ member, lineage }: HostFacts, leader: HostFacts | undefined): boolean {
   if (member === undefined || member.leader !== undefined) return false;
-  // A member gives its name to the cluster once it has applied its own addition.
+  // A member publishes its name once it has applied the entry that added it.
   return (
     member.members.some(({ id, name }) => id === member.id && name !== "") &&
     leader?.member?.members.every(({ id }) => id !== member.id) === true &&
@@ -177,7 +190,7 @@ function isLeftOver({ member, lineage }: HostFacts, leader: HostFacts | undefine
   );
 }
 
-/** Of the hosts whose member list lacks this host's member: the leader, or the furthest. */
+/** Among the hosts that no longer list this member: the leader, or else the most up to date. */
 function removerOf(self: HostFacts, own: readonly HostFacts[]): HostFacts | undefined {
   const id = self.member?.id ?? self.stored?.memberId;
   const removers = own.filter(({ member }) => member?.members.every((row) => row.id !== id));
@@ -191,14 +204,15 @@ function leaveFor(
   reason: LeaveReason,
 ): DataVerdict {
   const own = writesToPreserve(self);
-  // Members without an agent send no report, and tell of a removal only if they have the writes.
+  // Members without an agent send no report, but announce a removal only if they have the removed
+  // member's writes. So if there are such members, a missing successor is no reason to wait.
   const isUnseen =
     successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
-  // Without lineages, the removal or the operator's choice is the evidence, as it was up to 0.5.0.
+  // If lineages are unavailable, trust the removal or the operator's choice, as 0.5.0 did.
   const permit = permitToDiscard(own, isUnseen ? EMPTY_LINEAGE : successor?.lineage, "allow");
   if (permit !== undefined) return { kind: "leave", reason, permit, successor };
-  // The report of a cluster that has only just removed this member may be older than its last
-  // write. So may a follower's, since a leader commits writes beyond its own removal.
+  // Just after a removal, the successor's report may predate this member's last write. That also
+  // applies to a follower's report, because a leader commits writes after its own removal.
   const isOutdated =
     reason === "removed" &&
     !(successor?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(successor));
@@ -206,14 +220,14 @@ function leaveFor(
     return wait("keeping this host's data until another host shows that it has the same writes");
   return wait(
     `this host holds ${writesText(countLacking(successor.lineage, own))} that ${successor.name} lacks, so it ` +
-      'keeps its data and serves no clients; run "holdfast disaster" on the host whose data is to be kept',
+      'keeps its data and serves no clients; run "holdfast disaster" on the host whose data you want to keep',
   );
 }
 
 function replacedText({ id }: ClusterRef): string {
   return (
-    `an operator has replaced this host's data with that of cluster ${id}, whose leader does not ` +
-    'respond; start its hosts, or run "holdfast disaster" on the host whose data is to be kept'
+    `an operator has replaced this host's cluster with cluster ${id}, whose leader does not ` +
+    'respond; start its hosts, or run "holdfast disaster" on the host whose data you want to keep'
   );
 }
 

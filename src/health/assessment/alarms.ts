@@ -18,7 +18,7 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
     const { report } = clusterReport.members.find((one) => one.id === id) ?? {};
     if (alarm === "NOSPACE") {
       if (report !== undefined && report.isPartial !== true) return [];
-      // The members hold the same data, so the others' use stands in for that of one that is down.
+      // All members have the same data, so use a peer's quota usage if this member is down.
       const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 1;
       if (share >= NEARLY_USED_SHARE) return diagnose("quota-exceeded", { name, ...about });
     } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
@@ -28,7 +28,10 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
   });
 }
 
-/** A member cannot know that its data would fit into the quota of the other voters. */
+/**
+ * Changes the advice of a quota-exceeded finding if another voter has a quota large enough for the
+ * data. The member cannot give this advice itself, because it knows only its own quota.
+ */
 export function withLargerQuota(finding: Finding, clusterReport: ClusterReport): Finding {
   const { state, member: name } = finding;
   if (state !== "quota-exceeded" || name === undefined) return finding;
@@ -48,7 +51,7 @@ export function withLargerQuota(finding: Finding, clusterReport: ClusterReport):
   });
 }
 
-/** That of the member with the highest revision. */
+/** The revision and compaction state of the member with the highest revision. */
 function compactionFactsOf({ members }: ClusterReport): CompactionFacts {
   const all = members.flatMap(({ report }) => report?.member?.status ?? []);
   const { revision = 0, isCompacted = false } =

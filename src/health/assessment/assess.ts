@@ -1,4 +1,4 @@
-/** Turns a picture into one row for each member, and the findings with their causes. */
+/** Turns a cluster report into one row for each member, and findings linked to their causes. */
 import type { ZoneTolerance } from "#quorum";
 import { type Finding, findingText, relationsOf } from "#runbook";
 import { alarmFindings, withLargerQuota } from "./alarms.ts";
@@ -30,7 +30,7 @@ export interface Assessment {
   readonly drained?: readonly string[];
   /** The pairs of running hosts that have no working connection. */
   readonly brokenLinks: readonly (readonly [string, string])[];
-  /** The hosts hold two histories. `failureTolerance` is then at most 0. */
+  /** The cluster has split into two timelines. `failureTolerance` is then at most 0. */
   readonly isForked: boolean;
   readonly roundTrips: readonly RoundTrip[];
   readonly findings: readonly Finding[];
@@ -100,7 +100,10 @@ function isClosedForRestart({ state, member }: Finding, hosts: readonly Host[]):
   );
 }
 
-/** With voter zones every learner runs as a replica, but one inside them is about to get a vote. */
+/**
+ * Shows a replica inside the voter zones as a learner, because it is about to be promoted. In a
+ * fleet with voter zones, every learner runs as a replica.
+ */
 function withFleetRole(row: MemberRow, voterZones: readonly string[]): MemberRow {
   const isInside = row.zone !== undefined && voterZones.includes(row.zone);
   return row.role === "replica" && isInside ? { ...row, role: "learner" } : row;

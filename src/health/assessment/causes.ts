@@ -1,9 +1,11 @@
-/** Links each symptom to its cause, by what the rows of the runbook say that they explain. */
+/** Links each symptom to its cause, using the relations declared in the runbook. */
 import { stringsOf } from "#base";
 import { type Finding, KINDS, relationsOf } from "#runbook";
 import type { Host } from "./hosts.ts";
 
-/** In place of the usual recovery from a lost quorum, which would discard one side's writes. */
+/**
+ * Replaces the advice for a lost quorum during a fork, where it would discard one side's writes.
+ */
 const SEE_FORK = "follow the finding about the hosts whose data differs";
 
 /** The names of the hosts that a finding is about. */
@@ -26,8 +28,8 @@ function explains(cause: Finding, symptom: Finding): boolean {
 }
 
 /**
- * Deeper kinds come first. Within a kind: the host that most others point at, as with one wrong
- * clock, and then the one with the most data.
+ * Sorts likely root causes first, in the order of KINDS. Ties go to the host that the most findings
+ * blame (such as the one host with a wrong clock), then to the highest revision.
  */
 function deepestFirst(findings: readonly Finding[], hosts: readonly Host[]): Finding[] {
   const blame = ({ state, member }: Finding): number =>
@@ -45,7 +47,10 @@ function deepestFirst(findings: readonly Finding[], hosts: readonly Host[]): Fin
   );
 }
 
-/** Keeps the order of `all`. A symptom of a symptom is linked to the first cause. */
+/**
+ * Sets `causedBy` on each symptom to its root cause, and drops findings that another finding
+ * replaces. Keeps the order of `all`.
+ */
 export function withCauses(all: readonly Finding[], hosts: readonly Host[]): Finding[] {
   const ordered = deepestFirst(all, hosts);
   const roots = new Map<Finding, Finding>();

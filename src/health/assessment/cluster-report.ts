@@ -1,6 +1,7 @@
 /**
- * A host's report on its own health, and the picture: the reports of all hosts, as one member has
- * collected them. Both travel as JSON between releases, so fields may only be added, as optional.
+ * The formats of a host's health report and of the cluster report, in which one member collects the
+ * reports of all hosts. Different releases exchange both as JSON, so the only allowed change is to
+ * add optional fields.
  */
 import { type Finding, parseFindings, RUNNERS } from "#runbook";
 import {
@@ -16,10 +17,10 @@ import {
   unknown,
 } from "#schema";
 
-/** On the client port. It is below /health, where a member without a leader responds too. */
+/** Served on the client port. Paths under /health respond even if the member has no leader. */
 export const CLUSTER_REPORT_PATH = "/health/cluster";
 
-/** The reason in a standby's /health. Tools know a standby by it, so it must not change. */
+/** The reason in a standby's /health. It must not change: tools recognize standbys by this text. */
 export const STANDBY_REASON = "this host is a standby and has no member";
 
 export const FINDING = unknown.assert<Finding>((value) => parseFindings([value]).length === 1);
@@ -39,7 +40,7 @@ const MEMBER_STATE = object({
   id: hexId,
   /** Why its /health fails. Missing if it passes. */
   failure: string.optional(),
-  /** It has long applied none of the committed entries, as with a hung disk. Since 0.6.0. */
+  /** The member has stopped applying committed entries, as with a hung disk. Since 0.6.0. */
   isNotApplying: boolean.optional(),
   /** Missing for an earlier release that has had no leader since its start. */
   status: object({
@@ -55,7 +56,7 @@ const MEMBER_STATE = object({
     isCompacted: boolean,
     dbBytes: count,
     inUseBytes: count,
-    /** 0 if there is none, or if it is not known. */
+    /** 0 if there is no quota, or if the quota is unknown. */
     quotaBytes: count,
   }).optional(),
   links: array(LINK),
@@ -65,21 +66,24 @@ const MEMBER_STATE = object({
   lagSeconds: number.optional(),
   leaderPriority: number.optional(),
   isLeaderHeld: boolean.optional(),
-  /** As on /metrics and /version, which --listen-client-http-urls moves to another port. */
+  /**
+   * Repeats values from /metrics and /version, which --listen-client-http-urls may put on a port
+   * that the caller does not know.
+   */
   process: object({ startSeconds: number, release: string }).optional(),
   /** The peer URLs that its flags advertise, unless it keeps the member list up to date itself. */
   peerUrls: array(string).optional(),
 });
 
-/** What a host's agent adds. Since 0.6.0. */
+/** The part of a health report that the host's agent provides. Since 0.6.0. */
 export type AgentState = Infer<typeof AGENT_STATE>;
 const AGENT_STATE = object({
-  /** The names of the hosts that respond to it. */
+  /** The names of the hosts that respond to this agent. */
   reaches: array(string),
-  /** While it runs no member: "empty", "starting" or "stopped", and what it waits for. */
+  /** Set while no member runs. `state` is "empty", "starting" or "stopped"; `note` says why. */
   idle: object({ state: string, note: string.optional() }).optional(),
   voterZones: array(string),
-  /** The names of the hosts that are ready to take a voter's seat. */
+  /** The names of the hosts that are ready to replace a voter. */
   standbys: array(string),
   /** The name of the host whose turn it is in `fleet restart`. */
   restarting: string.optional(),
@@ -87,14 +91,14 @@ const AGENT_STATE = object({
   joining: array(string).optional(),
   /** The names of the drained hosts that respond and have no member. */
   drained: array(string).optional(),
-  /** The fleet is moving a vote to a zone that has fewer, or is about to. */
+  /** The fleet is moving a voter to a zone with fewer voters, or is about to. */
   isSpreading: boolean.optional(),
   /** A restart, a drain or a switchover is in progress, and may move the leadership. */
   mayMoveLeader: boolean.optional(),
 });
 
 export const HEALTH_REPORT = {
-  /** It was put together from outside, for a member that makes none. */
+  /** The caller built this report as a fallback, because the member provides none. */
   isPartial: boolean.optional(),
   place: object({
     runner: oneOf(...RUNNERS),
@@ -104,7 +108,7 @@ export const HEALTH_REPORT = {
   /** Missing on a standby. */
   member: MEMBER_STATE.optional(),
   agent: AGENT_STATE.optional(),
-  /** Those that a standby would advertise. Since 0.6.0. */
+  /** On a standby: the client URLs that its member would advertise. Since 0.6.0. */
   clientUrls: array(string).optional(),
   /** Why the member does not take part in the cluster as it should. Anyone may read these. */
   faults: array(FINDING),
@@ -117,12 +121,12 @@ const REPORT = object(HEALTH_REPORT);
 /**
  * Why a host's own report is missing.
  *
- * - down: the host said that the member does not run, as by refusing the connection.
+ * - down: the member is known not to run, for example because the connection was refused.
  * - silent: nothing answered, so the host may be down or only cut off.
- * - foreign: a member of another cluster answered. `text` names it.
- * - old: it runs a release that makes no report. `text` names it.
+ * - foreign: a member of another cluster answered. `text` identifies that member.
+ * - old: it runs a release that provides no report. `text` is the release.
  * - unreadable: it runs, but its report could not be fetched or understood.
- * - tls: it runs, but the TLS handshake with the reader of the picture fails.
+ * - tls: it runs, but the TLS handshake with the client that checks health fails.
  */
 export type Absence = Infer<typeof ABSENCE>;
 const ABSENCE = object({
@@ -156,9 +160,9 @@ const REPORTED_STANDBY = object({
   ...HOST,
   /** Since 0.7.0. */
   peerUrls: array(string).optional(),
-  /** The fleet removed its member, a voter, as dead. */
+  /** The host ran a voter, which the fleet removed because it stayed down. */
   wasVoter: boolean.optional(),
-  /** The least difference between its clock and that of the member `peer`. */
+  /** A lower bound on the clock difference between this standby and the member `peer`. */
   skew: object({ peer: string, seconds: number }).optional(),
 });
 
@@ -168,6 +172,6 @@ export const CLUSTER_REPORT = object({
   standbys: array(REPORTED_STANDBY),
   /** `memberId` is "0" for all members, and `alarm` a name such as NOSPACE. */
   alarms: array(object({ memberId: hexId, alarm: string })),
-  /** What the collector found by comparing things that the picture leaves out, such as settings. */
+  /** Findings from comparing data that the cluster report omits, such as the hosts' settings. */
   findings: array(FINDING),
 });

@@ -13,7 +13,7 @@ import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "./
 
 /** The alert threshold of docs/operating/monitoring.md. */
 const CLOCK_SECONDS_MAX = 1;
-/** A member lags if it is this many entries behind: more than commit between two reports. */
+/** The lag threshold. It allows for entries that commit between the reports of two members. */
 const LAG_ENTRIES_MAX = 1_000;
 /** Longer than an election, during which every replica's lag grows. */
 const REPLICA_LAG_SECONDS_MAX = 10;
@@ -26,7 +26,10 @@ export function clusterFindings(
   return [...ignoredPriorities(clusterReport, rows), ...sharedClientUrls(clusterReport)];
 }
 
-/** Several members report the same problem of the cluster. The highest revision counts. */
+/**
+ * The cluster-wide findings, without duplicates. If several members report the same problem, keeps
+ * the finding of the member with the highest revision.
+ */
 export function reportedOnce({ members }: ClusterReport): Finding[] {
   const revisionOf = ({ report }: ReportedMember): number => report?.member?.status?.revision ?? 0;
   const all = members
@@ -54,7 +57,7 @@ function sharedClientUrls({ members }: ClusterReport): Finding[] {
   });
 }
 
-/** A leader that reports no priority cannot say itself why a preferred member does not lead. */
+/** Reports a leader that does not support priorities while a follower has a raised priority. */
 function ignoredPriorities({ members }: ClusterReport, rows: readonly MemberRow[]): Finding[] {
   const leader = rows.find(({ role }) => role === "leader");
   if (leader === undefined || leader.leaderPriority !== undefined) return [];
@@ -68,7 +71,10 @@ function ignoredPriorities({ members }: ClusterReport, rows: readonly MemberRow[
   return [diagnose("leader-ignores-priorities", { name: leader.name, preferred: best.id, url })];
 }
 
-/** The member cannot tell a leader that runs etcd, and so has no priority, from no leader. */
+/**
+ * Replaces a fault that awaits repair with "leader-cannot-repair" if the leader runs etcd, which is
+ * recognized by its missing priority. The faulty member cannot detect this case itself.
+ */
 function underEtcd(
   fault: Finding,
   member: ReportedMember,
@@ -130,7 +136,7 @@ export function hostFindings(
   ];
 }
 
-/** A rebuilt machine can have the name of the one that is to be drained. */
+/** If two hosts share a name, as after a rebuild, makes the drain command use the peer URL. */
 function unambiguous(
   finding: Finding,
   { name, peerUrls: [url] = [] }: Pick<ReportedStandby, "name" | "peerUrls">,
@@ -200,11 +206,11 @@ function presenceFindings(
   ];
 }
 
-/** The host runs, and its own report is missing. */
+/** The findings for a host that is running but has provided no health report. */
 function unchecked(name: string, absence: Absence | undefined): Finding[] {
   const { kind, text = "it cannot be reached from here, but other members reach it" } =
     absence ?? {};
-  // The reader of the picture reports its own TLS failures.
+  // The client that checks health reports its own TLS failures separately.
   if (kind === "tls") return [];
   if (kind === "old") return [diagnose("partly-checked", { name, release: text })];
   return [diagnose("report-missing", { name, cause: text, isGrpcOnly: absence?.isGrpcOnly })];
@@ -215,7 +221,7 @@ function progressFindings({ report }: ReportedMember, row: MemberRow): Finding[]
   const { revision = 0, isCompacted = false } = report?.member?.status ?? {};
   const percent = Math.round(quotaShare * 100);
   const use = { name, place: report?.place, percent, revision, isCompacted };
-  // A replica's own quota limits nothing.
+  // A replica does not enforce its own storage quota, so only its lag is checked.
   if (role === "replica") {
     return seconds > REPLICA_LAG_SECONDS_MAX
       ? [diagnose("replica-lagging", { name, seconds })]

@@ -1,4 +1,4 @@
-/** Joins the hosts' reports of a fork, of which each names only itself on its own side. */
+/** Merges the hosts' fork findings. Each host lists only itself on its own side of the fork. */
 import { diagnose, type Finding, type Place } from "#runbook";
 import { array, count, matches, object, string } from "#schema";
 import type { Host } from "./hosts.ts";
@@ -6,7 +6,7 @@ import type { Host } from "./hosts.ts";
 const SIDE = object({ hosts: array(string), revision: count, writes: count });
 const SIDES = object({ ours: SIDE, theirs: SIDE });
 
-/** The first report of a fork gives the counts. Other findings are left as they are. */
+/** Merges the findings about one fork, using the revisions and write counts of the first. */
 export function withOneFork(
   findings: readonly Finding[],
   hosts: readonly Host[],

@@ -1,4 +1,4 @@
-/** Members and standbys alike, with what the fleet is doing about each. */
+/** A common view of members and standbys, including any fleet operation in progress on each. */
 import type { Work } from "#runbook";
 import type { MemberRow, HostRole } from "./member-row.ts";
 import type {
@@ -51,7 +51,7 @@ export function hostsOf(clusterReport: ClusterReport, rows: readonly MemberRow[]
   return [...members, ...standbys];
 }
 
-/** A leader of release 0.5.0 has no field for the host that it restarts, only this fixed text. */
+/** Whether a 0.5.0 leader is restarting this host. That release reports it only as message text. */
 function isAwaitedByOldLeader({ members }: ClusterReport, name: string): boolean {
   const text = `waiting for ${name} to restart and catch up`;
   return members
@@ -64,7 +64,7 @@ function workOn(
   fleet: AgentState,
 ): Work | undefined {
   if (isLearner && fleet.joining?.includes(id)) return "join";
-  // A replica has a lag only once it has caught up.
+  // A replica reports no lag until it has caught up for the first time.
   const { status, lagSeconds } = report?.member ?? {};
   if (isReplica && report?.agent && status?.leader && lagSeconds === undefined) return "join";
   const state = report === undefined ? absence?.idle?.state : "running";
@@ -74,12 +74,12 @@ function workOn(
   return state === "empty" ? "renew" : undefined;
 }
 
-/** Neither its member nor its agent responds to anyone. */
+/** Whether neither the host's member nor its agent responds. */
 export function isSilent({ role, absence }: Host): boolean {
   return role === "silent" && absence?.idle === undefined && absence?.kind !== "foreign";
 }
 
-/** The names of `some`, and their zone if they are all of one zone, among several. */
+/** The names of the hosts in `some`, plus their zone if they make up one whole zone of several. */
 export function groupOf(
   some: readonly Host[],
   all: readonly Host[],

@@ -9,7 +9,7 @@ export interface Incident {
   readonly level: (typeof LEVELS)[number];
   /** If several hosts have the same finding, its `member` lists them. */
   readonly cause: Finding;
-  /** One line for each, with all the hosts that have it. Their advice is left out. */
+  /** One line per symptom, listing the affected hosts. Omits the symptom's advice. */
   readonly symptoms: readonly string[];
 }
 
@@ -28,7 +28,7 @@ export function incidentsOf(findings: readonly Finding[]): Incident[] {
     );
     const isError = [cause, ...symptoms].some(({ severity }) => severity === "error");
     const level = isError ? "error" : cause.isProgress === true ? "progress" : "warning";
-    // A partition names its links itself.
+    // A partition finding already lists the broken links.
     const shown = symptoms.filter(
       ({ state }) => state !== "peer-disconnected" || cause.state !== "partition",
     );

@@ -1,4 +1,4 @@
-/** What hosts report about their health, and what follows for the cluster. Pure. */
+/** The format of health reports, and the assessment of the cluster from those reports. Pure. */
 export { type Assessment, assess } from "./assess.ts";
 export { type Incident, incidentLines, incidentsOf } from "./incidents.ts";
 export { type MemberRow, nameOf } from "./member-row.ts";

@@ -20,9 +20,9 @@ export interface MemberRow {
   readonly id: string;
   readonly name: string;
   readonly role: HostRole;
-  /** Of a silent member whose agent responds: "empty", "starting" or "stopped". */
+  /** "empty", "starting" or "stopped". Set if the member is down but its agent responds. */
   readonly hostState?: string;
-  /** It runs but stores nothing, so it does not count toward the failure tolerance. */
+  /** The member runs but cannot store writes, so it adds nothing to the failure tolerance. */
   readonly isStalled?: true;
   /** The member's --zone; undefined if it has none. */
   readonly zone?: string | undefined;
@@ -30,7 +30,7 @@ export interface MemberRow {
   readonly term: number | undefined;
   /** Entries that the leader has committed and this member has not applied. */
   readonly lagEntries: number | undefined;
-  /** Of a replica: the time since it last had every committed write. */
+  /** For a replica: the time since it was last up to date. */
   readonly lagSeconds?: number;
   readonly dbBytes: number | undefined;
   /** The fraction of the quota in use, from 0 to 1. */
@@ -39,12 +39,12 @@ export interface MemberRow {
   readonly fsyncSeconds: number | undefined;
   /** The largest difference to another member's clock. */
   readonly clockSeconds: number | undefined;
-  /** The difference to the majority's clocks, which one wrong clock elsewhere does not raise. */
+  /** The median difference to the peers' clocks. One peer with a wrong clock does not affect it. */
   readonly clockOffsetSeconds: number | undefined;
   readonly alarms: readonly string[];
   /** Missing if the member reports none. */
   readonly leaderPriority?: number;
-  /** The member leads because of move-leader, and priorities do not move it. */
+  /** The member was made leader with move-leader, which overrides leader priorities. */
   readonly isLeaderHeld?: true;
 }
 
@@ -52,7 +52,7 @@ export function nameOf({ id, name }: Pick<ReportedMember, "id" | "name">): strin
   return name === "" ? id : name;
 }
 
-/** Where the members run, for advice about one that cannot say so itself. */
+/** Where the members run (systemd, a pod, etc.). Used in advice about an unreachable member. */
 export function placeOf({ members }: Pick<ClusterReport, "members">): Place | undefined {
   return members.find(({ report }) => report?.place !== undefined)?.report?.place;
 }
@@ -103,7 +103,7 @@ function rowOf(
   };
 }
 
-/** It still follows its leader, but stores nothing. */
+/** Whether the member still follows its leader, but cannot store or apply writes. */
 export function isStalled({ report }: Pick<ReportedMember, "report">): boolean {
   if (report?.member?.isNotApplying === true) return true;
   return (
@@ -126,7 +126,7 @@ function roleOf(clusterReport: ClusterReport, member: ReportedMember): HostRole 
   if (status?.isLearner === true) return learner;
   if (status?.leader === undefined) return "no leader";
   if (status.leader === id) return "leader";
-  // A new learner knows that it is one only once it has caught up.
+  // Use the member list: a new learner does not know its role until it has caught up.
   return member.isLearner ? learner : "follower";
 }
 
@@ -134,7 +134,7 @@ function linksTo({ members }: ClusterReport, { id }: ReportedMember): LinkReport
   return members.flatMap(({ report }) => report?.member?.links ?? []).filter((to) => to.id === id);
 }
 
-/** Whether another member has tried to reach this one, and not only the picture's reader. */
+/** Whether a peer, and not just the client that checks health, has tried to reach this member. */
 export function isSeenByMembers(clusterReport: ClusterReport, member: ReportedMember): boolean {
   return member.absence !== undefined || linksTo(clusterReport, member).length > 0;
 }

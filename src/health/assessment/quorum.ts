@@ -1,4 +1,4 @@
-/** How many voters take part, how many may fail, and the findings if too few do. */
+/** Counts the available voters, computes the failure tolerance, and reports quorum problems. */
 import { quorumSize } from "#quorum";
 import { diagnose, type Finding, type Place } from "#runbook";
 import { groupOf, type Host, isSilent } from "./hosts.ts";
@@ -26,7 +26,7 @@ export function quorumOf(hosts: readonly Host[], reachability: Reachability): Qu
   const outOfSight = inRole("silent").filter(
     ({ absence }) => (absence?.kind ?? "silent") === "silent",
   );
-  // A leader steps down when it loses its quorum. So if there is one, enough of those take part.
+  // A leader steps down without a quorum, so a leader implies that enough unreachable voters run.
   const isLed = led.length > 0 && available.length + outOfSight.length >= needed;
   const tolerance = reachability.tolerance(available, needed);
   const quorum = { voters, available, outOfSight, hasLeader: serving.length > 0 };

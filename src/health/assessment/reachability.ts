@@ -2,16 +2,16 @@
 import { diagnose, type Finding, type Place } from "#runbook";
 import { groupOf, type Host, isSilent } from "./hosts.ts";
 
-/** With broken links, at most so many failures are tried out. Seven voters tolerate no more. */
+/** The most simultaneous failures to simulate when links are broken. Enough for seven voters. */
 const FAILURES_MAX = 3;
 
-/** Undefined if `from` does not say. */
+/** Whether the first host is connected to `to`. Undefined if its report does not say. */
 function reaches({ id, report }: Host, to: Host): boolean | undefined {
   if (id === undefined || to.id === undefined) return report?.agent?.reaches.includes(to.name);
   return report?.member?.links.find((link) => link.id === to.id)?.isConnected;
 }
 
-/** Whether a missing connection to this host says something about the network. */
+/** Whether the host should accept connections, so that a missing one indicates a network fault. */
 function isConnectable(host: Host, hosts: readonly Host[]): boolean {
   const { role, work, report, absence } = host;
   if (work !== undefined || role === "recovering" || role === "unstarted") return false;
@@ -31,7 +31,8 @@ export class Reachability {
       const [working, broken]: [Host[], Host[]] = [[], []];
       for (const b of running.filter((other) => other !== a)) {
         const ways = [reaches(a, b), reaches(b, a)].filter((way) => way !== undefined);
-        // Agents learn of each other one after the other, so one way says little about a standby.
+        // Two agents discover each other at different times, so a standby's link is considered
+        // broken only if neither direction works.
         const areMembers = a.id !== undefined && b.id !== undefined;
         if (ways.length === 0) continue;
         if (!ways.includes(false)) working.push(b);
@@ -49,7 +50,9 @@ export class Reachability {
     );
   }
 
-  /** The most of `voters` that one of them could lead, itself included. */
+  /**
+   * The most votes that any one of `voters` could collect over working links, including its own.
+   */
   votesAmong(voters: readonly Host[]): number {
     const votesFor = (one: Host) => voters.filter((other) => !this.isCut(one, other)).length;
     return Math.max(0, ...voters.map(votesFor));
@@ -65,7 +68,9 @@ export class Reachability {
     return Math.max(0, 1 + Math.min(...after));
   }
 
-  /** One finding for all hosts that are cut off from the main group, and one for each other cut. */
+  /**
+   * One finding for the hosts cut off from the main group, plus one per other set of broken links.
+   */
   partitions(place: Place | undefined): Finding[] {
     const main = this.#mainGroup();
     const apart = [...this.#broken.keys()].filter(
@@ -75,7 +80,7 @@ export class Reachability {
     const cuts = apart.length > 0 ? [{ these: apart, those: beyond }] : [];
     let rest = [...this.#broken.keys()].filter((host) => !apart.includes(host));
     const cutFrom = (host: Host): Host[] => rest.filter((other) => this.isCut(host, other));
-    // The end of a single link that suffers from the cut is the one without a leader or a vote.
+    // Blame the host with the most broken links. On a tie, blame a leaderless or non-voting host.
     const weight = (host: Host): number =>
       2 * cutFrom(host).length + Number(host.role === "no leader" || !host.isVoter);
     for (;;) {
@@ -123,7 +128,7 @@ export class Reachability {
     return this.#broken.get(a)?.includes(b) === true;
   }
 
-  /** Of the groups that working links join, the one with the most voters, or else the leader. */
+  /** The connected group of hosts with the most voters. On a tie, the group with the leader. */
   #mainGroup(): Host[] {
     const groups = [...this.#working.keys()].map((first) => {
       const group = new Set([first]);

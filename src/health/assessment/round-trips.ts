@@ -26,7 +26,10 @@ export function roundTripsOf(members: readonly ReportedMember[]): RoundTrip[] {
   );
 }
 
-/** Considers the voters that report their election timeout. Learners take no part in elections. */
+/**
+ * Warns if the election timeout is too short for the slowest link between voters. Ignores voters
+ * that do not report their timeout.
+ */
 export function timeoutFindings(clusterReport: Pick<ClusterReport, "members">): Finding[] {
   const timeoutOf = ({ report }: ReportedMember) => report?.member?.electionTimeoutMs;
   const voters = clusterReport.members.filter(

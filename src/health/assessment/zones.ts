@@ -29,7 +29,7 @@ export function assessZones(layout: Layout): ZoneAssessment {
   // Without a leader every zone would look fatal, and other findings say what is wrong.
   const leader = voting.find(({ role }) => role === "leader");
   if (leader === undefined) return { zones: [], findings: [] };
-  // A voter that is only cut off from this leader takes part in electing the next.
+  // A voter that is cut off only from the current leader can still vote for the next leader.
   const electors = voting.filter(
     (host) => available.includes(host) || layout.reachability.isCut(host, leader),
   );

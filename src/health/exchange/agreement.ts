@@ -2,12 +2,12 @@
 import { diagnose, type Finding } from "#runbook";
 import type { HostHealth } from "./report-routes.ts";
 
-/** A rolling change has stalled if no host has taken it for this long. */
+/** A rolling change is considered stalled if no further host has changed for this long. */
 const STALLED_SECONDS = 600;
 
 type Host = Pick<HostHealth, "name" | "place" | "secrets" | "settings" | "unchangedSeconds">;
 
-/** A host takes part only for the settings that it reports, so releases may differ in them. */
+/** Compares each setting among the hosts that report it, since releases have different settings. */
 export function agreementFindings(hosts: readonly Host[]): Finding[] {
   const newestFirst = hosts.toSorted((a, b) => a.unchangedSeconds - b.unchangedSeconds);
   const names = new Set(hosts.flatMap(({ settings }) => Object.keys(settings)));

@@ -11,8 +11,8 @@ type Host = Pick<HostHealth, "backupDirectory" | "name"> & {
 const idsAt = ({ backupDirectory }: Host): readonly string[] => backupDirectory?.memberIds ?? [];
 
 /**
- * Hosts that see the same members' backups share a directory; in a fleet only one of them writes.
- * A directory on each host is a valid layout, and so is a share at each site.
+ * Hosts that see backups of the same members are assumed to share a directory. Reports only a
+ * single voter left out of a shared directory: one directory per host, or one per site, is valid.
  */
 export function backupSharingFindings(hosts: readonly Host[]): Finding[] {
   const voters = hosts.filter(

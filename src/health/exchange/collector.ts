@@ -1,6 +1,6 @@
 /**
- * Collects the reports of all hosts into the picture. It does so whenever a client asks, and every
- * ten seconds for the metrics and for what hosts must learn from each other.
+ * Collects the reports of all hosts into the cluster report. Runs on each client request, and every
+ * ten seconds to update metrics and the state that hosts learn from each other.
  */
 import type {
   Absence,
@@ -19,21 +19,21 @@ import { handshakeFindings } from "./handshakes.ts";
 import type { HostHealth } from "./report-routes.ts";
 
 const PERIOD_MS = 10_000;
-/** In the background picture, a report counts as missing at this age. */
+/** In background rounds, a report of this age is treated as missing. */
 const AGE_MS_MAX = 3 * PERIOD_MS;
 
 export interface KnownMember extends Omit<ReportedMember, "report" | "absence"> {
-  /** What it ran when it was last connected, such as "Holdfast 0.4.0". */
+  /** The release that the member ran when it was last connected, such as "Holdfast 0.4.0". */
   readonly release: string | undefined;
 }
 
 export interface KnownStandby extends Pick<ReportedStandby, "name" | "zone" | "wasVoter"> {
   readonly peerUrls: readonly string[];
-  /** What its agent runs. Undefined if the agent does not respond. */
+  /** The release that the standby's agent runs. Undefined if the agent does not respond. */
   readonly release: string | undefined;
 }
 
-/** The other members, by name, that encrypt their backups or that have never said. */
+/** The names of the peers that encrypt their backups, and of peers whose setting is unknown. */
 export interface PeerEncryption {
   readonly encrypting: readonly string[];
   readonly unknown: readonly string[];
@@ -45,11 +45,11 @@ export interface CollectorOptions {
   readonly own: () => Promise<HostHealth>;
   readonly members: () => readonly KnownMember[];
   readonly standbys: () => readonly KnownStandby[];
-  /** What a standby that has reported cannot know about itself. */
+  /** Additional findings about a standby, which the standby cannot detect itself. */
   readonly findingsOf: (standby: KnownStandby, isRoot: boolean) => readonly Finding[];
   readonly alarms: () => ClusterReport["alarms"];
   readonly exchange: Pick<Exchange, "close" | "lastReportOf" | "outcomeOf" | "refresh">;
-  /** Called with the picture after each background round. */
+  /** Called with the cluster report after each background round. */
   readonly onRound: (clusterReport: ClusterReport) => void;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly timers: Timers;
@@ -181,7 +181,7 @@ function ofMember(
 }
 
 function ofStandby(outcome: ExchangeOutcome, release: string | undefined): ExchangeOutcome {
-  // The agent of an earlier release answers all but its own paths as if its member were starting.
+  // Before 0.5, a standby answers unknown paths with status 503, which looks like "down".
   const isOld = outcome.absence?.kind === "down" && /^Holdfast 0\.[1-4]\./.test(release ?? "");
   return isOld ? { absence: { kind: "old", text: release ?? "" } } : outcome;
 }
@@ -190,7 +190,7 @@ function named(absence: Absence, release: string | undefined): Absence {
   return absence.kind === "old" && release !== undefined ? { ...absence, text: release } : absence;
 }
 
-/** Leaves out the fingerprints, which are for hosts alone. */
+/** The report as shown to clients, without peer-only fields such as the settings' fingerprints. */
 function reportFor(health: HostHealth, isRoot: boolean): HealthReport {
   const { place, member, agent, clientUrls, faults, findings, findingsForUsers } = health;
   return {

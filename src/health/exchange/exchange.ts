@@ -1,6 +1,7 @@
 /**
  * Fetches the reports of other hosts, and keeps the last outcome for each. Reports are never
- * pushed, so one counts only if this host has reached its sender and trusts its certificate.
+ * pushed, so every report comes from a host that this host can reach and whose certificate it
+ * trusts.
  */
 import type { Absence } from "#assessment";
 import { codeOf, errorText } from "#base";
@@ -21,7 +22,7 @@ const REFUSALS: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOE
 
 interface Reported {
   readonly health: HostHealth;
-  /** The least difference between the sender's clock and this host's. */
+  /** A lower bound on the clock difference between the sender and this host. */
   readonly skewSeconds?: number;
 }
 
@@ -39,13 +40,13 @@ export interface ExchangeOptions {
   readonly http: HttpClient;
   readonly clock: Pick<Clock, "monotonicMs" | "wallMs">;
   readonly timeoutMs: number;
-  /** Called with each report before it counts. */
+  /** Called with each report, and awaited before the report is stored. */
   readonly onReport: (health: HostHealth, sender: Sender) => Promise<void>;
 }
 
 export interface Sender {
   readonly peerUrls: readonly string[];
-  /** Fetches another path from it. */
+  /** Fetches another path from the same host. */
   readonly get: (path: string) => Promise<string>;
 }
 
@@ -62,7 +63,7 @@ class Unanswered extends Error {
 
 interface Entry {
   last?: { readonly outcome: ExchangeOutcome; readonly atMs: number };
-  /** The last report, which outlasts later failures. */
+  /** The last successful report. It is kept when later requests fail. */
   known?: HostHealth;
   asking?: Promise<void> | undefined;
 }
@@ -78,7 +79,7 @@ export class Exchange {
     this.#options = options;
   }
 
-  /** Asks each host that has no request in flight, and forgets all others. Never rejects. */
+  /** Polls each host that has no request in flight, and forgets unlisted hosts. Never rejects. */
   async refresh(hosts: readonly PeerUrls[]): Promise<void> {
     const before = this.#entries;
     this.#entries = new Map(hosts.map((urls) => [urls.join(), before.get(urls.join()) ?? {}]));
@@ -112,7 +113,7 @@ export class Exchange {
     return entry.asking;
   }
 
-  /** The first URL that gives a report counts. Otherwise the failure that tells the most. */
+  /** Returns the first report from any of the URLs, or else the most informative failure. */
   async #outcomeAt(urls: PeerUrls): Promise<ExchangeOutcome> {
     try {
       return await Promise.any(urls.map((url) => this.#reportAt(url, urls)));
@@ -173,8 +174,8 @@ export class Exchange {
 function absenceOf(url: string, status: number, text: string): Absence {
   if (status === 404) return { kind: "old", text: "etcd or a Holdfast before 0.5" };
   if (status === OTHER_CLUSTER) return { kind: "foreign", text: `a member of cluster ${text}` };
-  // Holdfast answers so while its member starts, and an earlier agent while it has none. Any other
-  // 5xx but its own 500 is from a proxy, which knows no more than this host.
+  // Holdfast sends these 503 responses while its member starts or, in older agents, while it has no
+  // member. Any other status above 500 comes from a proxy, and says nothing about the host.
   const isOwn = status === 503 && /^503 (the member is starting|no member runs)/.test(text);
   const kind = isOwn ? "down" : status > 500 ? "silent" : "unreadable";
   return { kind, text: `${url} responds with: ${text}` };

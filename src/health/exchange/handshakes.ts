@@ -1,10 +1,10 @@
-/** The findings about a host that runs, and whose certificate shows why it cannot be reached. */
+/** Diagnoses failed TLS handshakes between hosts: clock skew, or different cluster secrets. */
 import { diagnose, type Finding } from "#runbook";
 import type { ExchangeOutcome } from "./exchange.ts";
 
 const DAY_SECONDS = 86_400;
 
-/** `peer` has asked the host `name` for its report. */
+/** `outcome` is the result of the request from the host `peer` to the host `name`. */
 export function handshakeFindings(name: string, peer: string, outcome: ExchangeOutcome): Finding[] {
   const mismatch = outcome.health === undefined ? outcome.mismatch : undefined;
   if (mismatch === undefined) return [];

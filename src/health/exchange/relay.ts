@@ -1,7 +1,7 @@
 /**
- * A host without a member has neither the picture, the users nor the other hosts' revocations, so
- * it passes a client's request to a member's peer port. That member checks the client's
- * certificates and credentials as its own client port would.
+ * Forwards health requests from a host without a member to a member's peer port. Such a host has no
+ * cluster report, no user database and no revocations from other hosts. The member checks the
+ * client's certificates and credentials as it would on its own client port.
  */
 import { CLUSTER_REPORT_PATH } from "#assessment";
 import { errorText, parseJsonObject } from "#base";
@@ -18,7 +18,7 @@ import {
 } from "#io";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
 
-/** The client, as base64 of JSON. A browser cannot send this header to another origin. */
+/** Describes the client, as base64 of JSON. Requiring it blocks cross-origin browser requests. */
 const CLIENT_HEADER = "x-holdfast-client";
 export type RelayedClient = Infer<typeof CLIENT>;
 const CLIENT = object({
@@ -39,10 +39,10 @@ const CONNECT_MS = 1_000;
 /** Longer than a member waits for its peers. */
 const ANSWER_MS = 15_000;
 const ADMISSION_MS = 1_000;
-/** Most requests that are passed on at once. Further ones get status 503. */
+/** The limit on concurrently forwarded requests. Further requests get status 503. */
 const RELAYS_MAX = 8;
 
-/** On a member's peer port. `page` is what its client port serves. */
+/** Serves forwarded requests on a member's peer port, using the client port's handler `page`. */
 export function relayedRoutes(
   page: HttpHandler,
   refusalOf: (client: RelayedClient) => string | undefined,
@@ -76,7 +76,7 @@ export function relayedRoutes(
     (request.path === CLUSTER_REPORT_PATH ? answer : next)(request, response);
 }
 
-/** A caller without a peer certificate may be anyone, so it vouches for no user or address. */
+/** Trusts the forwarded client identity only if the forwarding host has a peer certificate. */
 function believed({ address, isTls, name }: RelayedClient, caller: PeerInfo): PeerInfo {
   if (caller.certificateCommonName === undefined) return caller;
   return { address, isTls, ...(name !== undefined && { certificateCommonName: name }) };
@@ -84,7 +84,7 @@ function believed({ address, isTls, name }: RelayedClient, caller: PeerInfo): Pe
 
 type ChainOf = (peer: PeerInfo) => readonly string[];
 
-/** On the client port of a host without a member. */
+/** Forwards requests from the client port of a host that has no member. */
 export class Relay {
   readonly #http: HttpClient;
   readonly #memberUrls: () => readonly string[];
@@ -107,21 +107,21 @@ export class Relay {
     };
   }
 
-  /** Keeps the fleet's pages from a certificate that a member refuses. */
+  /** Denies access to /fleet/ if a member rejects the client's certificate. */
   unlessRefused(next: HttpHandler): HttpHandler {
     return async (request) => {
       const isChecked =
         request.path.startsWith("/fleet/") && this.#chainOf(request.peer).length > 0;
       const [url] = isChecked ? this.#memberUrls() : [];
       if (url === undefined) return next(request);
-      // These pages must work while no member does. This host's own files then decide.
+      // These pages must work while all members are down. Only this host's TLS files apply then.
       const answer = await this.#ask(url, request, false).catch(() => undefined);
       return answer?.status === REFUSED ? plainResponse(REFUSED, answer.text) : next(request);
     };
   }
 
   async #firstClusterReport(request: HttpRequest): Promise<HttpResponse> {
-    let failure = "none responds to it";
+    let failure = "no member responds";
     for (const url of this.#memberUrls()) {
       try {
         return await this.#clusterReport(url, request);
@@ -151,7 +151,7 @@ export class Relay {
     const { address, isTls, certificateCommonName: name } = peer;
     const authorization = wantsPicture ? headers["authorization"] : undefined;
     if (authorization !== undefined && isTls && url.startsWith("http:")) {
-      throw new Error("credentials that came over TLS are not sent to a peer port without it");
+      throw new Error("credentials that came over TLS are not sent to a peer port without TLS");
     }
     const client = { address, isTls, name, chain: this.#chainOf(peer), wantsPicture };
     const answerTimeoutMs = wantsPicture ? ANSWER_MS : ADMISSION_MS;

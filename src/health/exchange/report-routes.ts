@@ -9,11 +9,11 @@ import { array, boolean, type Infer, number, object, record, string } from "#sch
 
 export const REPORT_PATH = "/health/report";
 export const REVOCATIONS_PATH = "/health/revocations";
-/** The caller's cluster ID. A browser cannot send this header to another origin. */
+/** The header with the caller's cluster ID. Requiring it blocks cross-origin browser requests. */
 export const CLUSTER_HEADER = "x-holdfast-health";
 export const OTHER_CLUSTER = 412;
 
-/** A report, and what only other hosts may see. */
+/** A health report, plus fields that are shared with other hosts but never with clients. */
 export type HostHealth = Infer<typeof HOST_HEALTH>;
 export const HOST_HEALTH = object({
   ...HEALTH_REPORT,
@@ -36,21 +36,21 @@ export const HOST_HEALTH = object({
   /** Its --backup-location, and the members whose backups it has just seen there. */
   backupDirectory: object({ path: string, memberIds: array(string) }).optional(),
   encryptsBackups: boolean,
-  /** Changes with what REVOCATIONS_PATH returns. Empty if the host revokes nothing. */
+  /** A fingerprint of the response at REVOCATIONS_PATH. Empty if the host revokes nothing. */
   revocations: string,
 });
 
 export interface Reporter {
   /** In hex. Undefined for a host that has no cluster yet. */
   clusterId(): string | undefined;
-  /** Resolves within about a second, whatever hangs. */
+  /** Resolves within about a second, even if a check hangs. */
   report(): Promise<HostHealth>;
   revocations(): object;
 }
 
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 
-/** Answers the two paths, and passes the others on. */
+/** Serves REPORT_PATH and REVOCATIONS_PATH, and passes other requests to `next`. */
 export function reportRoutes(reporter: Reporter, next: HttpStreamHandler): HttpStreamHandler {
   const answer: HttpStreamHandler = async ({ method, path, headers }, response) => {
     const caller = headers[CLUSTER_HEADER];

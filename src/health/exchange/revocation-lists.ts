@@ -2,7 +2,7 @@
 import { diagnose, type Finding } from "#runbook";
 import { array, count, type Infer, object, string } from "#schema";
 
-/** Most names and serial numbers that a finding lists. */
+/** The maximum number of names and serial numbers that a finding lists. */
 const NAMED_MAX = 5;
 const FILES = ["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] as const;
 
@@ -45,7 +45,9 @@ export function lacking(
   };
 }
 
-/** `like` stands in for what the lists do not say: which files the host has. */
+/**
+ * Converts `lists` to a state. Lists do not say which files a host has, so `like` supplies that.
+ */
 export function revocationStateOf(
   lists: Lists | undefined,
   like: RevocationState,
@@ -66,7 +68,7 @@ interface Compared {
   readonly has: RevocationState;
 }
 
-/** What a host lacks of `all`. Only root learns which certificates they are. */
+/** Reports the revocations in `all` that a host lacks. Only root is shown the certificates. */
 export function missingFrom(
   { name, lists, has }: Compared,
   all: readonly Lists[],

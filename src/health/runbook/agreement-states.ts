@@ -8,12 +8,12 @@ import { type Facts, list, type RunbookRow, warning } from "./row.ts";
 type Difference = Facts<{
   setting: string;
   groups: readonly (readonly string[])[];
-  /** The ID of each group's cluster secret, if that keeps them from connecting. */
+  /** The ID of each group's cluster secret. Set if the different secrets prevent connections. */
   secretIds?: readonly string[];
   isCutOff?: true;
   /** The hosts whose secret file is from an earlier step of a rotation. */
   outdated?: readonly string[];
-  /** The voter zones in the cluster, from which those of the one group differ. */
+  /** The voter zones stored in the cluster. `groups` then has one group, whose flag differs. */
   stored?: readonly string[];
 }>;
 
@@ -23,7 +23,7 @@ const DEPENDS =
 const between = ({ groups }: Difference): string =>
   groups.map((names) => `(${list(names)})`).join(" and ");
 
-/** The row for a difference of which more is known than that it exists. */
+/** A specific message for differing voter zones or cluster secrets. Otherwise undefined. */
 function explained(facts: Difference): RunbookRow | undefined {
   const { setting, secretIds, stored, groups, place } = facts;
   if (stored !== undefined) {
@@ -33,22 +33,22 @@ function explained(facts: Difference): RunbookRow | undefined {
         : `with ${shellLine(`${setting}=${stored.join()}`)}`;
     return warning(
       `${setting} of ${list(groups.flat())} differs from the cluster's voter zones (${list(stored) || "all"})`,
-      "a restore starts from the flag, and would give the votes to other hosts",
-      `unless you will switch back, restart them one at a time ${change}${flagsAt(place)}`,
+      "a restore uses the flag's value, and would place the voters in other zones",
+      `unless you plan to switch back, restart these hosts one at a time ${change}${flagsAt(place)}`,
     );
   }
   if (secretIds === undefined) return undefined;
   return warning(
     `${setting} differs between ${between(facts)}, which use the secrets ${secretIds.join(" and ")}`,
-    "the two cannot connect to each other",
+    "these hosts cannot connect to each other",
     "compare the files with `holdfast pki status`, and copy the one that the cluster uses now " +
-      "over the other, which needs no restart",
+      "over the other file, which needs no restart",
   );
 }
 
 function updateSecret({ outdated }: Difference): string | undefined {
   if (outdated === undefined) return undefined;
-  return `the file of ${list(outdated)} is from an earlier step of a rotation; copy another host's over it, which needs no restart`;
+  return `the file of ${list(outdated)} is from an earlier step of a rotation; copy another host's file over it, which needs no restart`;
 }
 
 const OF_SETTING: RelationsOf = ({ setting }) =>
@@ -92,7 +92,7 @@ export const AGREEMENT_STATES = {
    * A host's secret file or CRL lacks certificate revocations that another host has. The host still
    * enforces those revocations. See [TLS](docs/operating/tls.md).
    *
-   * `revoked` has the first few names and serial numbers. Only root is told.
+   * `revoked` has the first few names and serial numbers. It is empty for users other than root.
    */
   "revocations-missing": (
     facts: Facts<{
@@ -100,7 +100,7 @@ export const AGREEMENT_STATES = {
       count: number;
       hosts: readonly string[];
       revoked: readonly string[];
-      /** Its file also has revocations that theirs lack. */
+      /** This host's file also has revocations that the files of `hosts` lack. */
       hasOwn?: boolean;
     }>,
   ) => {
@@ -109,13 +109,13 @@ export const AGREEMENT_STATES = {
       revoked.length === 0 ? "" : ` (${list(revoked)}${count > revoked.length ? ", ..." : ""})`;
     return warning(
       `its ${file} lacks ${plural(count, "revocation")} of ${list(hosts)}${which}`,
-      "the members refuse those certificates too, but a restored cluster that has this file would not",
+      "the members still refuse those certificates, but a restored cluster that has this file would not",
       facts.hasOwn === true
-        ? "this file has others that they lack, which a copy would lift; revoke the missing " +
-            "ones in this file, and then copy it to every host"
+        ? "this file also has revocations that those hosts lack, so do not overwrite it; revoke the missing " +
+            "certificates in this file, and then copy it to every host"
         : `copy the file from ${list(hosts)} to this host, which needs no restart. If that file is ` +
             "lost or not usable, or `holdfast pki status` shows that it has a secret that you " +
-            "have dropped, revoke them again in this one instead",
+            "have dropped, revoke them again in this host's file instead",
     );
   },
   /**

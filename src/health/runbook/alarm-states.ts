@@ -27,7 +27,7 @@ export const ALARM_STATES = {
       "all requests are rejected; any member may hold the only correct copy",
       "start any stopped members, and the alarm clears once a majority has repaired the rest; " +
         "if it stays, compare them with `holdfast ctl repair log`, run `holdfast ctl member remove` " +
-        `for the one you do not trust (keep its data directory), then ${DISARM}`,
+        `for the member that you do not trust (keep its data directory), then ${DISARM}`,
     ),
   /**
    * A member has the CORRUPT alarm, and is not repairing itself. See
@@ -109,7 +109,7 @@ export const ALARM_STATES = {
   "alarm-unexplained": ({ alarm }: Facts<{ alarm: string }>) =>
     error(
       `alarm ${alarm}, and the member does not say why`,
-      "writes may be rejected while it stands",
+      "writes may be rejected while the alarm is active",
       `read its log, check its disk with \`df\`, remove the cause, then ${DISARM}`,
     ),
   /** An alarm is still active for a member that has been removed. */
@@ -121,7 +121,7 @@ export const ALARM_STATES = {
           `alarm ${alarm} of removed member ${id}`,
           // An alarm restored from a snapshot or raised manually may name an ID never removed.
           alarm === "NOSPACE" || alarm === "CORRUPT"
-            ? "writes may be rejected while it stands"
+            ? "writes may be rejected while the alarm is active"
             : "none; the member is gone or is being replaced",
           `if it stays for more than a minute, ${DISARM}`,
         ),

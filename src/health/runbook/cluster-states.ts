@@ -14,12 +14,16 @@ export const CLUSTER_STATES = {
       warning(
         "no leader responds; an election may be in progress",
         "nothing can be written",
-        "`holdfast health --watch`",
+        "follow the election with `holdfast health --watch`",
       ),
   ),
   /** A voter or a connection between voters is down, and one more failure can stop all writes. */
   "no-fault-tolerance": related({ kind: "redundancy" }, (_: Facts) =>
-    warning("no further voter may fail", "the next failure stops all writes", SEE_MEMBERS),
+    warning(
+      "the cluster cannot tolerate another voter failure",
+      "the next failure stops all writes",
+      SEE_MEMBERS,
+    ),
   ),
   /**
    * In a cluster without agents, a learner is running but has not been promoted. Promoting it would
@@ -27,14 +31,14 @@ export const CLUSTER_STATES = {
    */
   "learner-not-promoted": ({ id }: Facts<{ id: string }>) => {
     const command = ctlLine("member promote", [id]);
-    const action = `once it has caught up, run \`${command}\`; if it is not to vote, restart it with --replica`;
+    const action = `once it has caught up, run \`${command}\`; if it should not vote, restart it with --replica`;
     return withCommands(warning("it is still a learner", REDUNDANCY, action), command);
   },
   /**
    * One zone has so many of the voters that losing it would stop all writes. See
    * [Sites](docs/operating/sites.md).
    *
-   * `voterZone` is the one of a fleet's two voter zones that has enough hosts for all votes.
+   * `voterZone` is set if a fleet has two voter zones, and this zone could host all voters.
    */
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,
@@ -43,7 +47,7 @@ export const CLUSTER_STATES = {
     const risk = "the loss of that zone stops all writes";
     if (facts.isMoving === true) {
       const follow = "follow it with `holdfast ctl fleet plan`";
-      return progress(`the fleet is moving the votes, and ${problem}`, risk, follow);
+      return progress(`the fleet is moving its voters, and ${problem}`, risk, follow);
     }
     if (facts.voterZone === undefined) {
       const spread =
@@ -51,7 +55,7 @@ export const CLUSTER_STATES = {
       return warning(problem, risk, `${spread} (docs/operating/sites.md)`);
     }
     const command = ctlLine("fleet voter-zones", [facts.voterZone]);
-    const action = `with two sites, keep all votes in one: run \`${command}\` (docs/operating/sites.md#two-sites)`;
+    const action = `with two sites, keep all voters in one site: run \`${command}\` (docs/operating/sites.md#two-sites)`;
     return withCommands(warning(problem, risk, action), command);
   },
   /** Some voters are down. Until they return, losing one zone would stop all writes. */
@@ -74,7 +78,7 @@ export const CLUSTER_STATES = {
     hasVoterZones,
   }: Facts<{ members: readonly string[]; hasVoterZones?: true }>) =>
     warning(
-      `${hasVoterZones ? "only some zones may vote" : "some voters have a zone"}, but none is known of ${list(members)}`,
+      `${hasVoterZones ? "only some zones may vote" : "some voters have a zone"}, but no zone is known for ${list(members)}`,
       hasVoterZones
         ? "a host without a zone runs a replica, and never replaces a voter"
         : "it is not known whether the cluster survives the loss of a zone",
@@ -114,7 +118,7 @@ export const CLUSTER_STATES = {
         `the endpoints belong to ${clusters.length} different clusters: ${clusters.join("; ")}`,
         "what a client writes through one endpoint is missing at another",
         isOneFleet
-          ? "they share a host but do not reach each other, as after `holdfast disaster` behind a cut link; " +
+          ? "they share a host but do not reach each other, as after `holdfast disaster` during a network partition; " +
               "send all clients to one side, move no data, and repair the network: `holdfast health` then " +
               "compares their writes (docs/operating/split-brain.md)"
           : "correct the endpoints; if they should be one cluster, choose the one to keep, stop the " +

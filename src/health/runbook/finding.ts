@@ -20,7 +20,7 @@ export interface Finding {
   readonly commands?: readonly string[];
   /** The facts that the texts were made from. Missing in the findings of releases before 0.5. */
   readonly parameters?: Readonly<Record<string, unknown>>;
-  /** It is work that ends by itself. */
+  /** The finding describes work in progress, which ends without an operator. */
   readonly isProgress?: true;
   /** On a symptom: the index of its cause among the findings of the same assessment. */
   readonly causedBy?: number;

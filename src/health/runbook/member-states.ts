@@ -11,10 +11,12 @@ export interface IncarnationSide {
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
-  // `holdfast health` of 0.6.0 chooses its advice by the next four.
+  // `holdfast health` of release 0.6.0 needs the next four fields to choose its advice.
   /** These members have never stored a key, lease, user or role. */
   readonly isEmpty?: boolean;
-  /** Those of these members that the other side's member list lacks, as after a recovery. */
+  /**
+   * This side's members that are missing from the other side's member list, as after a recovery.
+   */
   readonly unlisted?: readonly string[];
   /** One of these voters is a learner in the other side's list, as a recovered replica is. */
   readonly wasLearner?: boolean;
@@ -22,7 +24,7 @@ export interface IncarnationSide {
   readonly hasNoVoter?: boolean;
   /** The incarnation that this one was recovered or restored from. */
   readonly parent?: string | undefined;
-  /** How many of its writes the other side lacks, if one side was made from the other. */
+  /** How many of this side's writes the other side lacks. Set if one descends from the other. */
   readonly writes?: number;
 }
 
@@ -40,7 +42,7 @@ function descent(a: IncarnationSide, b: IncarnationSide): string {
   return isChildOf(b, a) ? "; the second was recovered or restored from the first" : "";
 }
 
-/** One of two histories of a cluster. */
+/** One of the two timelines of a forked cluster. */
 export interface ForkSide {
   readonly hosts: readonly string[];
   readonly revision: number;
@@ -58,8 +60,8 @@ function forkText({ hosts, revision, writes }: ForkSide): string {
 
 const DISASTER = "run `holdfast disaster` with the data directory of a running host";
 const CHOOSE =
-  `${DISASTER} of the side to keep, and then restart the other side's clients; its hosts join ` +
-  "and move their data aside, where `holdfast utl diff` finds the writes";
+  `${DISASTER} of the side to keep, and then restart the other side's clients. The other side's hosts move their data aside and rejoin; ` +
+  "`holdfast utl diff` lists their discarded writes (docs/operating/split-brain.md)";
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
@@ -71,7 +73,10 @@ const FORK: Relations = {
 const DATA_LOSS: Relations = { kind: "data-loss", isOutOfRaft: true, fails: "time_travel" };
 const REPAIR: Relations = { kind: "repair", explains: VOTER_EFFECTS };
 const REPLACEMENT: Relations = { ...DATA_LOSS, ...REPAIR, needsLeader: true };
-/** Of several such members, the one with the highest revision has the advice to follow. */
+/**
+ * A member has lost data, and there is no leader to repair it. If several members are in this
+ * state, only the advice for the member with the highest revision is shown.
+ */
 const STUCK: Relations = {
   ...DATA_LOSS,
   explains: ["data-loss", ...VOTER_EFFECTS],
@@ -106,7 +111,7 @@ export const MEMBER_STATES = {
    */
   "history-fork": related(FORK, (facts: Facts<{ ours: ForkSide; theirs: ForkSide }>) =>
     error(
-      `the cluster has two histories: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
+      `the cluster has two timelines: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
       "they do not replicate to each other, and each side may hold the only copy of acknowledged writes",
       CHOOSE,
     ),
@@ -120,7 +125,7 @@ export const MEMBER_STATES = {
     ({ reason }: Facts<{ reason: string }>) =>
       error(
         `it keeps its data and refuses clients: ${reason}`,
-        "clients that know only this side cannot read or write",
+        "clients that have only this side's endpoints cannot read or write",
         CHOOSE,
       ),
   ),
@@ -132,7 +137,7 @@ export const MEMBER_STATES = {
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
     ({ incarnation }: Facts<{ incarnation: string }>) =>
       error(
-        `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
+        `it holds the first writes of a newly bootstrapped cluster, but its peers belong to incarnation ${incarnation}`,
         REDUNDANCY,
         CHOOSE,
       ),
@@ -143,7 +148,7 @@ export const MEMBER_STATES = {
    */
   "rolled-back": related(REPLACEMENT, ({ evidence }: Facts<{ evidence: string }>) =>
     progress(
-      `disk rollback or WAL loss detected (${evidence}); it is being replaced from the others`,
+      `disk rollback or WAL loss detected (${evidence}); it is being replaced with data from the other members`,
       REDUNDANCY,
       AUTOMATIC,
     ),
@@ -158,8 +163,8 @@ export const MEMBER_STATES = {
         "cannot be replaced, because the other members have no leader",
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
       `start any stopped members; if there are none, ${DISASTER} that has the newest data ` +
-        "(on any other, it names that host); " +
-        "it may give up acknowledged writes, and first shows what the other hosts would lose",
+        "(on any other host, the command tells you which to use); " +
+        "this may discard acknowledged writes, so the command first shows what the other hosts would lose",
     ),
   ),
   /**
@@ -170,7 +175,7 @@ export const MEMBER_STATES = {
     UNREPLICATED_WRITES,
     (facts: Facts<{ evidence: string; revision: number }>) =>
       error(
-        `it has run on after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
+        `it kept running after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
           `${facts.revision}, and the other members have no leader`,
         "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
           "writes that the other lacks",
@@ -185,7 +190,7 @@ export const MEMBER_STATES = {
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
         `it holds revision ${facts.revision}, and other members were probably rolled back`,
-      "it may hold the only copy of acknowledged writes, and the others go on without them",
+      "it may hold the only copy of acknowledged writes, and the other members continue without them",
       CHOOSE,
     ),
   ),
@@ -197,7 +202,7 @@ export const MEMBER_STATES = {
     UNREPLICATED_WRITES,
     (facts: Facts<{ evidence: string; revision: number }>) =>
       error(
-        `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +
+        `its log conflicts with the logs of rolled-back members (${facts.evidence}); it holds ` +
           `revision ${facts.revision}, and the other members have no leader`,
         "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
         CHOOSE,
@@ -227,7 +232,7 @@ export const MEMBER_STATES = {
       "it has lost its data and cannot rejoin, because the other members have no leader",
       "the cluster is unavailable, and another member may hold the only copy of the data",
       `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
-        "gives up the writes that no running member has",
+        "discards the writes that no running member has",
     ),
   ),
   /**
@@ -238,7 +243,7 @@ export const MEMBER_STATES = {
     error(
       "another process runs as this member and is healthy; this one has a copy of its data, or none",
       "none, since this process takes no part in the cluster",
-      "stop this process; if it is to replace the other, stop that one and restart this one",
+      "stop this process; if it should replace the other process, stop that process and restart this one",
     ),
   ),
   /**
@@ -249,9 +254,9 @@ export const MEMBER_STATES = {
     { explains: ["outage"] },
     ({ name, missing, place }: Facts<{ missing: readonly string[] }>) =>
       warning(
-        `it does not campaign until its disk is confirmed current by ${list(missing) || "its peers"} ` +
+        `it does not start an election until its disk is confirmed current by ${list(missing) || "its peers"} ` +
           "(--rollback-protection=strict)",
-        "no leader may be elected",
+        "the cluster may be unable to elect a leader",
         `start those members; if they are lost, restart ${name} once with --rollback-protection=detect${flagsAt(place)}`,
       ),
   ),
@@ -261,8 +266,8 @@ export const MEMBER_STATES = {
    */
   "store-repair": related({ ...REPAIR, needsLeader: true, fails: "data_corruption" }, (_: Facts) =>
     progress(
-      "its store is corrupt or differs from the majority's; it forwards calls until it has " +
-        "received the leader's",
+      "its store is corrupt or differs from the majority's; it forwards requests until it has " +
+        "received a copy of the leader's store",
       "one copy of the data is unusable",
       AUTOMATIC,
     ),
@@ -294,10 +299,10 @@ export const MEMBER_STATES = {
     { explains: VOTER_EFFECTS, replaces: ["outage"], isOutOfRaft: true, fails: "data_directory" },
     ({ what }: Facts<{ what: string }>) =>
       error(
-        `its ${what} was deleted, moved or replaced while it ran, so it takes no more writes`,
+        `its ${what} was deleted, moved or replaced while it ran, so it accepts no more writes`,
         "its data exists only in this process, which may hold the last copy",
-        "if the others have a leader, restart it unless it has exited, and it rejoins; otherwise do not stop it before you have " +
-          "saved its data with `holdfast ctl snapshot save FILE` against its endpoint, then restore that",
+        "if the other members have a leader, restart it unless it has exited, and it rejoins; otherwise do not stop it before you have " +
+          "saved its data with `holdfast ctl snapshot save FILE` against its endpoint, then restore that snapshot",
       ),
   ),
 };

@@ -8,26 +8,27 @@ export interface Place {
   readonly runner: (typeof RUNNERS)[number];
   /** The host runs `holdfast agent`. */
   readonly isFleet: boolean;
-  /** The pod's namespace. Releases before 0.6.0 do not say. */
+  /** The pod's namespace. Releases before 0.6.0 do not report it. */
   readonly namespace?: string | undefined;
 }
 
 interface Subject {
   readonly name: string;
   readonly id: string;
-  /** Undefined if no member has said where it runs, as etcd does not. */
+  /** Undefined if no member reports where it runs. etcd members never do. */
   readonly place?: Place | undefined;
 }
 
 /**
- * A copy of a cluster has pods and volumes of the same names. An unknown namespace is a placeholder
- * in capitals, which no namespace can have.
+ * Builds a kubectl command with an explicit namespace, because a copy of the cluster in another
+ * namespace has the same pod and volume names. If the namespace is unknown, the command has an
+ * uppercase placeholder, which cannot match a real namespace.
  */
 function kubectl({ namespace = "NAMESPACE" }: Place, ...words: string[]): string {
   return shellLine("kubectl", ...words, `--namespace=${namespace}`);
 }
 
-/** A member's name is any text, and kubectl would take one such as `--all` for a flag. */
+/** The pod name, or a placeholder if it is invalid: kubectl would parse `--all` as a flag. */
 function podOf(name: string): string {
   return /^[a-z0-9][a-z0-9.-]*$/.test(name) ? name : "POD";
 }
@@ -49,7 +50,8 @@ export function inspection({ name, place }: Omit<Subject, "id">): string {
 /** How to replace a member whose host or disk is lost. */
 export function replacement({ name, id, place }: Subject): string {
   const byCommand = `run \`${ctlLine("member replace", [id])}\``;
-  if (place === undefined) return `start another host in a fleet, and otherwise ${byCommand}`;
+  if (place === undefined)
+    return `start another host if this is a fleet, and otherwise ${byCommand}`;
   if (place.runner === "kubeadm") {
     return (
       `run \`${ctlLine("member remove", [id])}\`, and add a node with ` +
@@ -76,7 +78,7 @@ export function flagsAt(place: Place | undefined): string {
   }
 }
 
-/** How to go on after a majority is lost for good. */
+/** Advice for recovering after a majority of the voters is permanently lost. */
 export function recovery(place: Place | undefined): string {
   if (place?.runner === "kubeadm") {
     return "restore a snapshot (docs/operating/kubeadm.md#restore-a-kubeadm-cluster)";

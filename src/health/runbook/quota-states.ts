@@ -3,8 +3,8 @@ import { related, VOTER_EFFECTS } from "./relations.ts";
 import { error, withCommands, type Facts, warning } from "./row.ts";
 
 /**
- * `quota` names the prefix or the user, `usage` is the share of the limit that is in use, and
- * `raise` is the command that raises it, if one can be typed.
+ * `quota` identifies the prefix or user, and `usage` says how much of the limit is in use. `raise`
+ * holds the command that raises the limit, or is empty if no such command can be printed.
  */
 type QuotaFacts = Facts<{
   quota: string;
@@ -26,7 +26,7 @@ export const QUOTA_STATES = {
     ({ release }: Facts<{ release: string }>) =>
       error(
         `it runs ${release}, which lacks the quotas that this cluster uses`,
-        "the leader sends it nothing, so it cannot serve",
+        "the leader does not replicate to it, so it cannot serve clients",
         "run Holdfast 0.3.0 or later on it, remove it, or delete all quotas with " +
           "`holdfast ctl quota delete`",
       ),

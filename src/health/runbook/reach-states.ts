@@ -19,18 +19,18 @@ const WORK = {
 };
 export type Work = keyof typeof WORK;
 
-/** What can be done about a host that takes no part. */
+/** The facts that determine the advice about an unavailable host. */
 export interface AbsentHostFacts {
-  /** What the fleet is doing with it. */
+  /** The planned operation, such as a restart, that explains why the host is unavailable. */
   readonly work?: Work | undefined;
   /** Members cannot be added or removed, for lack of a quorum or because of a fork. */
   readonly isFrozen?: boolean;
-  /** The hosts that are ready to take a voter's seat. */
+  /** The hosts that are ready to replace a voter. */
   readonly standbys?: readonly string[];
   readonly voterZones?: readonly string[];
 }
 
-/** Some hosts. `zone` is set if they are all that a zone has. */
+/** A group of hosts. `zone` is set if the group consists of all hosts of that zone. */
 export interface Group {
   readonly hosts: readonly string[];
   readonly zone?: string | undefined;
@@ -43,7 +43,7 @@ type Outage = Partial<Group> & {
 
 export interface Absent extends AbsentHostFacts {
   readonly id: string;
-  /** Its host responds, and has no data or keeps the member stopped. */
+  /** Set if the member's agent responds, but has no data or keeps the member stopped. */
   readonly host?: "empty" | "stopped" | undefined;
   readonly note?: string | undefined;
 }
@@ -57,7 +57,8 @@ function planned({ work }: AbsentHostFacts): RunbookRow | undefined {
   return work && progress(WORK[work], "it serves no clients meanwhile", follow);
 }
 
-const FROZEN = "no member can be replaced or removed until the cluster is whole and has a quorum";
+const FROZEN =
+  "no member can be replaced or removed until the cluster has a quorum and is not split";
 
 function ifLost(facts: Facts<AbsentHostFacts>, remedy: string): string {
   return `${inspection(facts)}; ${facts.isFrozen === true ? FROZEN : remedy}`;
@@ -66,7 +67,7 @@ function ifLost(facts: Facts<AbsentHostFacts>, remedy: string): string {
 function succession(facts: Facts<Absent>): string {
   const { standbys = [], voterZones = [], place } = facts;
   if (standbys.length > 0) {
-    return `if it stays down for --dead-after, the fleet gives its seat to ${standbys.join(" or ")}`;
+    return `if it stays down for --dead-after, the fleet replaces it with ${standbys.join(" or ")}`;
   }
   const hasZones = voterZones.length > 0 && place?.runner !== "pod";
   const where = hasZones ? ` if it is in zone ${voterZones.join(" or ")}` : "";
@@ -79,7 +80,7 @@ function withoutMember(
   risk: string,
 ): RunbookRow | undefined {
   if (host === "empty") {
-    const next = "nothing on that host; it rejoins once the cluster is whole and has a quorum";
+    const next = "nothing on that host; it rejoins once the cluster has a quorum and is not split";
     return make("its host responds, but has lost its data", risk, next);
   }
   return (
@@ -99,19 +100,22 @@ const OUTAGE: Relations = {
   isClusterWide: true,
 };
 const MEMBER_ABSENT: Relations = { kind: "absence", explains: VOTER_EFFECTS };
-/** The fleet waits for a replica only while it restarts it. */
+/** An absent replica blocks the fleet only while the fleet is restarting that replica. */
 const REPLICA_ABSENT: RelationsOf = ({ work }) => ({
   kind: "absence",
   explains: work === "restart" ? ["shortage"] : [],
 });
 
 export interface Partition extends Group {
-  /** "silence": they do not respond. "inbound": only connections to them fail. */
+  /**
+   * "silence": the hosts do not respond. "inbound": only connections to the hosts fail. "links":
+   * any other broken connection between running hosts.
+   */
   readonly evidence: "silence" | "links" | "inbound";
   readonly from: Group;
-  /** The other side, if it is one host. The fault may as well be there. */
+  /** The name of the other side, if it is a single host. The fault could be on either side. */
   readonly peer?: string | undefined;
-  /** The cluster tolerates fewer failures because of it. */
+  /** The partition reduces the cluster's failure tolerance. */
   readonly affectsVoters: boolean;
 }
 
@@ -134,7 +138,7 @@ function partition(facts: Facts<Partition>): RunbookRow {
   return make(
     evidence === "inbound"
       ? `the peer port of ${these} accepts no connections from ${those}`
-      : `there is no connection between ${these} and ${those}, although both sides run`,
+      : `there is no connection between ${these} and ${those}, although both sides are running`,
     risk,
     "check the network, the firewall and the TLS files between their peer URLs; stop no member " +
       "until they reach each other",
@@ -147,7 +151,7 @@ export const REACH_STATES = {
    * may be stopped or behind a firewall. Start them if you can. See
    * [Quorum loss](docs/operating/quorum-loss.md).
    *
-   * `mayBeCutOff`: those that refuse connections could have a quorum behind a firewall.
+   * `mayBeCutOff`: the voters that refuse connections could have a quorum behind a firewall.
    */
   "no-quorum": related(
     OUTAGE,
@@ -164,7 +168,7 @@ export const REACH_STATES = {
       const { missing, voters, mayBeCutOff, hosts = [], emptied = [] } = facts;
       const either = ": stopped, or behind a firewall and possibly with a quorum there";
       const problem = [
-        `no quorum: ${missing} more of the ${voters} voters must take part`,
+        `no quorum: ${missing} more of the ${voters} voters must be available`,
         ...(emptied.length > 0 ? [`the data of ${list(emptied)} is lost`] : []),
         ...(hosts.length > 0
           ? [`no response from ${groupText(facts)}${mayBeCutOff ? either : ""}`]
@@ -176,7 +180,7 @@ export const REACH_STATES = {
         return error(
           problem,
           risk,
-          `if a volume is only not mounted, mount it and restart the host's service; otherwise ${recover}`,
+          `if a volume is merely unmounted, mount it and restart the host's service; otherwise ${recover}`,
         );
       }
       return error(
@@ -196,7 +200,7 @@ export const REACH_STATES = {
    */
   "quorum-unknown": related(OUTAGE, (facts: Facts<Outage & { silent: readonly string[] }>) =>
     error(
-      `no member that responds has a leader, and nothing is known of ${groupText({ hosts: facts.silent, ...facts })}`,
+      `no member that responds has a leader, and there is no response from ${groupText({ hosts: facts.silent, ...facts })}`,
       "nothing can be written here; the others may be stopped, or have a quorum among themselves",
       "check the network, run `holdfast health` on those hosts, and start any that are stopped; " +
         `only if they are lost for good, ${lastResort(facts)}`,
@@ -229,7 +233,7 @@ export const REACH_STATES = {
       if ("isPod" in facts) {
         return warning(
           "the chart expects this pod, but it has not joined the fleet",
-          "the cluster has fewer members than its replicas",
+          "the cluster has fewer members than the chart's replicas value",
           `unless you have just scaled, ${inspection(facts)}; to do without it, lower replicas in the chart's values`,
         );
       }
@@ -261,7 +265,7 @@ export const REACH_STATES = {
   unreachable: related(MEMBER_ABSENT, (facts: Facts<Absent & { isSeenByMembers: boolean }>) => {
     if (!facts.isSeenByMembers) {
       return error(
-        "it cannot be reached from here, and no other member says whether it runs",
+        "it cannot be reached from here, and no other member reports whether it is running",
         `if it is down, ${REDUNDANCY}`,
         `run \`holdfast health\` on its host, and ${inspection(facts)}`,
       );
@@ -279,7 +283,7 @@ export const REACH_STATES = {
   "replica-unreachable": related(REPLICA_ABSENT, (facts: Facts<Absent>) => {
     const { name, id, place } = facts;
     const remove = place?.isFleet ? ctlLine("fleet drain", [name]) : ctlLine("member remove", [id]);
-    const risk = "its clients need another endpoint, and its data gets old";
+    const risk = "its clients need another endpoint, and its data becomes stale";
     return (
       planned(facts) ??
       withoutMember(facts, warning, risk) ??
@@ -300,7 +304,7 @@ export const REACH_STATES = {
       planned(facts) ??
       warning(
         facts.wasVoter === true
-          ? `this host has lost its seat as a voter, and still does not respond: ${facts.cause}`
+          ? `this host was removed as a voter, and still does not respond: ${facts.cause}`
           : `this standby does not respond: ${facts.cause}`,
         facts.standbys?.length === 0
           ? "no standby is left to take the place of a voter that fails"

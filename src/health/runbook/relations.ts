@@ -1,16 +1,16 @@
-/** What a row of the runbook says about other findings: which it explains, and what follows. */
+/** Cause-and-effect relations between findings, which group symptoms under their root cause. */
 import type { RunbookRow } from "./row.ts";
 
-/** Kinds of finding, from the deepest cause to the last effect. None explains an earlier one. */
+/** Kinds of finding, ordered from root cause to symptom. A kind never explains an earlier kind. */
 export const KINDS = [
   "fork",
   "conflict",
   "divergence",
   "data-loss",
-  // Its advice removes one of two clusters.
+  // A second cluster uses this cluster's address or backups. The advice is to stop one of them.
   "intruder",
   "other-cluster",
-  // The default, which nothing explains.
+  // The default kind. It is never a symptom of another finding.
   "fault",
   "repair",
   "clock",
@@ -35,28 +35,31 @@ export type FaultCheck = "data_corruption" | "data_directory" | "incarnation" | 
 
 export interface Relations {
   readonly kind?: Kind;
-  /** Findings of these kinds are its symptoms, if they concern one of its hosts, or no host. */
+  /**
+   * Findings of these kinds are symptoms of this finding, if they are about one of the same hosts
+   * or about the whole cluster.
+   */
   readonly explains?: readonly Kind[];
   /** As `explains`, but those findings are dropped, because their advice would do harm. */
   readonly replaces?: readonly Kind[];
-  /** It also explains findings about other hosts. */
+  /** This finding also explains findings about other hosts. */
   readonly isClusterWide?: true;
-  /** The hosts do not all hold the same data, even if each serves. */
+  /** The hosts have different data, even though each of them may be serving clients. */
   readonly isSplit?: true;
   /** The member takes no part in Raft. */
   readonly isOutOfRaft?: true;
   /** The member waits for a repair that only a Holdfast leader makes. */
   readonly needsLeader?: true;
-  /** The check of /readyz that fails while it keeps the member from serving. */
+  /** The /readyz check that fails while this problem keeps the member from serving. */
   readonly fails?: FaultCheck;
-  /** Its place in the move to the cluster secret. Only the earliest step is reported. */
+  /** The step number in the TLS transition. Only the earliest unfinished step is reported. */
   readonly step?: number;
 }
 
-/** What follows when a host without a vote drops out, and when a voter does. */
+/** The symptoms of losing a non-voting host. VOTER_EFFECTS adds the symptoms of losing a voter. */
 export const HOST_EFFECTS: readonly Kind[] = ["link", "isolation", "lag", "forwarding"];
 export const VOTER_EFFECTS: readonly Kind[] = [...HOST_EFFECTS, "redundancy", "shortage"];
-/** What follows when the others refuse a host's certificate. */
+/** The symptoms that appear when peers reject a host's certificate. */
 export const REFUSAL_EFFECTS: readonly Kind[] = [
   "handshake",
   "partition",
@@ -81,10 +84,16 @@ export const TWO_TIMELINES: Relations = {
   isSplit: true,
 };
 
-/** The parameters may be those of another release. */
+/**
+ * Computes relations from a finding's parameters, which are untyped because they may come from
+ * another release.
+ */
 export type RelationsOf = (parameters: Readonly<Record<string, unknown>>) => Relations;
 
-/** A row with its relations. They are looked up by code, so they hold for older hosts too. */
+/**
+ * Attaches relations to a runbook row. Relations are looked up by finding code, so they also apply
+ * to findings that older releases report.
+ */
 export function related<Facts>(
   relations: Relations | RelationsOf,
   row: (facts: Facts) => RunbookRow,

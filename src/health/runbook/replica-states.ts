@@ -7,7 +7,7 @@ export const REPLICA_STATES = {
   /** A read replica was last up to date more than 10 seconds ago. */
   "replica-lagging": related({ kind: "lag" }, ({ seconds }: Facts<{ seconds: number }>) =>
     warning(
-      `this replica last had every write ${seconds}s ago`,
+      `this replica was last up to date ${seconds}s ago`,
       "its watches and serializable reads are late, and a recovery from it would lose the newer writes",
       "check its link to the leader, its disk and its CPU",
     ),

@@ -15,8 +15,8 @@ export const REPORT_STATES = {
         `its health report is missing: ${cause}`,
         UNKNOWN,
         isGrpcOnly
-          ? "if it runs etcd or a Holdfast before 0.5 with --listen-client-http-urls, it makes " +
-              "none: watch its metrics, or upgrade it; otherwise let HTTP/1.1 reach its client URL"
+          ? "if it runs etcd or a Holdfast before 0.5 with --listen-client-http-urls, it provides no " +
+              "report: watch its metrics, or upgrade it; otherwise let HTTP/1.1 reach its client URL"
           : "run `holdfast health` where its client URL can be reached, and read its log",
       ),
   ),
@@ -26,7 +26,7 @@ export const REPORT_STATES = {
    */
   "partly-checked": ({ release }: Facts<{ release: string }>) =>
     warning(
-      `it runs ${release}, which makes no health report, so its disk, memory, files and settings ` +
+      `it runs ${release}, which provides no health report, so its disk, memory, files and settings ` +
         "were not checked",
       UNKNOWN,
       "watch its metrics, or upgrade it (docs/operating/upgrade.md, or migration.md for etcd)",
@@ -50,7 +50,7 @@ export const REPORT_STATES = {
       warning(
         `the member at ${url} was removed from the cluster, and still runs`,
         "its clients cannot write, and their serializable reads are stale",
-        "check the network between its peer URL and the others', or stop it and take it out of " +
+        "check the network between its peer URL and the other members, or stop it and take it out of " +
           "the clients' endpoints",
       ),
   ),

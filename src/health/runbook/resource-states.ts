@@ -22,7 +22,7 @@ function fasterDisk(place: Place | undefined): string {
         "to a faster or dedicated disk, and start it with that path as --wal-dir";
 }
 
-/** What slow syncs have waited for. */
+/** The cause of slow WAL syncs. */
 export type SyncDelay = "disk" | "cpu" | "disk-or-cpu";
 
 const MORE_CPU = "give it more CPU time, or stop other heavy users of its CPUs";
@@ -38,7 +38,7 @@ export interface BackupFailure {
 
 function resumeBackups(failure: BackupFailure): string {
   if (failure.sharedBy !== undefined) {
-    return "mount the shared directory on its host; if it is to have its own, give it another path";
+    return "mount the shared directory on its host; if it should have its own directory, give it another path";
   }
   if (failure.isQuarantined) {
     return "resolve the quarantine first, and keep the existing backups; backups then resume by themselves";
@@ -196,8 +196,8 @@ export const RESOURCE_STATES = {
       warning(
         `its clock differs from that of ${peer} by ${skew}`,
         isCutOff
-          ? "the two refuse each other's certificates until their clocks agree"
-          : "certificates may be rejected, and log and backup times mislead",
+          ? "the two hosts refuse each other's certificates until their clocks agree"
+          : "certificates may be rejected, and the timestamps of logs and backups may be wrong",
         "check time synchronization (`timedatectl`)",
       ),
   ),
@@ -222,7 +222,7 @@ export const RESOURCE_STATES = {
   "peer-disconnected": related({ kind: "link" }, ({ peer }: Facts<{ peer: string }>) =>
     warning(
       `it has no connection to ${peer}`,
-      "one of the two may fall behind or lose its leader",
+      "one of the two members may fall behind or lose its leader",
       "check the network and the firewall between their peer URLs",
     ),
   ),
@@ -239,7 +239,7 @@ export const RESOURCE_STATES = {
    * that directory at the same path. See [Backups](docs/operating/backup.md).
    */
   "backup-failing": related(
-    // Like lag, this follows from whatever has quarantined the member.
+    // A failure due to a quarantine is a symptom of the quarantine's cause, as lag is.
     ({ wasQuarantined }) => (wasQuarantined ? { kind: "lag" } : {}),
     (facts: Facts<BackupFailure>) =>
       warning(
@@ -287,7 +287,7 @@ export const RESOURCE_STATES = {
       const discard = place?.isFleet ? "run `holdfast disaster` on one of its hosts, or " : "";
       return warning(
         `it backs up to ${own}, and ${others} holds writes that its cluster lacks`,
-        "those writes were lost in a rollback or a recovery, or are a copy's; an unattended restore stops",
+        "those writes were lost in a rollback or a recovery, or were made by a copy of the cluster; an unattended restore stops",
         "if this cluster is a copy, give it a --backup-location of its own; otherwise, " +
           `if you need the writes in those backups, ${restore}; to keep this cluster instead, stop ` +
           `any copy ${stopCopy}, then ${discard}${move} and keep the files; this finding ends within 30 s`,

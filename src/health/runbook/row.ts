@@ -1,11 +1,12 @@
-/** What the tables of problem states are made of. */
+/** Types and helpers for runbook rows. A row describes a problem, its risk and the next step. */
 import type { Finding } from "./finding.ts";
 import { flagsAt, type Place } from "./place.ts";
 
 export type RunbookRow = Omit<Finding, "state" | "member" | "parameters" | "causedBy">;
 /**
- * The inputs of a state's message templates: the member's name, where it runs if the remedy depends
- * on that, and the finding's parameters. Those are shown as JSON to whoever may read the finding.
+ * The inputs of a state's message templates: the member's name, where it runs (for remedies that
+ * depend on it), and the finding's parameters. The parameters are shown as JSON to anyone who may
+ * read the finding.
  */
 export type Facts<More = unknown> = {
   readonly name: string;
@@ -35,7 +36,10 @@ export interface CompactionFacts {
   readonly isCompacted?: boolean;
 }
 
-/** How to free space in the store: the action, and the commands for it. `otherwise` ends it. */
+/**
+ * The advice and commands that free space in the store. `otherwise` is the last resort that the
+ * advice offers, and `after` lists commands to run after the compaction.
+ */
 export function freeSpace(
   { revision, isCompacted }: CompactionFacts,
   otherwise: string,

@@ -1,4 +1,4 @@
-/** Something waits because of a rule of Holdfast's own: for leader priorities, or of the fleet. */
+/** Findings for changes that are delayed by leader priorities or by the fleet's planner. */
 import { ctlLine, shellLine } from "#base";
 import { replacement } from "./place.ts";
 import { type Kind, related, VOTER_EFFECTS } from "./relations.ts";
@@ -8,13 +8,13 @@ const RELEASE = "holdfast ctl member priority --release";
 const FLEET_RESTART = "holdfast ctl fleet restart";
 const PRIORITY_RISK = "a member with a lower priority leads";
 const PREFERRED = "it has a higher leader priority than the leader";
-const REACH_LEADER = "one of whose endpoints must reach the leader";
+const REACH_LEADER = "which needs the leader among its endpoints";
 
 function moveLeader(leaderUrls: string, id: string): string {
   return `ETCDCTL_ENDPOINTS=${shellLine(leaderUrls)} ${ctlLine("move-leader", [id])}`;
 }
 
-/** The rules of the fleet that wait because of something that has a finding of its own. */
+/** The finding kind for each planner rule that is usually a symptom of another finding. */
 const RULE_KINDS = new Map<unknown, Kind>([
   ["no-link", "link"],
   ["dead-after", "redundancy"],
@@ -38,12 +38,12 @@ export const RULE_STATES = {
       ),
       RELEASE,
     ),
-  /** `url` has the client URLs of the leader, which move-leader needs among its endpoints. */
   /**
    * A member has lost its data or has a corrupt store, and cannot be repaired because the leader
    * runs etcd.
    *
-   * `successor` is the ID of a healthy Holdfast follower, if there is one.
+   * `successor` is the ID of a healthy Holdfast follower, if there is one. `url` has the leader's
+   * client URLs, which move-leader needs among its endpoints.
    */
   "leader-cannot-repair": related(
     { explains: VOTER_EFFECTS },
@@ -51,7 +51,7 @@ export const RULE_STATES = {
       const { leader, url, successor } = facts;
       const move = moveLeader(url, successor ?? "");
       const finding = error(
-        `its data is lost or corrupt, and the leader ${leader} runs etcd, which repairs no member`,
+        `its data is lost or corrupt, and the leader ${leader} runs etcd, which cannot repair members`,
         REDUNDANCY,
         successor === undefined ? replacement(facts) : `run \`${move}\`, ${REACH_LEADER}`,
       );
@@ -108,7 +108,7 @@ export const RULE_STATES = {
     progress(
       `${PREFERRED}, but waits because ${cause}`,
       PRIORITY_RISK,
-      "nothing; leadership moves by itself when that has ended",
+      "nothing; leadership moves automatically afterward",
     ),
   ),
   /**
@@ -124,12 +124,12 @@ export const RULE_STATES = {
           ? "it has fewer working voters than its size"
           : rule === "no-link"
             ? "the fleet cannot use these hosts to replace a voter"
-            : "until then it replaces and restarts no host",
+            : "until then the fleet does not replace or restart any host",
         rule === "no-standby"
           ? "start more hosts, or lower the size with `holdfast ctl fleet resize`"
           : rule === "no-link"
             ? "open the peer port between these hosts"
-            : "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
+            : "take the step that this message gives, if any, and follow the fleet with `holdfast ctl fleet plan`",
       ),
   ),
   /**

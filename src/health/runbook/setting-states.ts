@@ -3,7 +3,8 @@ import { related } from "./relations.ts";
 import { type Facts, list, warning } from "./row.ts";
 
 const TRANSITION_PAGE = "docs/operating/tls.md#move-a-running-cluster";
-const TRANSITION_RISK = "the cluster secret keeps nobody out until the transition is finished";
+const TRANSITION_RISK =
+  "the cluster secret does not restrict access until the transition is finished";
 
 export const SETTING_STATES = {
   /**
@@ -29,7 +30,7 @@ export const SETTING_STATES = {
   "secret-file-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
-      "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
+      "it keeps using the file's last valid contents, misses revocations and rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
   /**
@@ -39,14 +40,14 @@ export const SETTING_STATES = {
   "token-key-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
-      "it runs on the key that it read at its start, and cannot restart",
+      "it keeps using the key that it read at startup, and cannot restart",
       "put back the key of --auth-token, which needs no restart",
     ),
   /** A certificate, key, CA or CRL file has become unreadable or invalid. */
   "tls-files-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
-      "it runs on the files' last valid contents, misses renewals and revocations, and cannot restart",
+      "it keeps using the files' last valid contents, misses renewals and revocations, and cannot restart",
       "repair the files, which needs no restart",
     ),
   /** A member's certificate has expired or will expire soon. See [TLS](docs/operating/tls.md). */
@@ -84,7 +85,7 @@ export const SETTING_STATES = {
         `it still accepts ${old}, and cannot reach ${list(hosts)} with the cluster secret`,
         TRANSITION_RISK,
         "restart those hosts one at a time with `--cluster-secret-file FILE --tls-transition`, " +
-          "where FILE is a copy of this host's",
+          "where FILE is a copy of this host's secret file",
       ),
   ),
   /**

@@ -38,7 +38,7 @@ export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
 const STATES: { [State in StateName]: (facts: FactsOf[State]) => RunbookRow } = TABLE;
 
-/** Every code. */
+/** All finding codes. */
 export const STATE_NAMES = Object.keys(TABLE) as StateName[];
 
 /** Builds the finding for a state. A `name` of "" makes it a finding about the cluster. */
@@ -47,7 +47,7 @@ export function diagnose<State extends StateName>(state: State, facts: FactsOf[S
   return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts), parameters };
 }
 
-/** Empty for a code of a later release. */
+/** The finding's relations. Empty for an unknown code, which a newer release may report. */
 export function relationsOf({ state, parameters = {} }: Finding): Relations {
   if (!Object.hasOwn(TABLE, state)) return {};
   const row = TABLE[state as StateName];
@@ -57,7 +57,7 @@ export function relationsOf({ state, parameters = {} }: Finding): Relations {
 type Failure = { readonly name: string; readonly cause: string };
 type FailureState = { [S in StateName]: Failure extends FactsOf[S] ? S : never }[StateName];
 
-/** The finding for something that fails with `cause`; none without a cause. */
+/** A list with the finding for a failure, or an empty list if there is no `cause`. */
 export function failing(state: FailureState, name: string, cause: string | undefined): Finding[] {
   return cause ? [diagnose(state, { name, cause })] : [];
 }

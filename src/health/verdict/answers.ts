@@ -1,4 +1,4 @@
-/** What a caller gets at a client URL. The client library's responses fit these types. */
+/** The responses from a client URL. The client library's response types are assignable to these. */
 import { type Absence, CLUSTER_REPORT } from "#assessment";
 import { parseJsonObject } from "#base";
 import { boolean, hexId, type Infer, parseAs } from "#schema";
@@ -32,7 +32,10 @@ export interface MemberStatus {
   readonly isLearner: boolean;
 }
 
-/** `collector` is the member that answered, perhaps through a host that has none. */
+/**
+ * A cluster report as served to clients. `collector` is the ID of the member that built it.
+ * `isRelayed` is set if a host without a member forwarded the request.
+ */
 const PAGE = CLUSTER_REPORT.extend({
   clusterId: hexId,
   collector: hexId,

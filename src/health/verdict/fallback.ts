@@ -1,4 +1,4 @@
-/** Stands in for the report of a member that makes none: etcd, or a Holdfast before 0.5. */
+/** Builds a substitute health report for etcd and Holdfast before 0.5, which provide none. */
 import type { HealthReport, LinkReport, MemberState } from "#assessment";
 import type { MemberStatus } from "./answers.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -19,7 +19,10 @@ export interface Pages {
   readonly failure: string | undefined;
 }
 
-/** It copies facts, and draws no conclusions from them. Undefined if the member gave none. */
+/**
+ * Copies facts from the member's responses into a report, without diagnosing anything. Undefined if
+ * the member returned neither its status nor /health/details.
+ */
 export function fallbackReport(pages: Pages): HealthReport | undefined {
   const { id, status, metrics, details, failure } = pages;
   if (status === undefined && details === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** What a caller concludes from the answers at the client URLs, whatever their releases. No I/O. */
+/** Derives the cluster's health from the responses at its client URLs, for any release. No I/O. */
 export * from "./answers.ts";
 export { differentClusters, type EndpointCluster } from "./endpoint-clusters.ts";
 export { HELD_METRIC, PRIORITY_METRIC } from "./fallback.ts";

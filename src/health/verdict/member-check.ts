@@ -50,7 +50,7 @@ export async function checkMember(
   return { member, verdict: "unreachable", lines };
 }
 
-/** A result that does not come from /health. */
+/** Builds a health result from evidence other than the member's /health response. */
 export function healthBy(member: ListedMember, verdict: HealthStatus, why: string): MemberHealth {
   return { member, verdict, lines: [`member ${member.id.toString(16)} is ${verdict}: ${why}\n`] };
 }
@@ -76,7 +76,7 @@ function goGetText(url: string, error: Error, minor: number): string {
   return `Get ${url}: ${error.message.replace(": connect: ", ": getsockopt: ")}`;
 }
 
-/** The word after "cluster is". Only "healthy" gives exit code 0, and the others 5. */
+/** The word after "cluster is". The exit code is 0 for "healthy", and otherwise 5. */
 export function clusterVerdict(verdicts: readonly HealthStatus[], minor: number): string {
   const healthy = verdicts.filter((verdict) => verdict === "healthy").length;
   if (minor < DEGRADED_SINCE) return healthy > 0 ? "healthy" : "unhealthy";

@@ -17,17 +17,17 @@ export interface MemberPoll {
   readonly status?: MemberStatus | undefined;
   readonly metrics?: MetricsPage | undefined;
   readonly clusterReport?: ClusterReportPage | undefined;
-  /** The page of a release that makes no report. */
+  /** The /health/details page, for releases that provide no health report. */
   readonly details?: SelfReport | undefined;
   /** The member's own report, or the fallback. */
   readonly report?: HealthReport | undefined;
   /** Why the member gave no report of its own. */
   readonly absence?: Absence | undefined;
-  /** What the member of another cluster that answers in its place knows about a split. */
+  /** If another cluster responds at this address: the incarnation conflicts that it reports. */
   readonly conflicts?: readonly Finding[] | undefined;
-  /** That of another cluster's member, which answers in its place. */
+  /** If another cluster responds at this address: its cluster report. */
   readonly foreignReport?: ClusterReportPage | undefined;
-  /** Undefined unless the caller may read them. */
+  /** Undefined if the caller lacks permission to read the repair log. */
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
 }
 
@@ -57,7 +57,7 @@ export function memberPollOf(answers: MemberAnswers, { clusterId, members }: Lis
     hasFaults: (own?.faults ?? details?.faults ?? []).length > 0,
   });
   if (foreign !== undefined) {
-    const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
+    const health = healthBy(member, "unreachable", `its address is used by ${foreign}`);
     const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
     const absence = { kind: "foreign", text: foreign } as const;
     return { member, health, absence, conflicts, foreignReport: clusterReport };
@@ -89,13 +89,16 @@ function isConflictWith({ state, parameters }: Finding, members: Listed["members
   return members.some(({ name }) => theirs?.members.includes(name));
 }
 
-/** A report does not wait for a read that hangs, but /health does. */
+/** Adds a /health failure to the report. Only /health waits long enough to detect a hung read. */
 function failing(report: HealthReport, failure: string | undefined): HealthReport {
   const { member } = report;
   return { ...report, member: member && { ...member, failure: member.failure ?? failure } };
 }
 
-/** Describes the responder if it belongs to another cluster, and does not say so itself. */
+/**
+ * Describes the responder if it belongs to another cluster. Undefined if it has no gRPC status and
+ * reports faults, because those faults already explain the problem.
+ */
 function foreignMember(
   clusterId: bigint,
   status: MemberStatus | undefined,

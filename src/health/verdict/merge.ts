@@ -1,4 +1,4 @@
-/** Joins what all endpoints and members have answered into one picture. Pure. */
+/** Merges the responses of all endpoints and members into one cluster report. Pure. */
 import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "#assessment";
 import { diagnose, type Finding } from "#runbook";
 import type { MemberAlarm, ClusterReportPage } from "./answers.ts";
@@ -9,14 +9,17 @@ import type { MemberPoll } from "./member-poll.ts";
 export interface OtherEndpoint {
   readonly url: string;
   readonly clusterReport: ClusterReportPage | undefined;
-  /** A second process of a member is in nobody's picture, so only it can say what it is. */
+  /**
+   * The faults that the endpoint reports about itself. A clone of a member appears in no peer's
+   * report, so this is the only way to detect it.
+   */
   readonly faults: readonly Finding[];
 }
 
 export interface Answers {
   readonly polls: readonly MemberPoll[];
   readonly others: readonly OtherEndpoint[];
-  /** Those of this cluster among the pictures of `polls` and `others`. */
+  /** The cluster reports from `polls` and `others` that describe this cluster. */
   readonly clusterReports: readonly ClusterReportPage[];
   readonly clusters: readonly EndpointCluster[];
   readonly alarms: readonly MemberAlarm[] | undefined;
@@ -56,7 +59,10 @@ export function mergeAnswers(answers: Answers): ClusterReport {
   };
 }
 
-/** The two sides, if another fleet lists a host of this one, as after a cut-off recovery. */
+/**
+ * Describes both sides if another fleet lists one of this fleet's hosts, as happens after a
+ * recovery during a network partition. Otherwise empty.
+ */
 function sidesOfSplit({ polls, others, clusterReports: [ours] }: Answers): string[] {
   if (ours === undefined) return [];
   const isShared = ({ name, peerUrls }: ReportedMember): boolean =>
@@ -70,7 +76,7 @@ function sidesOfSplit({ polls, others, clusterReports: [ours] }: Answers): strin
   if (theirs === undefined) return [];
   const running = ({ members }: ClusterReportPage) => members.filter(({ report }) => report?.agent);
   const [near, far] = [running(ours), running(theirs)];
-  // Agents that reach each other compare their histories, and report the result themselves.
+  // Agents that reach each other compare their lineages, and report a fork themselves.
   const areLinked = near.some(({ report }) =>
     far.some(({ name }) => report?.agent?.reaches.includes(name)),
   );
@@ -85,7 +91,7 @@ function splitFindings(answers: Answers, members: readonly ReportedMember[]): Fi
   const { polls, clusters } = answers;
   const faults = members.flatMap(({ report }) => report?.faults ?? []);
   if (faults.some(({ state }) => state === "incarnation-conflict")) return [];
-  // After a recovery, the old members know nothing of the survivor that has left them.
+  // After a recovery, only the recovered member reports the conflict. The old members do not.
   const [conflict] = polls.flatMap((poll) => poll.conflicts ?? []);
   if (conflict !== undefined) return [conflict];
   const sides = sidesOfSplit(answers);
@@ -120,7 +126,10 @@ function alarmRow({ memberId, alarm }: MemberAlarm): ClusterReport["alarms"][num
   return { memberId: memberId.toString(16), alarm: alarm.toUpperCase() };
 }
 
-/** A member's own report wins over the fallback, and its peers' word over the caller's. */
+/**
+ * Merges all information about one member. Prefers its own report to a fallback report, and prefers
+ * the peers' explanation for a missing report to the caller's explanation.
+ */
 function mergedMember(
   { member, report: direct, absence: seen, details }: MemberPoll,
   polls: readonly MemberPoll[],
@@ -152,7 +161,10 @@ function mergedMember(
   };
 }
 
-/** `current` says which standbys there are. A member behind a partition may have their reports. */
+/**
+ * Takes the list of standbys from the `current` cluster reports. Takes their health from `all`,
+ * because a standby may be reachable only from a member behind a partition.
+ */
 function mergedStandbys(
   current: readonly ClusterReport[],
   all: readonly ClusterReport[],
@@ -178,7 +190,7 @@ function reachFindings(
   // Without a report, the assessment says what is wrong.
   if (report === undefined || health.verdict !== "unreachable") return [];
   const url = member.clientUrls.find((one) => expected.includes(one));
-  // With a picture, another member has answered at that URL, which has a finding of its own.
+  // If the URL returned a cluster report, another host responded there. That is reported elsewhere.
   if (url === undefined || clusterReport !== undefined) return [];
   return absence?.kind === "foreign"
     ? [diagnose("address-taken", { name, foreignMember: absence.text })]

@@ -7,7 +7,7 @@ type Address = Pick<ListedMember, "name" | "peerUrls" | "clientUrls">;
 
 export interface SelfReport extends Listed {
   readonly revision: number;
-  /** The zone of each of `members`, by ID. Empty for one that has none, or none that is known. */
+  /** The zone of each member, by ID. An empty string if the zone is unset or unknown. */
   readonly zones: ReadonlyMap<bigint, string>;
   readonly faults: readonly Finding[];
   /** Unsafe settings and, for root, quotas that are nearly full or exceeded. */
@@ -34,7 +34,7 @@ export function parseSelfReport(page: string): SelfReport | undefined {
     revision,
     members: rows.map(({ zone: _, ...member }) => member),
     zones: new Map(rows.map(({ id, zone }) => [id, typeof zone === "string" ? zone : ""])),
-    // The page has older names for these two.
+    // On the wire, faults are called `findings`, and findings are called `warnings`.
     faults: parseFindings(findings),
     findings: parseFindings(warnings),
     needs: needs === "user" || needs === "root" ? needs : undefined,
@@ -42,7 +42,7 @@ export function parseSelfReport(page: string): SelfReport | undefined {
   };
 }
 
-/** The members of other incarnations, which a finding about a conflict with them lists. */
+/** Extracts the addresses of other incarnations' members from incarnation conflict findings. */
 export function foreignAddresses(faults: unknown): Address[] {
   return rowsOf(faults).flatMap(({ peers }) => rowsOf(peers).map(addressOf));
 }

@@ -10,7 +10,7 @@ const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
 /** The server closed the connection without a TLS alert. */
 const CLOSED = "EOF";
-/** One side's certificate is not valid at the other's time. Either of the two can be wrong. */
+/** A certificate is expired or not yet valid. Either the certificate or a clock is wrong. */
 const OUT_OF_DATE = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/;
 const OWN_OUT_OF_DATE = /_ALERT_CERTIFICATE_EXPIRED/;
 const COMPARE_CLOCKS = "compare its host's clock with this one (`date -u`)";
@@ -25,7 +25,7 @@ export function tlsProblemOf(error: Error & { code?: string }): string | undefin
     return `its certificate is not valid at this time; ${COMPARE_CLOCKS} and, if both are right, replace its certificate`;
   }
   if (OWN_OUT_OF_DATE.test(code)) {
-    return `it takes your certificate for expired; ${COMPARE_CLOCKS} and, if both are right, renew yours`;
+    return `it rejects your certificate as expired; ${COMPARE_CLOCKS} and, if both are right, renew yours`;
   }
   if (REFUSED_BY_SERVER.test(code)) {
     return "it requires a trusted client certificate; pass --cluster-secret-file, or --cert and --key";
@@ -59,7 +59,7 @@ function remedyOf(code: string): string | undefined {
   const problem = tlsProblemOf(Object.assign(new Error(), { code }));
   if (!UNKNOWN_CA.test(code)) return problem;
   return (
-    `${problem}; if you did, yours is for another cluster or from before a rotation: copy the ` +
+    `${problem}; if you did, your file is for another cluster or from before a rotation: copy the ` +
     "secret file from a host, or issue new files with `holdfast pki client`"
   );
 }

@@ -1,4 +1,4 @@
-/** Adds the verdict to the assessment of a poll: whether every member serves. */
+/** Assesses a poll of the cluster, and adds the overall verdict, such as "healthy". */
 import {
   assess,
   type Assessment as ReportAssessment,
@@ -40,16 +40,16 @@ export function assessPoll(poll: ClusterPoll, minor: number): Assessment {
   return { verdict: isUnknown ? "unknown" : verdict, isHealthy, ...found, lines };
 }
 
-/** A member that the caller cannot reach is as healthy as it has told its peers. */
+/** A member's health. If the caller cannot reach it, uses the report that its peers fetched. */
 function healthOf(
   { members, clusterReport }: ClusterPoll,
   { role, term }: MemberRow,
   at: number,
 ): MemberHealth {
   const { member, health } = members[at] as MemberPoll;
-  // Its /health and its report are read at different moments.
+  // The member may have lost its leader between the /health request and the report.
   if (health.verdict === "healthy" && role === "no leader" && term !== undefined) {
-    return healthBy(member, "unhealthy", "its report names no leader");
+    return healthBy(member, "unhealthy", "it reports that it has no leader");
   }
   if (health.verdict !== "unreachable") return health;
   const unreached = `[${member.clientUrls.join(" ")}] cannot be checked from here`;

@@ -28,7 +28,7 @@ export interface AgentHandlers {
 }
 
 export interface AgentReply extends Pick<DisasterCheck, "refusal" | "text"> {
-  /** What the operator is asked. Its `id` confirms exactly what the text shows. Since 0.6.0. */
+  /** The proposed action. Sending its `id` back confirms exactly the plan shown. Since 0.6.0. */
   readonly offer?: Pick<DisasterPlan, "isContested" | "kind"> & { readonly id: number };
 }
 

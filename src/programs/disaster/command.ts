@@ -59,18 +59,18 @@ const WAL_DIR_FLAG: FlagSpec = {
   help: "the member's --wal-dir, if it had one; give it once per data directory, in the same order",
 };
 
-const YES_FLAG = switchFlag("yes", "on a running host, recover without asking");
+const YES_FLAG = switchFlag("yes", "on a running host, recover without asking for confirmation");
 
 const INSPECT: DisasterCommand = {
   usage: "[options] [<data-dir>...]",
   examples: [
     {
       line: "holdfast disaster",
-      says: "on a host whose agent or member is running: show what may be missing, ask, and recover",
+      says: "on a host whose agent or member is running: show the possible data loss, ask for confirmation, and recover",
     },
     {
       line: "holdfast disaster /var/lib/etcd",
-      says: "show what this member has and what may be missing",
+      says: "show a member's data and which writes may be missing",
     },
     {
       line: "holdfast disaster m1.data m3.data",
@@ -125,13 +125,13 @@ be brought back, on the same hosts or on others with the same addresses, start t
   commands: [
     {
       name: "inspect",
-      summary: "Reports what the survivors have and which is the most advanced (the default)",
+      summary: "Compares the surviving members and shows which has the newest data (the default)",
       isDefault: true,
       load: async () => INSPECT,
     },
     {
       name: "recover",
-      summary: "Turns the most advanced survivor into a single-member cluster",
+      summary: "Turns the survivor with the newest data into a single-member cluster",
       load: async () => RECOVER,
     },
   ],
@@ -139,7 +139,7 @@ be brought back, on the same hosts or on others with the same addresses, start t
 
 /** `words` follow the verb. Resolves with the exit code. */
 export function runDisaster(words: readonly string[], io: DisasterIo): Promise<number> {
-  // Names, zones and errors come from stored data and from other hosts.
+  // Escape control characters: names, zones and errors come from stored data and other hosts.
   return runProgram(DISASTER, words, {
     env: io.env ?? {},
     isTerminal: io.isTerminal,
@@ -180,7 +180,7 @@ async function withAgent(
   }
   if (directories.length > 0) return undefined;
   throw new FlagError(
-    `no agent is running on ${directory}; name the data directory of an agent or a member`,
+    `nothing is running on ${directory}; give the data directory: holdfast disaster DATA-DIR`,
   );
 }
 
@@ -246,7 +246,9 @@ async function assessWithBackups(
   return assessSurvivors(survivors, await compareHashes(survivors), backups);
 }
 
-/** It names the survivors whose writes are given up too, so that the recovery records that. */
+/**
+ * The recover command. It also lists survivors whose writes are discarded, to record that choice.
+ */
 function commandFor(...places: SurvivorPaths[]): string {
   const wals = places.flatMap(({ walDirectory: wal }) =>
     wal === undefined ? [] : ["--wal-dir", wal],

@@ -24,7 +24,7 @@ export async function compareHashes(
   const divergent = divergentIn(intact);
   const sound = intact.filter(({ log }) => !divergent.has(log.memberId));
   const best = mostAdvanced(sound);
-  // A fork differs without being corrupt.
+  // Skip forked survivors, whose hashes differ without any corruption.
   const trusted = best === undefined ? [] : sameTimeline(best, sound);
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));

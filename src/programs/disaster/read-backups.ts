@@ -1,4 +1,6 @@
-/** Reads the survivors' backup locations. One that fails or hangs does not stop a recovery. */
+/**
+ * Reads the survivors' backup locations. A location that fails or hangs does not stop a recovery.
+ */
 import {
   type BackupTimeline,
   type NotedLocation,
@@ -19,7 +21,10 @@ export interface SeenBackups {
   readonly errors: readonly string[];
 }
 
-/** ETCD_BACKUP_LOCATION overrides what the members have noted, as for a copy on another host. */
+/**
+ * Reads the location recorded in each data directory. ETCD_BACKUP_LOCATION overrides it, which is
+ * useful for a directory that was copied to another host.
+ */
 export async function readBackups(
   places: readonly SurvivorPaths[],
   env: CliOutput["env"] = {},

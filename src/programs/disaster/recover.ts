@@ -76,12 +76,12 @@ export interface RecoverOptions {
   readonly disk: Disk;
   /** From `permitToBegin`, for the writes of the survivor's whole log. */
   readonly permit: Permit;
-  /** The highest revision on other hosts and in backups. The new cluster's are all higher. */
+  /** The highest revision on other hosts and in backups. The new cluster starts above it. */
   readonly revisionSeen?: number;
   readonly replaces?: DisasterPlan["replaces"];
   /**
-   * The data is a copy, and its cluster runs elsewhere. The new cluster does not replace that.
-   * Undefined without an agent, which then decides it at its next start.
+   * The data is a copy of a cluster that runs elsewhere, which the new cluster must not replace.
+   * Undefined in an offline recovery; the host then determines this at its next start.
    */
   readonly isCopy?: boolean;
   /** In a fleet: the zones of the hosts that respond, the recovered one first. */
@@ -90,7 +90,7 @@ export interface RecoverOptions {
   readonly onStep: (text: string) => void;
 }
 
-/** Recovers with an operator's consent to give up `shown`. `text` is the summary. */
+/** Recovers with an operator's consent to discard the writes in `shown`. `text` is the summary. */
 export async function recoverByConsent(
   survivor: IntactSurvivor,
   { shown, ...options }: Omit<RecoverOptions, "disk" | "permit"> & Pick<DisasterPlan, "shown">,
@@ -152,7 +152,10 @@ async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
   }
 }
 
-/** No file can be renamed out of a mount point, or out of a link to another file system. */
+/**
+ * Where to keep the old files of a separate WAL directory. They stay inside a mount point or
+ * symbolic link, because files cannot be renamed across file systems.
+ */
 function planWal(place: SurvivorPaths): RecoveryMove["wal"] {
   if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;
   const path = resolve(place.walDirectory);

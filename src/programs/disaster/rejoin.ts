@@ -20,7 +20,9 @@ export interface RejoinFacts {
   readonly replicas: readonly bigint[];
 }
 
-/** Variables, because the command that promotes a member runs `holdfast ctl` twice. */
+/**
+ * Uses environment variables instead of flags, because the promote step runs `holdfast ctl` twice.
+ */
 const TLS_LINES = [
   "The cluster uses TLS. With a cluster secret, first run this in each shell, with your path:",
   "",
@@ -31,12 +33,13 @@ const TLS_LINES = [
   "",
 ];
 
-/** For a fleet's data, whose other hosts join by themselves. */
+/** The next steps after recovering a fleet's host. The other hosts rejoin automatically. */
 export function restartAgentText({ peerUrls }: MemberRecord): string {
   return (
-    `Start an agent of 0.5.0 or later on this data. If it runs at ${peerUrls.join(",")}, the other hosts\n` +
-    "move their data aside and join it.\nAt another address it is taken for a copy: a host at an old address then\n" +
-    "joins it only after you move that host's data directory aside.\n"
+    `Start an agent of 0.5.0 or later on this data. If it runs at ${peerUrls.join(",")},\n` +
+    "the other hosts move their data aside and join it.\n" +
+    "At another address, the data is treated as a copy of the cluster. A host at an old address\n" +
+    "then joins only after you move that host's data directory aside.\n"
   );
 }
 
@@ -60,7 +63,7 @@ export function rejoinText(facts: RejoinFacts): string {
     ...(usesTls ? TLS_LINES : []),
     ...unpublished.flatMap(({ peerUrls }) => [
       `The member at ${peerUrls.join(",")} never told the cluster its name and client URLs.`,
-      "Check those in its commands below, which are derived from that address.",
+      "The commands below derive them from that address, so check them first.",
       "",
     ]),
     `1. Start the service ${wasReplica ? "without --replica" : "as usual"} (systemctl start holdfast), or by hand:`,
@@ -85,7 +88,7 @@ function checkText(own: MemberRecord): string {
   return `Check that it is healthy:\n\n   ${ctl(own)} endpoint health`;
 }
 
-/** `other.isLearner`: it is to be a replica. */
+/** The instructions for adding `other` back, as a replica if `other.isLearner` is set. */
 function joinLines(
   step: number,
   own: MemberRecord,

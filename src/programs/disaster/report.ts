@@ -99,7 +99,9 @@ function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
   const usable = survivors.filter((one) => isIntact(one) && !one.isIncomplete);
   return [
     ...lines.map((line) => line.trim()),
-    ...usable.map(({ directory }) => `To keep the data of ${directory} instead, give only that.`),
+    ...usable.map(
+      ({ directory }) => `To keep the data of ${directory} instead, give only that directory.`,
+    ),
     ...backups.flatMap(({ location, name, incarnation }) => [
       `To keep the data in ${location}/${name}-* instead:`,
       `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
@@ -146,14 +148,16 @@ function missingLines({
   }
   if (missing.unconfirmed > 0) {
     lines.push(
-      `Kept, although they may never have been acknowledged: the last ${missing.unconfirmed} ` +
-        "entries",
+      "Kept, although possibly never acknowledged: the last " +
+        (missing.unconfirmed === 1 ? "entry" : `${missing.unconfirmed} entries`),
     );
   }
   return lines;
 }
 
-/** The summary printed after a recovery. `isForked`: a side that was given up lacks kept writes. */
+/**
+ * The summary printed after a recovery. `isForked`: a discarded side lacks writes that were kept.
+ */
 export function recoveredText(survivor: IntactSurvivor, isForked = false): string {
   const { directory, log, store } = survivor;
   const mark = store.mark;
@@ -164,8 +168,8 @@ export function recoveredText(survivor: IntactSurvivor, isForked = false): strin
     ["cluster", `${formatId(log.clusterId)} (was ${formatId(before?.clusterId ?? 0n)})`],
     ["member", `${formatId(log.memberId)} (was ${formatId(before?.memberId ?? 0n)})`],
     ["incarnation", store.incarnation ?? ""],
-    ["keys", `${before?.keys} (all preserved)`],
-    ["revision", `${store.revision} (was ${before?.revision}); older revisions count as compacted`],
+    ["keys", `${before?.keys} (all that this member had)`],
+    ["revision", `${store.revision} (was ${before?.revision}); older revisions are compacted`],
     ["kept", kept.join(", ")],
     ["lost writes", `holdfast utl diff DATA-OF-A-LOST-HOST${since}`],
   ] as const;

@@ -1,24 +1,25 @@
 /**
- * Programs copy the data directory of a running member, and some fail on a socket. So a member
- * without an agent opens its socket only while `holdfast disaster` keeps touching a file.
+ * Opens the recovery socket on demand. Some programs that copy a data directory fail on sockets, so
+ * a member without an agent opens its socket only while `holdfast disaster` keeps touching a
+ * request file.
  */
 import { closeSync, existsSync, futimesSync, openSync, rmSync, watch } from "node:fs";
 import { rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { entryName, pathsOf } from "#datadir";
 
-/** etcd and earlier releases never respond. */
+/** How long to wait for the socket. etcd and earlier releases never open it. */
 const WAIT_MS = 3_000;
 const POLL_MS = 50;
 const RENEW_MS = 1_000;
-/** A request that is not renewed for this long is that of a command that was killed. */
+/** A request expires if it is not renewed for this long, as when the command was killed. */
 export const EXPIRY_MS = 10_000;
 
 interface Closable {
   close(): void;
 }
 
-/** The member's side. Throws if the directory cannot be watched. */
+/** Runs in the member: opens the socket while it is requested. Throws if watching fails. */
 export function openOnRequest(
   directory: string,
   open: () => Promise<Closable>,
@@ -55,7 +56,7 @@ export function openOnRequest(
   };
 }
 
-/** The command's side. Runs `use` once the socket exists, or the member has had the time. */
+/** Runs in the command: requests the socket, and calls `use` once it exists or WAIT_MS is over. */
 export async function withRequestedSocket<T>(directory: string, use: () => Promise<T>): Promise<T> {
   const { socketRequest, agentSocket } = pathsOf(directory);
   // The directory's owner may be less trusted than the caller, so no link is followed.

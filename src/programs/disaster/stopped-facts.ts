@@ -1,4 +1,4 @@
-/** Describes a stopped member as a running one does, so that #recovery compares both alike. */
+/** Converts a stopped member to HostFacts, so that #recovery can compare it like a running host. */
 import { formatId } from "#datadir";
 import { type HostFacts, lineageFields } from "#recovery";
 import type { Survivor } from "./survivor.ts";

@@ -103,7 +103,7 @@ export interface Survivor extends SurvivorPaths {
   readonly members: readonly MemberRecord[];
   /** The IDs of the members that were started with --replica, and are learners. */
   readonly replicas: readonly bigint[];
-  /** Of a replica: when it last had every committed write, by its host's clock. */
+  /** For a replica: when it was last up to date, by its host's clock. */
   readonly currentAtMs: number | undefined;
   /** It joined as a learner and has never caught up, so it may lack any part of the data. */
   readonly isIncomplete: boolean;
@@ -241,7 +241,7 @@ class Inspection {
         .map(({ id }) => id)
         .filter((id) => announced[formatId(id)]?.isReplica === true),
       currentAtMs: own?.isLearner === true ? this.#currentAtMs : undefined,
-      // A member gives its name to the cluster once it has caught up.
+      // A member publishes its name only after it has caught up.
       isIncomplete:
         own === undefined ? !this.#removed.has(formatId(self)) : own.isLearner && own.name === "",
     };
@@ -330,7 +330,7 @@ class Inspection {
     );
   }
 
-  /** Members have the same entries, so only its member ID shows that a WAL is that of a peer. */
+  /** Throws if the WAL belongs to a peer. Only the member ID shows this: the entries are equal. */
   async #checkWalOwner(ownerId: bigint): Promise<void> {
     const known = await readPeers(hostDisk, this.#paths);
     if (known === undefined || known.id === ownerId) return;

@@ -10,8 +10,8 @@ function partsOf([url = ""]: readonly string[]) {
 }
 
 /**
- * The member is named after its host, where it serves clients as the others of `all` do. It is
- * returned unchanged if it has published, or is not on TCP.
+ * Fills in a name from the member's host name, and a client URL modeled on another member of `all`.
+ * Returns the member unchanged if it has published its client URLs or does not use TCP.
  */
 export function withSuggestions(member: MemberRecord, all: readonly MemberRecord[]): MemberRecord {
   const model = all.find(({ clientUrls }) => clientUrls.length > 0) ?? DEFAULTS;

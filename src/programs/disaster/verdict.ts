@@ -36,7 +36,7 @@ export interface RecoveryAssessment {
   readonly leftOut: LeftOut | undefined;
 }
 
-/** The writes in sight that a recovery from the chosen survivor gives up. */
+/** The known writes, on other survivors or in backups, that the recovery would discard. */
 export interface LeftOut extends OtherSides {
   readonly survivors: readonly Survivor[];
   readonly backups: SeenBackups["timelines"];
@@ -80,7 +80,7 @@ function noneText(survivors: readonly Survivor[]): string {
   }
   return (
     "none of the directories can be used, see FAULT; if they cannot be repaired, keep them and restore a backup elsewhere " +
-    "(holdfast utl snapshot restore); if only the WAL is at fault, that also takes the store's .mdb file"
+    "(holdfast utl snapshot restore); if only the WAL is at fault, that command also accepts the store's .mdb file"
   );
 }
 
@@ -140,12 +140,15 @@ export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor |
 
 function isBehind(one: Survivor, other: Survivor): boolean {
   if (standing(one.storedWrites, other.storedWrites) === "behind") return true;
-  // Without lineages only the logs count: a stopped member's store may lack its last writes.
+  // Without lineages, leave the order to the logs: a stopped member's store may lack recent writes.
   if (coverage(one.storedWrites.logged, other.storedWrites.logged) === "unknown") return false;
   return isAhead(factsOf(other), factsOf(one));
 }
 
-/** Omits those that have forked from `chosen`, or that Raft would wrongly elect in its place. */
+/**
+ * The survivors on the timeline of `chosen`. Omits forked survivors, and survivors that lack writes
+ * but would win an election against `chosen`.
+ */
 export function sameTimeline(
   chosen: IntactSurvivor,
   among: readonly IntactSurvivor[],

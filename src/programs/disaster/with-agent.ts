@@ -26,7 +26,7 @@ export async function recoverThroughAgent(
   if (check.refusal !== undefined) throw new Error(check.refusal);
   if (!(await confirm(directory, check, dialog, UNCHANGED))) return false;
   if (check.offer?.isContested !== true) return true;
-  // The other side has stopped now. The first answer does not cover its writes until then.
+  // The other side has now stopped. Writes that it accepted after the prompt need a second consent.
   const rest = await askAgent(directory, "check");
   if (rest === undefined) {
     throw new Error(
@@ -35,7 +35,7 @@ export async function recoverThroughAgent(
     );
   }
   if (rest.offer?.kind !== "keep") return true;
-  dialog.stdout("\nThe other side took more writes before it stopped.\n");
+  dialog.stdout("\nThe other side accepted more writes before it stopped.\n");
   return confirm(directory, rest, dialog, HALF_DONE);
 }
 
@@ -49,7 +49,7 @@ async function confirm(
   const isKept = offer?.kind === "keep";
   dialog.stdout(`${text}\n`);
   const question = isKept
-    ? "Keep this host's data, and give up those writes?"
+    ? "Keep this host's data, and discard those writes?"
     : "Rebuild the cluster from this host's data?";
   if (!(await dialog.confirm(question))) {
     dialog.stdout(declined);

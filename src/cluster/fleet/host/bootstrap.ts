@@ -1,13 +1,13 @@
 /**
  * Decides whether this empty host creates the cluster. Pure.
  *
- * Each host pledges itself, on disk, to one candidate's ticket, and the candidate bootstraps a
- * single-member cluster once --bootstrap-expect hosts, itself included, have done so. A pledge ends
- * only when its candidate is seen empty with another ticket: it can then no longer use the old one.
- * So two clusters would take twice that many hosts, whatever fails in between.
+ * Each host stores on disk a bootstrap vote for one candidate's ticket. The candidate bootstraps a
+ * single-member cluster once it has --bootstrap-expect votes, including its own. A host withdraws
+ * its vote only when it sees the candidate still empty and with a new ticket, which makes the old
+ * ticket unusable. Creating two clusters would therefore take twice --bootstrap-expect hosts.
  *
- * A fleet can grow to twice that many. So no host pledges or bootstraps while the listed hosts that
- * do not respond are enough to have created a cluster by themselves.
+ * A fleet can grow that large. So no host votes or bootstraps while enough listed hosts are
+ * unreachable to have created a cluster by themselves.
  */
 import { compareKeys } from "#base";
 import { quorumSize } from "#quorum";
@@ -29,7 +29,7 @@ export const BOOTSTRAP_VOTE = object({
 
 export type BootstrapDecision =
   | { readonly kind: "bootstrap" }
-  /** Sets or ends this host's pledge (its vote for a candidate), and voids its own ticket. */
+  /** Casts or withdraws this host's bootstrap vote, and invalidates the host's own ticket. */
   | { readonly kind: "bootstrap-vote"; readonly bootstrapVote: BootstrapVote | undefined }
   | { readonly kind: "wait"; readonly reason: string };
 
@@ -74,7 +74,7 @@ export function decideBootstrap(
   if (orphans.length > 0 && (isRestore || others.length > 0)) {
     return wait(
       `not creating a cluster, because a WAL is left without its data (${orphans.sort().join(", ")}); ` +
-        "stop the agent there, correct --data-dir or its mount, and start it again; to give up " +
+        "stop the agent there, correct --data-dir or its mount, and start it again; to discard " +
         "that WAL's writes, move it aside instead",
     );
   }
@@ -147,17 +147,17 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
   // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
   if (bootstrapExpect === 1) return undefined;
   if (unresolved.length > 0) {
-    return `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may have one`;
+    return `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may already have a cluster`;
   }
   const silent = silentAmong(all);
   if (silent.length < bootstrapExpect) return undefined;
   return (
-    `${silent.length} hosts of --join do not respond and may have one ` +
+    `${silent.length} hosts of --join do not respond and may already have a cluster ` +
     `(${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`
   );
 }
 
-/** The listed hosts that do not respond, according to the host that misses the most. */
+/** The longest list of unresponsive --join hosts that any host reports. */
 function silentAmong(all: readonly HostReport[]): readonly string[] {
   return all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
 }

@@ -1,16 +1,17 @@
 /**
- * Whether a host has moved or is a copy. Pure. unconfirmed.ts weighs the evidence.
+ * The state machine for whether a host has moved or is a copy. Pure. unconfirmed.ts evaluates the
+ * evidence. A "held" host stays out of service.
  *
- *   settled     It may use every peer URL that it knows.
- *   moved       It has unconfirmed URLs, and knows of no original there. It serves.
- *   suspected   Its cluster was found at `url`. It is held until a search finds nothing.
- *   copy        Its own member was found at `url`. It is held even if that one stops.
- *   was-copy    agent.json has such proof, but a start or a recovery may have outdated it.
+ * - settled: the host may use every peer URL that it knows.
+ * - moved: the host has unconfirmed URLs, but has found no original there. It serves.
+ * - suspected: its cluster was found at `url`. The host is held until a search finds nothing.
+ * - copy: its own member was found at `url`. The host is held even if the original stops.
+ * - was-copy: agent.json records proof of a copy, which a start or recovery may have outdated.
  *
  * Invariants:
  * - A held host starts no member (asserted in agent.ts).
  * - A copy's original is at an unconfirmed URL, so the copy's member cannot contact it.
- * - No search undoes proof. Only a change of the URLs, a recovery or another cluster does.
+ * - A search never clears proof. Only new URLs, a recovery or joining another cluster clear it.
  */
 import { assert } from "#base";
 import type { Original } from "./unconfirmed.ts";
@@ -60,7 +61,7 @@ export function heldBy(state: CopyState): string | undefined {
   return state.kind === "suspected" || state.kind === "copy" ? state.url : undefined;
 }
 
-/** `copyOf` in agent.json. */
+/** The URL at which this host's own member was found. Stored as `copyOf` in agent.json. */
 export function proofOf(state: CopyState): string | undefined {
   return state.kind === "copy" || state.kind === "was-copy" ? state.url : undefined;
 }

@@ -1,4 +1,4 @@
-/** What an agent does next: what #recovery says about its data, or else its own part. Pure. */
+/** Decides an agent's next step. The verdict of #recovery on the host's data comes first. Pure. */
 import {
   type ClusterRef,
   copyText,
@@ -36,7 +36,7 @@ export type HostDecision =
 
 export type HostStep = HostDecision | Exclude<DataVerdict, { kind: "run" }>;
 
-/** `propose` calls `decideHost` with the hosts whose reports count. */
+/** If the host may use its data, calls `propose` with the hosts that have not forked from it. */
 export function nextStep(
   self: HostReport,
   others: readonly HostReport[],
@@ -51,7 +51,7 @@ export function nextStep(
 
 /**
  * `memberUrls` are the peer URLs of the members when this standby's cluster last had a leader.
- * `holders` are the hosts that had data when they last responded to this host without a cluster.
+ * `holders` are the hosts last seen with data, tracked while this host has no cluster.
  */
 export function decideHost(
   self: HostReport,
@@ -89,7 +89,7 @@ export function decideHost(
   return kept.length === 0 ? join : { ...join, keptMinorVersion: Math.min(...kept) };
 }
 
-/** The next `holders`. A report replaces the last one from the same host and from its address. */
+/** Updates the hosts last seen with data. A new report replaces any with the same ID or address. */
 export function holdersAfter(
   holders: readonly HostReport[],
   [self, ...others]: readonly [HostReport, ...HostReport[]],

@@ -51,7 +51,7 @@ export class HostMemory {
     return !hasAddress(this.#state.unconfirmed ?? [], url) || this.#isConfirmed(url);
   }
 
-  /** The peer URLs that --join names. */
+  /** The peer URLs that --join resolves to. */
   listed(): string[] {
     return this.#options.listings().flatMap((listing) => listing.urls);
   }
@@ -61,10 +61,10 @@ export class HostMemory {
     return hasAddress([...peerUrls, ...this.listed(), ...this.#neighbors.known()], url);
   }
 
-  /** Where this host's cluster runs, if that is only at URLs that --join does not lead to. */
+  /** Looks for this host's cluster at unconfirmed URLs. Finding it suggests that this is a copy. */
   async findOriginal([self, ...others]: Hosts): Promise<Original | undefined> {
     const url = proofOf(this.#copy);
-    // Proof stands even if another copy, which could not reach the original, runs its member.
+    // Earlier proof still applies, even if another copy missed the original and started its member.
     if (url !== undefined) return { url, isProof: true };
     if (!mayBeCopy(self, others)) return undefined;
     return originalAmong(self, await this.#neighbors.peek(this.#copy.unconfirmed));
@@ -101,7 +101,7 @@ export class HostMemory {
     this.#copy = next;
   }
 
-  /** Writes nothing, so that no disk fault keeps a recovered host held. */
+  /** Releases the host after a recovery. Changes only memory, so a disk fault cannot prevent it. */
   recovered(): void {
     this.#copy = nextCopyState(this.#copy, { kind: "recovered" });
   }

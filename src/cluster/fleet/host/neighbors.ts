@@ -1,7 +1,7 @@
 /**
- * Keeps the latest report of every other host. Reports are only ever fetched, never pushed, so a
- * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
- * which is how a new host becomes known.
+ * Keeps the latest report of every other host. Reports are fetched, never pushed, so a neighbor is
+ * always a host that this host can reach and whose certificate it trusts. Each request includes the
+ * caller's URL, which is how new hosts are discovered.
  */
 import { compareKeys, isTlsUrl, toError } from "#base";
 import type { Clock, Logger } from "#io";
@@ -9,13 +9,13 @@ import { type JoinTarget, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
 /**
- * Most URLs polled besides those of --join and the members. If exceeded: further URLs are not
- * learned until one is dropped.
+ * The limit on URLs polled in addition to --join and the member list. At the limit, new URLs are
+ * ignored until a learned URL is dropped.
  */
 const LEARNED_MAX = 64;
 /** A learned URL that has not responded for this long is dropped. */
 const FORGET_MS = 600_000;
-/** Most errors that are remembered for one URL. An older one is logged again. */
+/** How many logged errors are remembered per URL, to avoid logging them again. */
 const LOGGED_MAX = 8;
 
 export interface NeighborsOptions {
@@ -43,7 +43,7 @@ export class Neighbors {
   readonly #responders = new Map<string, { readonly boot: string; readonly askedMs: number }>();
   readonly #fetching = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, Error>();
-  /** The errors that each URL has given since it last responded. A host that is off has several. */
+  /** The errors logged for each URL since it last responded. A dead host causes varying errors. */
   readonly #logged = new Map<string, readonly string[]>();
 
   constructor(options: NeighborsOptions) {
@@ -96,7 +96,7 @@ export class Neighbors {
     return new Map([...found].sort(([a], [b]) => compareKeys(a, b)));
   }
 
-  /** The URLs that callers and responding hosts have named. */
+  /** The peer URLs learned from callers and from the reports of other hosts. */
   known(): string[] {
     const named = this.reports().flatMap(({ peerUrls, servers }) => [...peerUrls, ...servers]);
     return [...this.#learned.keys(), ...named];

@@ -1,4 +1,4 @@
-/** Decides which host restores a lost cluster. Each may see other backups than the rest. Pure. */
+/** Decides which host restores a lost cluster, given that hosts may see different backups. Pure. */
 import { compareKeys } from "#base";
 import { coverageOfBackup, knowsPartOf } from "#lineage";
 import { namesOf } from "#recovery";
@@ -44,7 +44,7 @@ export function chooseRestorer(
   const directories = new Set(sources.map(({ newest }) => newest.directory));
   const old = all.filter((host) => host.backups === "restorable" && !isHolder(host));
   if (old.length > 0) {
-    // Up to 0.4.0, hosts do not compare, and vote for the first of them.
+    // Hosts up to 0.4.0 do not compare backups, and always vote for the first candidate.
     if (directories.size <= 1) return { host: able[0] };
     return {
       refusal: `the hosts' backups differ, and ${namesOf(old)} must be upgraded to compare them`,
@@ -60,8 +60,8 @@ export function chooseRestorer(
   if (latest.length === 0) {
     return {
       refusal:
-        `the hosts' backups have diverged, or are of unrelated clusters: ${describe(sources)}; ` +
-        "move aside those that are not to be restored",
+        `the hosts' backups are of different timelines or unrelated clusters: ${describe(sources)}; ` +
+        "move aside the backups that you do not want to restore",
     };
   }
   const [best] = able
@@ -89,7 +89,7 @@ export function chooseRestorer(
       refusal: `${best.name} has the newest backups, but cannot restore them: ${best.newest.refusal}`,
     };
   }
-  // Hosts that see different backups of one cluster have locations of their own, even in buckets.
+  // If hosts see different backups of one cluster, their locations are separate, even in buckets.
   const areApart =
     directories.size > 1 ||
     holders.some(
@@ -108,17 +108,17 @@ export function chooseRestorer(
 /** Whether `successor` may be restored in place of `other`. */
 function succeeds(successor: HostBackups, other: HostBackups): boolean {
   const isSame = successor.incarnation === other.incarnation;
-  // The hosts have listed one location at different times.
+  // The same directory: any difference arises only because the hosts listed it at different times.
   if (isSame && successor.directory === other.directory) return true;
   const found = coverageOfBackup(successor.lineage, other.lineage);
   if (found === "lacks" || found === "discarded") return found === "discarded";
   if (isSame) return found === "holds" || byState(successor, other) <= 0;
-  // A declared copy holds its original's writes, but does not name it as earlier.
+  // Having the writes is not enough: a copy has them too, but omits its original from `earlier`.
   const isEmpty = found === "holds" && other.lineage?.spans.length === 0;
   return isEmpty || successor.earlier.includes(other.incarnation);
 }
 
-/** Whether `one` has a common past with `than`, and writes that it lacks. */
+/** Whether `one` shares an ancestor with `than`, and has writes that `than` lacks. */
 export function hasLaterWrites(one: HostBackups, than: HostBackups): boolean {
   const isSame = one.incarnation === than.incarnation;
   const isLater = one.earlier.includes(than.incarnation);

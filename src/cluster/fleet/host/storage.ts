@@ -145,7 +145,7 @@ export class HostStorage {
     else await setLogAside(this.#disk, this.#place.paths, permit, data);
   }
 
-  /** For a host that was found empty. Throws DataDirectoryError. */
+  /** Throws DataDirectoryError if data has appeared since the host was found empty. */
   async refuseLateMount(): Promise<void> {
     if (await this.hasData()) {
       throw new DataDirectoryError(

@@ -10,7 +10,7 @@ import { hasAddress, isSameCluster, leaderAmong, type StoredMember } from "#reco
 import type { HostReport } from "../report.ts";
 import type { HostState } from "./storage.ts";
 
-/** The URLs that a host with this state may use at its start, and those that it may not. */
+/** Splits the stored peer URLs at startup into usable URLs and unconfirmed URLs. */
 export function splitRemembered(
   { peerUrls, ownUrls = [], unconfirmed = [] }: HostState,
   stored: StoredMember | undefined,
@@ -19,7 +19,7 @@ export function splitRemembered(
   const left = [ownUrls.slice(-1), stored?.peerUrls ?? []]
     .filter((urls) => !urls.some((url) => hasAddress(host.peerUrls, url)))
     .flat();
-  // A --join that names the address that the host has left describes the cluster there.
+  // If --join lists the host's previous address, the host is meant to stay in the same cluster.
   const isElsewhere = left.length > 0 && !left.some((url) => hasAddress(host.listed, url));
   const doubted = [...new Set([...unconfirmed, ...(isElsewhere ? [...peerUrls, ...left] : [])])];
   const kept = [...new Set(peerUrls)].filter((url) => !hasAddress(doubted, url));
@@ -27,8 +27,9 @@ export function splitRemembered(
 }
 
 /**
- * The URLs that are still unconfirmed. Hosts take them over from each other, because a new host
- * gets them with the member list. They are dropped once no member list has them.
+ * The URLs that are still unconfirmed. Includes the unconfirmed URLs of the cluster's other hosts,
+ * because a new host would otherwise trust them from the member list. A URL is dropped once no
+ * member list contains it.
  */
 export function stillUnconfirmed(
   self: HostReport,
@@ -52,7 +53,7 @@ export function mayBeCopy(self: HostReport, others: readonly HostReport[]): bool
 
 export interface Original {
   readonly url: string;
-  /** The host there has this host's member, so this host is a copy even if that one stops. */
+  /** The host at `url` has the same member, which proves that this host is a copy. */
   readonly isProof: boolean;
 }
 
@@ -64,8 +65,8 @@ export function originalAmong(
   const own = [...found].filter(([, { cluster }]) => isSameCluster(cluster, self.cluster));
   const id = self.stored?.memberId;
   const twin = own.find(([, { member, stored }]) => id && (member?.id ?? stored?.memberId) === id);
-  // Members without a leader may be the rest of a cluster that is moving. But an election in an
-  // original that has been found does not release its copy.
+  // Leaderless members may be the remainder of a moving cluster, so they are not an original. But
+  // once an original has been found, an election there must not release the copy.
   const isRunning = ({ member }: HostReport): boolean =>
     member !== undefined && (member.leader !== undefined || self.originalAt !== undefined);
   // A host that has not read its disk yet may turn out to be the original.

@@ -19,7 +19,7 @@ export const FLEET_COMMAND = union(
   // `host` is a name or a host id.
   object({ kind: literal("drain"), host: string, undo: boolean }),
   object({ kind: literal("restart"), cancel: boolean }),
-  // No zones clears them.
+  // An empty list clears the voter zones.
   object({ kind: literal("voter-zones"), zones: array(string) }),
 );
 
@@ -76,7 +76,7 @@ function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
     return missingLinks(member.agent, inside) ?? [];
   });
   const ready = inside.length - causes.length + standbys.filter(isInside).length;
-  // Nothing is risked by going to, or back to, the zones that have the quorum.
+  // Zones that already have a quorum of the voters are safe to choose, even with too few hosts.
   const voters = votersOf(view);
   if (ready < record.size && voters.filter(isInside).length < quorumSize(voters.length)) {
     throw new FleetRefusal(
@@ -92,7 +92,7 @@ function clearVoterZones(view: FleetView): PlanStep {
   const hosts = [...replicasOf(view), ...view.outsiders];
   if (hosts.length > 0) {
     throw new FleetRefusal(
-      `${namesOf(hosts)} would get votes; first drain each, or add its zone to the voter zones`,
+      `${namesOf(hosts)} could become voters; first drain each host, or add its zone to the voter zones`,
     );
   }
   return step("clear the voter zones", undefined, {
@@ -111,7 +111,7 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
     })),
     ...record.drained.map((id) => ({ id, name: id })),
   ];
-  // Unlike a host's ID, its peer URL may be shown to anyone, so advice uses it for a shared name.
+  // Accept a peer URL too. Advice uses it when hosts share a name, as host IDs may be confidential.
   const atUrl = [
     ...view.members.map(({ hostId, peerUrls }) => ({ id: hostId, peerUrls })),
     ...missingStandbys(view).map(({ host, peerUrls }) => ({ id: host, peerUrls })),

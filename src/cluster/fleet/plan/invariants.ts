@@ -43,11 +43,15 @@ export function assertSafe(action: Action, view: FleetView): void {
     }
     case "promote":
       assert(!target.isOutside, "promoting a replica", action);
-      return assert(target.isLearner && isHealthy(target), "promoting no healthy learner", action);
+      return assert(
+        target.isLearner && isHealthy(target),
+        "promoting a member that is not a healthy learner",
+        action,
+      );
     case "transfer":
       return assert(
         !target.isLearner && !target.isLeader && isHealthy(target),
-        "transferring the leadership to no healthy follower",
+        "transferring the leadership to a member that is not a healthy follower",
         action,
       );
     case "remove":

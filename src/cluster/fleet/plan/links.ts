@@ -1,6 +1,6 @@
 /**
- * Which hosts cannot reach each other. The leader sees only its own links, and voters that reach
- * nobody else have no quorum once it stops. Pure.
+ * Finds hosts that cannot reach each other. Raft shows the leader only its own links, but voters
+ * that can reach only the leader lose their quorum when it stops. Pure.
  */
 import { namesOf, sharesUrl } from "#recovery";
 import type { HostReport } from "../report.ts";
@@ -11,7 +11,7 @@ interface Linked {
   readonly agent: HostReport | undefined;
 }
 
-/** Those of `members` that run, and neither reach `host` nor are reached by it. */
+/** The running members that have no connection to `host` in either direction. */
 export function cutOffFrom<M extends Linked>(
   host: HostReport | undefined,
   members: readonly M[],
@@ -36,7 +36,7 @@ export function missingLinks(
   return cut.length === 0 ? undefined : `${host?.name} has no connection to ${namesOf(cut)}`;
 }
 
-/** Those of `members` that reach at least `count` of them, themselves included. */
+/** The members that can reach at least `count` of `members`, counting themselves. */
 export function linkedTo<M extends Linked>(count: number, members: readonly M[]): M[] {
   return members.filter(({ agent }) => members.length - cutOffFrom(agent, members).length >= count);
 }

@@ -42,8 +42,8 @@ import {
 } from "./zones.ts";
 
 /**
- * Up to this many voters, a dead one keeps its seat until a replacement is ready: removing it would
- * not let the cluster survive more failures, and it may still come back.
+ * With this many voters or fewer, a dead voter stays a member until a replacement is ready.
+ * Removing it would not raise the failure tolerance, and it may still come back.
  */
 const VOTERS_KEPT = 3;
 
@@ -52,7 +52,7 @@ interface Voters {
   readonly dead: readonly FleetMemberView[];
   /** Voters that are dead, drained or outside the voter zones. */
   readonly leaving: readonly FleetMemberView[];
-  /** Voters that leave only because of their zone. Each votes until its seat is taken. */
+  /** Voters that leave only because of their zone. Each keeps voting until it is replaced. */
   readonly outside: readonly FleetMemberView[];
   readonly staying: readonly FleetMemberView[];
 }
@@ -90,8 +90,9 @@ export function plan(view: FleetView, initialSize: number): FleetPlan {
 }
 
 /**
- * Recovered data that starts at its member's address replaces the lost cluster. Elsewhere it may be
- * a copy, whose original runs. This comes before any step that corrects the address.
+ * Completes an offline recovery. If the data starts at its member's listed address, it replaces the
+ * lost cluster. At another address it is treated as a copy. This rule must run before any step that
+ * updates the address.
  */
 function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
   const leader = members.find(({ isLeader }) => isLeader);
@@ -104,8 +105,8 @@ function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
 }
 
 /**
- * Blocks all steps while any running member has no agent, as when converting a plain cluster. Only
- * the voter zones are stored, since a replica that has got its agent serves nothing without them.
+ * Blocks all steps while a running member has no agent, as when converting a plain cluster. The
+ * exception is storing the voter zones, which a replica under an agent needs in order to serve.
  */
 function requireAgents(view: FleetView): FleetPlan | undefined {
   const unmanaged = view.members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
@@ -186,8 +187,8 @@ function updateAddress(view: FleetView): FleetPlan | undefined {
 }
 
 /**
- * While the hosts are at different steps of a move to or from the cluster secret, a voter that
- * seems down has probably skipped a step. It keeps its seat, unless it is drained or has no data.
+ * Blocks the replacement of a dead voter while hosts are at different steps of a TLS transition.
+ * The voter has probably just skipped a step. It is still replaced if it is drained or has no data.
  */
 function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan | undefined {
   if (new Set(hosts.map(({ secretUse }) => secretUse)).size < 2) return undefined;
@@ -239,7 +240,7 @@ function isWanted(zone: string, { record }: FleetView, { staying }: Voters): boo
   return improvesSpread(zone, staying);
 }
 
-/** A move that only improves the spread can wait, and does while any voter is unhealthy. */
+/** Whether to postpone a move that only improves the zone spread, because a voter is unhealthy. */
 function mustWait({ record }: FleetView, { staying }: Voters): boolean {
   return staying.length === record.size && !staying.every(isHealthy);
 }
@@ -253,9 +254,10 @@ function probationMs(host: HostReport, view: FleetView, { staying }: Voters): nu
 }
 
 /**
- * Paces the move of the votes into the voter zones. A removal follows each promotion at once,
- * because an even split does not survive a cut link. The next promotion waits until the removed
- * voter's host serves again, so that its site keeps its endpoints.
+ * Moves the voters into the voter zones one at a time. Each promotion is followed at once by a
+ * removal, because voters split evenly between two sites lose the quorum in a partition. The next
+ * promotion waits until the removed voter serves as a replica, so that its site keeps its
+ * endpoints.
  */
 function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   const { staying, outside } = voters;
@@ -269,10 +271,11 @@ function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
   if (staying.length === 0) return undefined;
-  // A host that has failed is not awaited, so inviting the next learner would void its invitation.
+  // Skip the host that failed last. The plan does not wait for it, so the next invitation would
+  // cancel that host's invitation.
   const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
   const next = addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
-  // A site that is cut off has no endpoint to lose.
+  // Wait for the old site's replicas only if that site is reachable.
   return (
     next ?? (outside.some(({ isActive }) => isActive) ? awaitServingReplicas(view) : undefined)
   );
@@ -305,14 +308,14 @@ function finishLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
   return step(text, { kind: "remove", id: dead.id }, { standbys: withHostOf(dead, view) });
 }
 
-/** A host gets a vote only if it can form a quorum with any of the voters that stay. */
+/** Blocks unless each of `hosts` is connected to all running voters that stay. */
 function requireLinks(
   hosts: readonly (HostReport | undefined)[],
   voters: Voters,
 ): FleetPlan | undefined {
   const missing = hosts.flatMap((host) => missingLinks(host, voters.staying) ?? []);
   if (missing.length === 0) return undefined;
-  return blocked("no-link", `${missing.join("; ")}, and so gets no vote`);
+  return blocked("no-link", `${missing.join("; ")}, and so cannot become a voter`);
 }
 
 function addLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
@@ -336,7 +339,7 @@ function shrink(view: FleetView, voters: Voters): FleetPlan | undefined {
     drained.length === 0 && staying.length > record.size ? staying : drained,
   );
   if (voter === undefined) return undefined;
-  // The standby that is to take its seat only lacks a link.
+  // Keep the voter while a missing connection prevents a standby from replacing it.
   const unlinked = staying.length < record.size && requireLinks(view.standbys, voters);
   if (unlinked) return unlinked;
   // A distant voter may lag for a moment. Removing it would undo the spread, only to redo it.
@@ -346,7 +349,7 @@ function shrink(view: FleetView, voters: Voters): FleetPlan | undefined {
   return removeVoter(voter, voter.isDrained ? "it is drained" : `the size is ${record.size}`, view);
 }
 
-/** Only if the healthy voters that remain are a quorum. */
+/** Removes the voter, provided that the remaining healthy voters form a quorum. */
 function removeVoter(voter: FleetMemberView, why: string, view: FleetView): FleetPlan {
   const { id, name } = voter;
   const all = votersOf(view);
@@ -368,7 +371,9 @@ function removeVoter(voter: FleetMemberView, why: string, view: FleetView): Flee
   return step(`remove ${name}: ${why}`, { kind: "remove", id });
 }
 
-/** Some of `voters` are not healthy. */
+/**
+ * The blocked plan that says which voter is awaited. At least one of `voters` must be unhealthy.
+ */
 function awaitVoters(view: FleetView, voters: readonly FleetMemberView[]): FleetPlan {
   const down = voters.find(({ isActive }) => !isActive);
   if (down === undefined) {
@@ -379,7 +384,7 @@ function awaitVoters(view: FleetView, voters: readonly FleetMemberView[]): Fleet
   }
   const left = seconds(view.deadAfterMs - down.downMs);
   const state = down.isHung ? "has a disk that hangs" : "is down or cut off";
-  return blocked("dead-after", `${down.name} ${state}, and counts as dead in ${left}`);
+  return blocked("dead-after", `${down.name} ${state}, and will be considered dead in ${left}`);
 }
 
 function explainWait(view: FleetView, voters: Voters): FleetPlan {
@@ -401,7 +406,7 @@ function explainWait(view: FleetView, voters: Voters): FleetPlan {
   }
   const [moved] = movedMembers(view);
   if (moved !== undefined) {
-    const text = `${moved.member.name} is at ${moved.urls.join(",")}, which another member is listed with; drain one of them`;
+    const text = `${moved.member.name} is at ${moved.urls.join(",")}, which is another member's peer URL; drain one of them`;
     return blocked("address-in-use", text);
   }
   if (!all.every(isHealthy)) return awaitVoters(view, all);
@@ -418,5 +423,8 @@ function converged(view: FleetView, voters: Voters): FleetPlan {
     .sort((a, b) => view.standbyMs(b) - view.standbyMs(a));
   if (next === undefined) return { state: "converged", text };
   const left = seconds(probationMs(next, view, voters));
-  return { state: "converged", text: `${text}; one moves to the zone of ${next.name} in ${left}` };
+  return {
+    state: "converged",
+    text: `${text}; one voter moves to the zone of ${next.name} in ${left}`,
+  };
 }

@@ -24,7 +24,7 @@ export function outdatedReleaseRefusal({ outdated }: FleetView): string | undefi
   return `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not known to run; upgrade first`;
 }
 
-/** Stores a host's --voter-zones if the fleet never had any. A flag never moves a vote. */
+/** Initializes the voter zones from a host's --voter-zones, unless a voter would have to move. */
 export function seedVoterZones(view: FleetView): FleetPlan | undefined {
   if (view.record.voterZones !== undefined || view.outdated.length > 0) return undefined;
   const holdsAllVoters = (zones: readonly string[]): boolean =>
@@ -42,7 +42,7 @@ function joiningOf({ members, hosts }: FleetView): FleetMemberView[] {
   });
 }
 
-/** One at a time, since each takes a copy of the store from the leader. */
+/** Adds replicas one at a time, because each needs a copy of the store from the leader. */
 export function addReplica(view: FleetView): FleetPlan | undefined {
   if (joiningOf(view).length > 0 || replicasOf(view).length >= REPLICAS_MAX) return undefined;
   const { outsiders, record } = view;
@@ -83,7 +83,7 @@ function awaitAll(awaited: readonly { readonly name: string }[]): FleetPlan | un
   );
 }
 
-/** Why a host or a flag is not used as its operator must have meant. */
+/** Explains why --voter-zones is not in effect, or why a free host cannot get a member. */
 export function explainZones(view: FleetView): FleetPlan | undefined {
   const { record, hosts, free, outsiders } = view;
   if (record.voterZones === undefined) {
@@ -92,22 +92,22 @@ export function explainZones(view: FleetView): FleetPlan | undefined {
     const zones = (host.voterZones ?? []).join();
     const cause =
       outdatedReleaseRefusal(view) ??
-      `it would move votes; to do that, run "${ctlLine("fleet voter-zones", [zones])}"`;
+      `it would move voters; to do that, run "${ctlLine("fleet voter-zones", [zones])}"`;
     return blocked("voter-zones", `--voter-zones of ${host.name} is not in effect: ${cause}`);
   }
   const old = free.filter(({ voterZones }) => hasVoterZones(record) && voterZones === undefined);
   if (old.length > 0) {
     return blocked(
       "voter-zones",
-      `${namesOf(old)} gets no member before Holdfast 0.5.0; upgrade it`,
+      `${namesOf(old)} needs Holdfast 0.5.0 or later to run a member; upgrade it`,
     );
   }
   if (outsiders.length === 0 || replicasOf(view).length < REPLICAS_MAX) return undefined;
-  const text = `a fleet has at most ${REPLICAS_MAX} replicas, so ${namesOf(outsiders)} gets none; drain a host`;
+  const text = `a fleet has at most ${REPLICAS_MAX} replicas, so ${namesOf(outsiders)} cannot run one; drain a host`;
   return blocked("voter-zones", text);
 }
 
-/** What a converged plan adds about the replicas that are not healthy. */
+/** Notes on unhealthy replicas, to append to the text of a converged plan. */
 export function replicaNotes(replicas: readonly FleetMemberView[]): string {
   const behind = replicas.filter(({ isActive, isCaughtUp }) => isActive && !isCaughtUp);
   const down = replicas.filter(({ isActive }) => !isActive);

@@ -25,7 +25,7 @@ export function awaitRestart(view: FleetView): FleetPlan | undefined {
   const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
   const members = view.members.filter(({ hostId }) => hostId === host);
   const isOverdue = view.restartWaitedMs >= view.deadAfterMs;
-  // A replica's site needs it as an endpoint before the next one restarts. The quorum does not.
+  // Wait for a replica so that its site keeps an endpoint, but not forever: it does not vote.
   const isReady = (one: FleetMemberView): boolean =>
     one.isReplica ? isServing(one) || isOverdue : isHealthy(one);
   if (back !== undefined && members.every(isReady)) {

@@ -21,7 +21,7 @@ export function withHostOf(member: FleetMemberView, { record }: FleetView): Reco
   return [...others, { ...recordOf({ ...member, id }), ...(leavesSeat && { seat: "vacant" }) }];
 }
 
-/** A machine that was rebuilt has another id at the same address. */
+/** Matches by host ID or by address, because a rebuilt machine has a new ID at the same address. */
 function isAt({ host, peerUrls }: RecordedStandby, report: HostReport): boolean {
   return report.id === host || sharesUrl(report.peerUrls, peerUrls);
 }
@@ -41,8 +41,9 @@ export function missingStandbys(view: FleetView): RecordedStandby[] {
 }
 
 /**
- * The free hosts that are new. A dead host counts as present for a while, so a new one is left out
- * until it has met each voter and standby. Otherwise it may be the successor of one.
+ * The free hosts that are not recorded yet and that reach every voter and present standby. A dead
+ * host looks present for a while, so a host recorded sooner might not be recognized as its
+ * replacement.
  */
 function arrivalsOf(view: FleetView): HostReport[] {
   const missing = missingStandbys(view);
@@ -55,7 +56,10 @@ function arrivalsOf(view: FleetView): HostReport[] {
   );
 }
 
-/** A dead voter is missed if it has cost a standby, and forgotten if a new host has its seat. */
+/**
+ * The standbys to record once the fleet has converged. A dead voter's host stays recorded as
+ * missing if an existing standby replaced it, and is forgotten if a new host replaced it.
+ */
 function afterConvergence(view: FleetView): RecordedStandby[] {
   const used = (view.record.standbys ?? []).filter((one) => hasMember(one, view));
   const succeeded = missingStandbys(view)

@@ -1,4 +1,4 @@
-/** What the planner answers: one step to take, or the rule that forbids every step. */
+/** The planner's result: a step to take, the rule that blocks all steps, or convergence. */
 import type { FleetRecord } from "../record.ts";
 import type { HostReport } from "../report.ts";
 

@@ -26,7 +26,7 @@ export interface FleetMemberView extends MemberRow, ReplicationStatus {
   /** The member's host is up but no longer has its data, so the member cannot come back. */
   readonly isLost: boolean;
   readonly isDrained: boolean;
-  /** A learner that has not published its name. It does that before it has copied the store. */
+  /** A learner that has not published its name yet. False does not imply that it has the store. */
   readonly isNew: boolean;
   /** Its host is outside the voter zones. */
   readonly isOutside: boolean;
@@ -66,9 +66,9 @@ export interface FleetView extends Omit<FleetObservation, "progress"> {
   readonly hosts: readonly HostReport[];
   /** The hosts that have no member and are not drained, at most one for each host id. */
   readonly free: readonly HostReport[];
-  /** The free hosts that could take a voter. */
+  /** The free hosts that could run a voter. */
   readonly standbys: readonly HostReport[];
-  /** The free hosts that could take a replica. */
+  /** The free hosts outside the voter zones, which could run a replica. */
   readonly outsiders: readonly HostReport[];
   /** The free hosts that say that they could not run a member. */
   readonly unfit: readonly HostReport[];
@@ -80,7 +80,8 @@ export function viewOf(observation: FleetObservation): FleetView {
     .filter((host) => isSameCluster(host.cluster, cluster))
     .sort((a, b) => compareKeys(a.id, b.id) || compareKeys(a.peerUrls.join(), b.peerUrls.join()));
   const rows = observation.members.map((row) => memberView(row, hosts, observation));
-  // If the link is cut during a switchover, the new site keeps the copies that it has.
+  // During a switchover, treat unreachable learners as replicas, so that a network partition does
+  // not make the fleet remove the new site's copies of the data.
   const isSwitching = rows.some(({ isLearner, isOutside }) => !isLearner && isOutside);
   const members = rows.map((row) => {
     const isKept = isSwitching && !row.isNew && !row.isActive;

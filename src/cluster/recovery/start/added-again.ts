@@ -1,4 +1,4 @@
-/** Decides whether a host takes the new member that its cluster lists at its address. Pure. */
+/** Decides whether a host rejoins as the new member that its cluster lists at its address. Pure. */
 import { asideLabel, type KnownPeers } from "#datadir";
 import { type Lineage, permitToDiscard } from "#lineage";
 import type { PeerReport } from "#peer-api";
@@ -17,7 +17,10 @@ interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
   readonly lineage: Lineage | undefined;
 }
 
-/** Undefined if its cluster lists no new member at its URL, or lacks one of its writes. */
+/**
+ * Plans the rejoin of a removed member. Undefined if the cluster lists no new member at its URL, or
+ * lacks one of its writes.
+ */
 export function planNewRegistration(
   self: Removed,
   reports: readonly PeerReport[],
@@ -31,7 +34,7 @@ export function planNewRegistration(
   if (row.id === self.id) return undefined;
   // Only Holdfast can replace a member that has served.
   if (hasServed(row) && !report.isHoldfast) return undefined;
-  // etcd has no lineage. The cluster's own change of its members is the evidence then.
+  // etcd reports no lineage. In that case, the membership change alone justifies the rejoin.
   const permit = permitToDiscard(self.lineage, progressOf(report).lineage, "allow");
   const note = rejoinNote(joinAs(report, row), asideLabel(wallMs, "added-again"));
   return permit && { note, permit };
@@ -54,8 +57,8 @@ export interface ForeignWalFacts extends Mismatch {
 }
 
 /**
- * A host that ran once without one of its two volumes has the files of two of its members. It
- * rejoins if its leader is known to have the writes of both.
+ * Plans a rejoin when the store and the WAL belong to different members, as after the host once ran
+ * with one of its two volumes unmounted. The leader must have the writes of both.
  */
 export function planRejoin(facts: ForeignWalFacts): RejoinPlan | undefined {
   const { known, owner, lineage, walWrites, peerUrls, wallMs, reports } = facts;

@@ -8,7 +8,10 @@ interface Flags {
   readonly advertisePeerUrls: readonly string[];
 }
 
-/** Whether the process at a member's peer URL runs it. Undefined if it names no member, as etcd. */
+/**
+ * Whether the process at a member's peer URL runs that member. Undefined if the process reports no
+ * member ID, as with etcd.
+ */
 export function runsMember(
   known: KnownPeers,
   there: { readonly memberId: bigint; readonly incarnation: string | undefined } | undefined,
@@ -17,7 +20,7 @@ export function runsMember(
   // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
   if (known.incarnation !== undefined && there?.incarnation !== undefined)
     return known.incarnation === there.incarnation;
-  // Without it, equal IDs say little about a single member, which has no peers to mislead.
+  // Without incarnations, equal IDs may be a coincidence. Allow it if there are no peers to harm.
   if (known.members.length < 2) return false;
   return there?.memberId ? true : undefined;
 }

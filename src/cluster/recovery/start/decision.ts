@@ -20,15 +20,17 @@ export interface LostWalFacts {
   /** The contents of peers.json. */
   readonly known: KnownPeers | undefined;
   /**
-   * False with --force-new-cluster or --accept-rollback, and if this start has replaced it once.
+   * Whether the WAL may be replaced. False with --force-new-cluster or --accept-rollback, and if it
+   * was already replaced during this start.
    */
   readonly mayReplace: boolean;
   /**
-   * The WAL is not corrupt, so a wrong --wal-dir or a missing mount may only hide it. False once
-   * the loss is recorded, or if --join-incarnation names another incarnation.
+   * Whether the WAL may still exist, hidden by a wrong --wal-dir or a missing mount. False if it is
+   * corrupt, if its loss is already recorded, or if --join-incarnation specifies another
+   * incarnation.
    */
   readonly mayReturn: boolean;
-  /** Peers are asked only if it may return. */
+  /** The peers' reports. Peers are queried only if `mayReturn` is true. */
   readonly reports: readonly PeerReport[];
 }
 
@@ -58,7 +60,7 @@ export interface ReadableFacts extends DiskFacts, EmptyStartFacts {
   readonly wallMs: number;
   /** The cluster ID of a member that was restored with peers, and has never run. */
   readonly restoredAs: bigint | undefined;
-  /** Peers are asked only then, and for --force-new-cluster and --join-incarnation. */
+  /** Peers are queried only with `restoredAs`, --force-new-cluster or --join-incarnation. */
   readonly reports: readonly PeerReport[];
 }
 
@@ -66,13 +68,13 @@ export type StartDecision =
   | { readonly kind: "exit"; readonly error: Error }
   /** Moves store and WAL aside. The member then waits for a leader to replace it. */
   | { readonly kind: "replace-wal"; readonly cause: Error; readonly known: KnownPeers }
-  /** Records that the data is to be moved aside for that of another incarnation. */
+  /** Records that the data must be moved aside, so that the member can join another incarnation. */
   | { readonly kind: "change-incarnation"; readonly note: Rejoin; readonly permit: Permit }
   /** Records that a store and another member's WAL are both to be moved aside. */
   | { readonly kind: "replace-both"; readonly note: Rejoin; readonly permit: Permit }
-  /** Goes on with its data. With `force`, it first removes all other members. */
+  /** Starts with the existing data. With `force`, first removes all other members. */
   | { readonly kind: "resume"; readonly force: Permit | undefined }
-  /** Goes on with its restored data once the members of an earlier restore have stopped. */
+  /** Waits until the members of an earlier restore have stopped. */
   | { readonly kind: "wait"; readonly reason: string }
   /** Joins without data, under the ID that rejoin.json records. */
   | { readonly kind: "rejoin"; readonly force: Permit | undefined; readonly rejoin: Rejoin }
@@ -104,7 +106,10 @@ export function decideStart(facts: LostWalFacts | ForeignWalFacts | ReadableFact
   return { kind: "empty", force, how: decideEmptyStart(facts.related, facts) };
 }
 
-/** Replacing a WAL cannot be undone, and one wrong setting can hide those of all members. */
+/**
+ * Replaces a lost WAL only if the cluster can work without this member. The replacement cannot be
+ * undone, and one wrong setting could hide the WALs of all members at once.
+ */
 function decideLostWal(facts: LostWalFacts): StartDecision {
   const { cause, known, mayReplace, mayReturn, reports } = facts;
   if (!mayReplace || known === undefined || !haveOthersQuorum(known)) {

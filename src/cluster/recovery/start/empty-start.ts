@@ -16,7 +16,7 @@ export interface EmptyMember {
 }
 
 export interface EmptyStartFacts extends Pick<EmptyMember, "bootstrap"> {
-  /** The reports of running clusters that have an ID, a peer URL or a name of the flags. */
+  /** The reports of running clusters that share an ID, a peer URL or a name with the flags. */
   readonly related: readonly PeerReport[];
 }
 
@@ -54,7 +54,7 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   // If a peer was restored, ignore empty peers: they may have bootstrapped and elected a leader.
   const report = bestReport(restored === undefined ? relevant : relevant.filter(holdsData));
   if (report === undefined && restored !== undefined) return { kind: "awaited", report: restored };
-  // Another lost host may have returned empty, and bootstrapped, before the successor ran.
+  // Prefer a recovered cluster to empty peers, which may be lost hosts that bootstrapped again.
   const beside = relevant.some(holdsData) ? CONFIGURED : besideSuccessor(reports, self);
   if (report === undefined || beside !== CONFIGURED) return beside;
   const row = rowAt(report, peerUrls);
@@ -76,8 +76,9 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
 }
 
 /**
- * A recovery gives the cluster new IDs. Lost hosts that return empty, with their old flags, would
- * create a cluster without data and users at its addresses.
+ * Decides how to start if a peer runs a recovered cluster, which has new IDs. Without this check,
+ * lost hosts that return empty with their old flags would bootstrap a second cluster at the old
+ * addresses, with no data and no users.
  */
 function besideSuccessor(reports: readonly PeerReport[], { peerUrls }: EmptyMember): EmptyStart {
   const report = bestReport(reports.filter((one) => one.parent !== undefined && holdsData(one)));

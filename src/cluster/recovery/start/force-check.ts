@@ -9,7 +9,7 @@ import type { PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
 import { bestReport, progressOf } from "./reports.ts";
 
-/** Whether the peers have a leader, or it is clear that they will get none. */
+/** Whether the peers either have a leader or are too few to elect one. */
 export function isElectionSettled(all: readonly PeerReport[], id: bigint | undefined): boolean {
   const reports = ofCluster(all, id);
   // A follower still reports its leader for a while after the leader has stopped.
@@ -20,7 +20,7 @@ function ofCluster(reports: readonly PeerReport[], id: bigint | undefined): Peer
   return reports.filter(({ clusterId }) => clusterId === (id ?? clusterId));
 }
 
-/** `own` has the writes of this member's store and WAL together. Pure. */
+/** Permits --force-new-cluster, or says why not. `own` covers the member's store and WAL. */
 export function permitToForce(
   { clusterId, incarnation }: { clusterId: bigint | undefined; incarnation: string | undefined },
   own: Lineage,
@@ -37,14 +37,14 @@ export function permitToForce(
       own,
       peers.map((report) => progressOf(report).lineage),
     );
-    assert(permit !== undefined, "a member that misses no write may begin a history");
+    assert(permit !== undefined, "a member that misses no write may begin a timeline");
     return permit;
   }
   const name = best.members.find(({ id }) => id === best.id)?.name || formatId(best.id);
   return new DataDirectoryError(
     `--force-new-cluster is refused: ${name} is running and holds revision ${best.data?.revision}, ` +
       `but this member has at most ${own.revision}, and lacks some of its writes; use the flag on ` +
-      `${name} instead, or stop it first if those writes are to be given up`,
+      `${name} instead, or stop it first if you want to discard those writes`,
   );
 }
 

@@ -1,6 +1,6 @@
 /**
- * `--join-incarnation`: moves a member to another incarnation (history) of its cluster. This is the
- * only way in which a member's data is set aside for that of another incarnation.
+ * `--join-incarnation`: moves a member's data aside at startup, so that the member can join another
+ * incarnation of its cluster.
  */
 import { assert, ctlLine } from "#base";
 import { asideLabel, DataDirectoryError, formatId } from "#datadir";
@@ -14,7 +14,7 @@ export interface JoinIncarnationOptions {
   /** The cluster incarnation ID of the data directory; undefined if it has none. */
   readonly own: string | undefined;
   readonly hasData: boolean;
-  /** The writes that the flag gives up. */
+  /** The writes that the flag discards. */
   readonly lineage: Lineage;
   readonly peerUrls: readonly string[];
   readonly wallMs: number;
@@ -51,13 +51,13 @@ export function planJoinIncarnation(
     return new DataDirectoryError(
       `${refused}: ${learner} has newer data than any running voter, and has no vote, so it cannot ` +
         `be elected; start any stopped voters, or stop ${learner} and run \`holdfast disaster\` on ` +
-        `its data; to give up its newer writes, stop ${learner} and start this member again`,
+        `its data; to discard its newer writes, stop ${learner} and start this member again`,
     );
   }
   const mode = isVoteNeeded ? ({ ...join, recovery: "accept-loss" } as const) : join;
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";
   const permit = permitToDiscard(lineage, progressOf(report).lineage, "allow", lineage);
-  assert(permit !== undefined, "an operator may give up the writes that a stopped member has");
+  assert(permit !== undefined, "an operator may discard the writes that a stopped member has");
   return { note: rejoinNote(mode, asideLabel(wallMs, reason)), permit };
 }
 

@@ -1,6 +1,7 @@
 /**
- * A restore with the flags of an earlier one gives the same IDs and the same origin. The members of
- * the earlier one would take it for a disk rollback, and replace its data with theirs. Pure.
+ * Delays a restored member while members of an earlier restore still run. Two restores with the
+ * same flags have the same IDs and origin, so the earlier members would mistake the new member for
+ * a disk rollback, and overwrite its data. Pure.
  */
 import type { PeerReport } from "#peer-api";
 import { namesOf } from "../hosts.ts";
@@ -20,7 +21,7 @@ export function reasonToDelay(
   const rows = earlier.flatMap(({ id, members }) => members.filter((row) => row.id === id));
   return (
     `this member was restored while the cluster on ${namesOf(rows)} runs and lists its address; ` +
-    "it starts once those have stopped, so stop and restore them too; or, if they still have a " +
+    "it starts once those members have stopped, so stop and restore them too; or, if they still have a " +
     "leader and you want their data, stop this member, move its data and WAL directories aside, " +
     "and start it again"
   );

@@ -1,4 +1,4 @@
-/** Questions about what peers report to a member that looks for its cluster. Pure. */
+/** Helpers for reading the peer reports that a starting member uses to find its cluster. Pure. */
 import type { Rejoin } from "#datadir";
 import { parseLineage, type Permit, type LineagePosition } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
