@@ -16,5 +16,8 @@ export function duplicatesAmong<Host extends Identified>(hosts: readonly Host[])
 /** The warning about hosts with one id. It gives their URLs, as clones often share a name too. */
 export function duplicateText(group: readonly Identified[]): string {
   const hosts = group.map(({ name, peerUrls }) => `${name} (${peerUrls[0]})`).sort();
-  return `${hosts.join(" and ")} have the same host id; restart each clone with a --host-id of its own`;
+  return (
+    `${hosts.join(" and ")} have the same host id; restart each clone ` +
+    "with a --host-id of its own"
+  );
 }

@@ -92,7 +92,7 @@ function plansWith(fault: Partial<HostReport["member"]>, ...stalls: Stall[]): st
 test("Observer: a voter answers heartbeats while its disk hangs → it is replaced after --dead-after", () => {
   assert.deepEqual(plansAfter(["", 90], ["c", 9], ["c", 50]), [
     "3 of 3 voters are healthy",
-    "c has a disk that hangs, and counts as dead in 50s",
+    "c has a disk that hangs, and will be considered dead in 50s",
     "add s as a learner",
   ]);
 });
@@ -100,7 +100,7 @@ test("Observer: a voter answers heartbeats while its disk hangs → it is replac
 test("Observer: most disks hang at once → that time counts against no voter", () => {
   assert.deepEqual(plansAfter(["", 1], ["bc", 90], ["c", 1]).slice(1), [
     "no quorum: 2 of 3 voters are down (the disk of b, c hangs)",
-    "c has a disk that hangs, and counts as dead in 59s",
+    "c has a disk that hangs, and will be considered dead in 59s",
   ]);
 });
 

@@ -105,7 +105,8 @@ export function httpTransport(
         (error: unknown) => {
           if (!(error instanceof NotAnAgent)) throw error;
           throw new FleetRefusal(
-            `the leader at ${url} runs a release before 0.6.0; upgrade it, or move the leadership here`,
+            `the leader at ${url} runs a release before 0.6.0; upgrade it, or ` +
+              "move the leadership here",
           );
         },
       );

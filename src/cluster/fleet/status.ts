@@ -64,7 +64,8 @@ export interface FleetStatus {
 
 export const NO_LEADER = blocked(
   "quorum",
-  'the cluster has no leader; start its hosts or, if a majority is lost for good, run "holdfast disaster" on a surviving member',
+  "the cluster has no leader; start its hosts or, if a majority is lost for good, run " +
+    '"holdfast disaster" on a surviving member',
 );
 
 /** `hosts` holds the reports of all responding hosts, including those of other clusters. */
@@ -202,7 +203,9 @@ function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStat
     };
   }
   if (host.replacedBy !== undefined) return { ...known, role: "waiting", health: "healthy", note };
-  const foreign = `it belongs to cluster ${host.cluster.id}; stop it and move its data directory aside to let it join this one`;
+  const foreign =
+    `it belongs to cluster ${host.cluster.id}; stop it and move its data ` +
+    "directory aside to let it join this one";
   return { ...known, role: "foreign", health: "healthy", note: foreign };
 }
 

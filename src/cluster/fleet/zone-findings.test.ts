@@ -17,5 +17,5 @@ test("zoneFindings: the same zones, none stored, or a release without the flag â
 test("zoneFindings: a flag from before a switchover, or no zone â†’ the host and the flag to set", () => {
   assert.match(found(["west"], ["east"]), /^--voter-zones of h1 .* with --voter-zones=west$/);
   assert.match(found([], ["east"]), /without --voter-zones$/);
-  assert.match(found(["west"], [], ""), /none is known of h1.* runs a replica.* with --zone/);
+  assert.match(found(["west"], [], ""), /no zone is known for h1.* runs a replica.* with --zone/);
 });

@@ -86,9 +86,10 @@ function newestMember(hosts: readonly HostFacts[]): MemberFacts | undefined {
 
 export function copyText({ cluster, hasData }: HostFacts, url: string): string {
   return (
-    `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, and ` +
-    "--join does not lead there, so the host stays out of service. If it is a copy that should " +
-    `become a separate cluster, run "holdfast disaster DATA-DIR" on one copy${hasData ? "" : " that has data"}. ` +
-    `If the host has moved and belongs to that cluster, add ${url} to --join`
+    `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, ` +
+    "and --join does not lead there, so the host stays out of service. If it is a copy that " +
+    'should become a separate cluster, run "holdfast disaster DATA-DIR" on one ' +
+    `copy${hasData ? "" : " that has data"}. If the host has moved and belongs to that ` +
+    `cluster, add ${url} to --join`
   );
 }

@@ -68,7 +68,10 @@ test("hasGivenWay: the chosen host is replaced, emptied or has the other side's 
 test("checkDisaster: only backups differ, by a recovery → promises no stop, and counts no write", () => {
   const backup = { name: "1-a", incarnation: "2", lineage: chosenOver(EARLY), revision: 10 };
   const { text } = checkDisaster([LEADER], 0, [backup]);
-  assert.match(text, /1-a reach revision 10, with a recovery or choice of its own, but no further/);
+  assert.match(
+    text,
+    /1-a reach revision 10, with its own run of holdfast disaster, but no further/,
+  );
   assert.doesNotMatch(text, /other side stop/);
 });
 
@@ -80,7 +83,10 @@ test("checkDisaster: a rolled-back voter responds → says why it counts as lost
 test("checkDisaster: on a host that has lost its disk → names the survivor, not a restore", () => {
   const lost = { hasData: false, cluster: undefined, lineage: undefined, stored: undefined };
   const empty = stopped(voter("a", EARLY), lost);
-  assert.equal(checkDisaster([empty, voter("c", LATE)], 0).refusal, "a has no data; run this on c");
+  assert.equal(
+    checkDisaster([empty, voter("c", LATE)], 0).refusal,
+    "a has no data; run this command on c",
+  );
   assert.match(checkDisaster([empty], 0).refusal ?? "", /start a host that has the data/);
 });
 

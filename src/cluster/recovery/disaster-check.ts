@@ -45,7 +45,8 @@ const APART_NOTE =
   "before they start again, and move their backups out of the backup location.";
 
 const OTHER_HOSTS_NOTE =
-  "The hosts of the other side stop, move their data aside and join this side. Restart their clients.";
+  "The hosts of the other side stop, move their data aside and join this side. " +
+  "Restart their clients.";
 
 const NEWER_BACKUPS_NOTE =
   "To keep the writes in those newer backups, restore them instead (docs/operating/restore.md).";
@@ -210,7 +211,8 @@ function refusalOf(hosts: Hosts): string | undefined {
     const advice =
       others.length > 0
         ? `run this command on ${others.length > 1 ? "one of " : ""}${namesOf(others)}`
-        : "start a host that has the data, and run this command there; if none is left, restore a backup";
+        : "start a host that has the data, and run this command there; if none is " +
+          "left, restore a backup";
     const lack =
       (own?.applied ?? 0) === 0 ? "has no data" : "is a learner that has never caught up";
     return `${self.name} ${lack}; ${advice}`;
@@ -220,7 +222,9 @@ function refusalOf(hosts: Hosts): string | undefined {
     return "a majority of the voters is running; wait for the election, and check their logs";
   const ahead = able.filter((host) => isAhead(host, self));
   if (ahead.length === 0) return undefined;
-  return `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; run this command there`;
+  return (
+    `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; ` + "run this command there"
+  );
 }
 
 function situationText(
@@ -237,7 +241,8 @@ function situationText(
   if (own !== undefined && own.leader === undefined && !plan.isContested)
     return quorumLossText(hosts, own, wallMs, loss);
   return [
-    `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ${revisionOf(self)}.`,
+    `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ` +
+      `${revisionOf(self)}.`,
     ...loss,
     ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];
@@ -256,19 +261,22 @@ function quorumLossText(
   const isMajorityLost = lost.length >= quorumSize(voters.length);
   const isNewest = loss.length === 0;
   const unknownLoss =
-    `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and may\n` +
+    `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and ` +
+    "may\n" +
     "have acknowledged writes that never reached this host. Their number is unknown.";
   const noLoss =
     "No acknowledged write is missing: the lost voters could not commit by themselves.";
   return [
-    `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are lost (${namesOf(lost)}).`,
+    `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are ` +
+      `lost (${namesOf(lost)}).`,
     ...peers
       .filter(({ member }) => member?.hasLostData === true)
       .map(
         ({ name }) =>
           `${name} is running, but cannot vote: its log was rolled back, lost or forked.`,
       ),
-    `${self.name} has ${isNewest ? "the newest data: " : ""}revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
+    `${self.name} has ${isNewest ? "the newest data: " : ""}revision ${own.revision}, index ` +
+      `${own.lastIndex}, term ${own.lastTerm}.`,
     ...peers.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     ...(isMajorityLost ? [unknownLoss] : isNewest ? [noLoss] : []),
     ...(own.unfit === undefined
@@ -283,8 +291,10 @@ function quorumLossText(
 
 function separationText({ name, cluster, originalAt }: HostFacts): string {
   return (
-    `${name} has a copy of the data of cluster ${cluster?.id}, which was found at ${originalAt}.\n` +
-    "The copy becomes a separate cluster, which the other copies join. The original is not changed.\n" +
+    `${name} has a copy of the data of cluster ${cluster?.id}, which was found at ` +
+    `${originalAt}.\n` +
+    "The copy becomes a separate cluster, which the other copies join. The original is not " +
+    "changed.\n" +
     "If both have the same --backup-location, change that of the copies first."
   );
 }

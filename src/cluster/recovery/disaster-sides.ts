@@ -76,15 +76,15 @@ export function otherSides(
     own === undefined || theirs === undefined || coverage(own, theirs) === "unknown"
       ? `writes that ${self.name} may lack`
       : countLacking(own, theirs) === 0 && coverage(own, theirs) === "lacks"
-        ? "a run of holdfast disaster of its own, but no further write"
+        ? "its own run of holdfast disaster, but no further write"
         : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
   const foreign = hosts.filter((host) => isUnreplaced(host, self));
   const losers = hosts.filter(
     (host) => foreign.includes(host) || coverage(own, storedWritesIn(host).logged) === "lacks",
   );
   const hostLine = (host: HostFacts): string =>
-    `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at revision ` +
-    `${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
+    `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at ` +
+    `revision ${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
     `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
   const clusters = foreign.flatMap(({ cluster }) => cluster ?? []);

@@ -13,7 +13,7 @@ export const SUCCESSION_FIELDS = {
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
   /**
-   * After an offline recovery, holds the predecessors until the host starts. Its address then shows
+   * After an offline recovery, holds the predecessors until an agent starts. Its address then shows
    * whether it replaces those clusters or is a copy.
    */
   unsettled: array(CLUSTER_REF).optional(),

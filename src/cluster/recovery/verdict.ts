@@ -2,7 +2,7 @@
  * Decides whether a host serves, waits or moves its data aside, with or without an agent. Pure.
  *
  * Invariants:
- * - Data is discarded only with a permit from #lineage, and only after the member has stopped serving.
+ * - Data is discarded only with a permit from #lineage, after the member has stopped serving.
  * - A host whose cluster an operator has replaced serves no client until it has joined the new one.
  */
 import {
@@ -157,8 +157,8 @@ function withWalOnly(
       ? [`has writes that ${successor.name} lacks`, `run "holdfast disaster" on ${successor.name}`]
       : [`cannot be compared with the data of ${successor.name}`, "move that WAL aside"];
   return wait(
-    `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or its ` +
-      `mount and restart this host, or, to discard those writes, ${otherwise}`,
+    `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or ` +
+      `its mount and restart this host, or, to discard those writes, ${otherwise}`,
   );
 }
 
@@ -219,15 +219,17 @@ function leaveFor(
   if (own === undefined || successor?.lineage === undefined || isOutdated)
     return wait("keeping this host's data until another host shows that it has the same writes");
   return wait(
-    `this host holds ${writesText(countLacking(successor.lineage, own))} that ${successor.name} lacks, so it ` +
-      'keeps its data and serves no clients; run "holdfast disaster" on the host whose data you want to keep',
+    `this host holds ${writesText(countLacking(successor.lineage, own))} that ` +
+      `${successor.name} lacks, so it keeps its data and serves no clients; run "holdfast ` +
+      'disaster" on the host whose data you want to keep',
   );
 }
 
 function replacedText({ id }: ClusterRef): string {
   return (
-    `an operator has replaced this host's cluster with cluster ${id}, whose leader does not ` +
-    'respond; start its hosts, or run "holdfast disaster" on the host whose data you want to keep'
+    `an operator has replaced this host's data with the data of cluster ${id}, ` +
+    'whose leader does not respond; start its hosts, or run "holdfast ' +
+    'disaster" on the host whose data you want to keep'
   );
 }
 

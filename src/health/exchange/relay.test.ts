@@ -42,7 +42,7 @@ test("relay: the first member that can answer sees the client, whose password ne
   };
   const forged = { "x-holdfast-client": btoa('{"address":"","isTls":true,"name":"root"}') };
   assert.deepEqual(JSON.parse(await ask(forged)), { peer, headers: {}, isRelayed: true });
-  assert.match(await ask({ authorization: "token" }), /not sent to a peer port without it/);
+  assert.match(await ask({ authorization: "token" }), /not sent to a peer port without TLS/);
   assert.match((await Promise.all(Array.from({ length: 9 }, () => ask())))[8], /too many/);
   certificateCommonName = undefined;
   assert.deepEqual(JSON.parse(await ask()).peer, { address: "standby:1", isTls: true });

@@ -32,14 +32,17 @@ function explained(facts: Difference): RunbookRow | undefined {
         ? `without ${setting}`
         : `with ${shellLine(`${setting}=${stored.join()}`)}`;
     return warning(
-      `${setting} of ${list(groups.flat())} differs from the cluster's voter zones (${list(stored) || "all"})`,
+      `${setting} of ${list(groups.flat())} differs from the cluster's voter zones ` +
+        `(${list(stored) || "all"})`,
       "a restore uses the flag's value, and would place the voters in other zones",
-      `unless you plan to switch back, restart these hosts one at a time ${change}${flagsAt(place)}`,
+      "unless you plan to switch back, restart these hosts one at a time " +
+        `${change}${flagsAt(place)}`,
     );
   }
   if (secretIds === undefined) return undefined;
   return warning(
-    `${setting} differs between ${between(facts)}, which use the secrets ${secretIds.join(" and ")}`,
+    `${setting} differs between ${between(facts)}, which use the secrets ` +
+      `${secretIds.join(" and ")}`,
     "these hosts cannot connect to each other",
     "compare the files with `holdfast pki status`, and copy the one that the cluster uses now " +
       "over the other file, which needs no restart",
@@ -48,7 +51,10 @@ function explained(facts: Difference): RunbookRow | undefined {
 
 function updateSecret({ outdated }: Difference): string | undefined {
   if (outdated === undefined) return undefined;
-  return `the file of ${list(outdated)} is from an earlier step of a rotation; copy another host's file over it, which needs no restart`;
+  return (
+    `the file of ${list(outdated)} is from an earlier step of a rotation; copy another host's ` +
+    "file over it, which needs no restart"
+  );
 }
 
 const OF_SETTING: RelationsOf = ({ setting }) =>
@@ -69,7 +75,8 @@ export const AGREEMENT_STATES = {
         `${facts.setting} differs between ${between(facts)}`,
         DEPENDS,
         updateSecret(facts) ??
-          `make it the same on all hosts, restarting one at a time if it is a flag${flagsAt(facts.place)}`,
+          "make it the same on all hosts, restarting one at a time if it is a " +
+            `flag${flagsAt(facts.place)}`,
       ),
   ),
   /**
@@ -109,12 +116,13 @@ export const AGREEMENT_STATES = {
       revoked.length === 0 ? "" : ` (${list(revoked)}${count > revoked.length ? ", ..." : ""})`;
     return warning(
       `its ${file} lacks ${plural(count, "revocation")} of ${list(hosts)}${which}`,
-      "the members still refuse those certificates, but a restored cluster that has this file would not",
+      "the members still refuse those certificates, but a restored cluster that " +
+        "has this file would not",
       facts.hasOwn === true
-        ? "this file also has revocations that those hosts lack, so do not overwrite it; revoke the missing " +
-            "certificates in this file, and then copy it to every host"
-        : `copy the file from ${list(hosts)} to this host, which needs no restart. If that file is ` +
-            "lost or not usable, or `holdfast pki status` shows that it has a secret that you " +
+        ? "this file also has revocations that those hosts lack, so do not overwrite it; revoke " +
+            "the missing certificates in this file, and then copy it to every host"
+        : `copy the file from ${list(hosts)} to this host, which needs no restart. If that file ` +
+            "is lost or not usable, or `holdfast pki status` shows that it has a secret that you " +
             "have dropped, revoke them again in this host's file instead",
     );
   },

@@ -26,8 +26,8 @@ export const ALARM_STATES = {
       "alarm CORRUPT for all members: their states differ, and no majority agrees yet",
       "all requests are rejected; any member may hold the only correct copy",
       "start any stopped members, and the alarm clears once a majority has repaired the rest; " +
-        "if it stays, compare them with `holdfast ctl repair log`, run `holdfast ctl member remove` " +
-        `for the member that you do not trust (keep its data directory), then ${DISARM}`,
+        "if it stays, compare them with `holdfast ctl repair log`, run `holdfast ctl member " +
+        `remove\` for the member that you do not trust (keep its data directory), then ${DISARM}`,
     ),
   /**
    * A member has the CORRUPT alarm, and is not repairing itself. See
@@ -56,15 +56,16 @@ export const ALARM_STATES = {
         return error(
           "alarm NOSPACE: the storage quota is used up, and is smaller than that of other voters",
           "writes are rejected",
-          `restart it with --quota-backend-bytes=${facts.largerQuota}${flagsAt(facts.place)}, then ${DISARM}`,
+          `restart it with --quota-backend-bytes=${facts.largerQuota}${flagsAt(facts.place)}, ` +
+            `then ${DISARM}`,
         );
       }
       const { action, commands } = freeSpace(facts, raiseQuota(facts), DISARM_COMMAND);
       const problem =
         facts.percent === undefined
           ? "the storage quota is used up"
-          : `${facts.percent} % of the storage quota is in use, and its disk has space: a write was ` +
-            "larger than the rest of the quota, or space has been freed since";
+          : `${facts.percent} % of the storage quota is in use, and its disk has space: a write ` +
+            "was larger than the rest of the quota, or space has been freed since";
       const row = error(`alarm NOSPACE: ${problem}`, "writes are rejected", action);
       return withCommands(row, ...commands);
     },

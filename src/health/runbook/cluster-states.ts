@@ -31,7 +31,9 @@ export const CLUSTER_STATES = {
    */
   "learner-not-promoted": ({ id }: Facts<{ id: string }>) => {
     const command = ctlLine("member promote", [id]);
-    const action = `once it has caught up, run \`${command}\`; if it should not vote, restart it with --replica`;
+    const action =
+      `once it has caught up, run \`${command}\`; if it should not vote, restart ` +
+      "it with --replica";
     return withCommands(warning("it is still a learner", REDUNDANCY, action), command);
   },
   /**
@@ -43,7 +45,8 @@ export const CLUSTER_STATES = {
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,
   ) => {
-    const problem = `there is no quorum without the voters of zone ${facts.zones.join(", or of zone ")}`;
+    const problem =
+      "there is no quorum without the voters of zone " + `${facts.zones.join(", or of zone ")}`;
     const risk = "the loss of that zone stops all writes";
     if (facts.isMoving === true) {
       const follow = "follow it with `holdfast ctl fleet plan`";
@@ -55,7 +58,9 @@ export const CLUSTER_STATES = {
       return warning(problem, risk, `${spread} (docs/operating/sites.md)`);
     }
     const command = ctlLine("fleet voter-zones", [facts.voterZone]);
-    const action = `with two sites, keep all voters in one site: run \`${command}\` (docs/operating/sites.md#two-sites)`;
+    const action =
+      `with two sites, keep all voters in one site: run \`${command}\` ` +
+      "(docs/operating/sites.md#two-sites)";
     return withCommands(warning(problem, risk, action), command);
   },
   /** Some voters are down. Until they return, losing one zone would stop all writes. */
@@ -78,7 +83,8 @@ export const CLUSTER_STATES = {
     hasVoterZones,
   }: Facts<{ members: readonly string[]; hasVoterZones?: true }>) =>
     warning(
-      `${hasVoterZones ? "only some zones may vote" : "some voters have a zone"}, but no zone is known for ${list(members)}`,
+      `${hasVoterZones ? "only some zones may vote" : "some voters have a zone"}, but no zone ` +
+        `is known for ${list(members)}`,
       hasVoterZones
         ? "a host without a zone runs a replica, and never replaces a voter"
         : "it is not known whether the cluster survives the loss of a zone",
@@ -118,11 +124,12 @@ export const CLUSTER_STATES = {
         `the endpoints belong to ${clusters.length} different clusters: ${clusters.join("; ")}`,
         "what a client writes through one endpoint is missing at another",
         isOneFleet
-          ? "they share a host but do not reach each other, as after `holdfast disaster` during a network partition; " +
-              "send all clients to one side, move no data, and repair the network: `holdfast health` then " +
-              "compares their writes (docs/operating/split-brain.md)"
-          : "correct the endpoints; if they should be one cluster, choose the one to keep, stop the " +
-              "other hosts, move their data directories aside and let them join it",
+          ? "they share a host but do not reach each other, as after `holdfast disaster` during " +
+              "a network partition; send all clients to one side, move no data, and repair the " +
+              "network: `holdfast health` then compares their writes " +
+              "(docs/operating/split-brain.md)"
+          : "correct the endpoints; if they should be one cluster, choose the one to keep, stop " +
+              "the other hosts, move their data directories aside and let them join it",
       ),
   ),
   /**

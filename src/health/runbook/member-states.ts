@@ -30,7 +30,10 @@ export interface IncarnationSide {
 
 function side({ incarnation, members, keys, revision, writes }: IncarnationSide): string {
   const own = writes === undefined ? "" : ` with ${writesText(writes)} that the other side lacks`;
-  return `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} keys, revision ${revision})${own}`;
+  return (
+    `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} ` +
+    `keys, revision ${revision})${own}`
+  );
 }
 
 function isChildOf({ parent }: IncarnationSide, { incarnation }: IncarnationSide): boolean {
@@ -55,13 +58,17 @@ export function writesText(count: number): string {
 }
 
 function forkText({ hosts, revision, writes }: ForkSide): string {
-  return `${list(hosts)} (revision ${revision}) with ${writesText(writes)} that the other side lacks`;
+  return (
+    `${list(hosts)} (revision ${revision}) with ${writesText(writes)} ` +
+    "that the other side lacks"
+  );
 }
 
 const DISASTER = "run `holdfast disaster` with the data directory of a running host";
 const CHOOSE =
-  `${DISASTER} of the side to keep, and then restart the other side's clients. The other side's hosts move their data aside and rejoin; ` +
-  "`holdfast utl diff` lists their discarded writes (docs/operating/split-brain.md)";
+  `${DISASTER} of the side to keep, and then restart the other side's clients. That side's ` +
+  "hosts move their data aside and rejoin; `holdfast utl diff` lists their discarded writes " +
+  "(docs/operating/split-brain.md)";
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
@@ -99,7 +106,8 @@ export const MEMBER_STATES = {
       const [a, b] =
         (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
       return error(
-        `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}${descent(a, b)}`,
+        `members hold different incarnations of the cluster, ${side(a)} and ` +
+          `${side(b)}${descent(a, b)}`,
         "they do not replicate to each other, and each side may hold the only copy of its data",
         CHOOSE,
       );
@@ -111,8 +119,10 @@ export const MEMBER_STATES = {
    */
   "history-fork": related(FORK, (facts: Facts<{ ours: ForkSide; theirs: ForkSide }>) =>
     error(
-      `the cluster has two timelines: ${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
-      "they do not replicate to each other, and each side may hold the only copy of acknowledged writes",
+      "the cluster has two timelines: " +
+        `${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
+      "they do not replicate to each other, and each side may hold the only " +
+        "copy of acknowledged writes",
       CHOOSE,
     ),
   ),
@@ -137,7 +147,8 @@ export const MEMBER_STATES = {
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
     ({ incarnation }: Facts<{ incarnation: string }>) =>
       error(
-        `it holds the first writes of a newly bootstrapped cluster, but its peers belong to incarnation ${incarnation}`,
+        "it holds the first writes of a newly bootstrapped cluster, but its peers belong to " +
+          `incarnation ${incarnation}`,
         REDUNDANCY,
         CHOOSE,
       ),
@@ -148,7 +159,8 @@ export const MEMBER_STATES = {
    */
   "rolled-back": related(REPLACEMENT, ({ evidence }: Facts<{ evidence: string }>) =>
     progress(
-      `disk rollback or WAL loss detected (${evidence}); it is being replaced with data from the other members`,
+      `disk rollback or WAL loss detected (${evidence}); it is being replaced ` +
+        "with data from the other members",
       REDUNDANCY,
       AUTOMATIC,
     ),
@@ -162,9 +174,9 @@ export const MEMBER_STATES = {
       `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
         "cannot be replaced, because the other members have no leader",
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
-      `start any stopped members; if there are none, ${DISASTER} that has the newest data ` +
-        "(on any other host, the command tells you which to use); " +
-        "this may discard acknowledged writes, so the command first shows what the other hosts would lose",
+      `start any stopped members; if there are none, ${DISASTER} that has the newest data (on ` +
+        "any other host, the command tells you which to use); this may discard acknowledged " +
+        "writes, so the command first shows what the other hosts would lose",
     ),
   ),
   /**
@@ -177,8 +189,8 @@ export const MEMBER_STATES = {
       error(
         `it kept running after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
           `${facts.revision}, and the other members have no leader`,
-        "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
-          "writes that the other lacks",
+        "the cluster is unavailable, and this member and an intact one may each hold " +
+          "acknowledged writes that the other lacks",
         `start any stopped members; then ${CHOOSE}`,
       ),
   ),
@@ -190,7 +202,8 @@ export const MEMBER_STATES = {
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
         `it holds revision ${facts.revision}, and other members were probably rolled back`,
-      "it may hold the only copy of acknowledged writes, and the other members continue without them",
+      "it may hold the only copy of acknowledged writes, and the other members " +
+        "continue without them",
       CHOOSE,
     ),
   ),
@@ -241,9 +254,11 @@ export const MEMBER_STATES = {
    */
   "duplicate-member": related({ ...DATA_LOSS, explains: ["lag", "forwarding"] }, (_: Facts) =>
     error(
-      "another process runs as this member and is healthy; this one has a copy of its data, or none",
+      "another process runs as this member and is healthy; this one has a copy " +
+        "of its data, or none",
       "none, since this process takes no part in the cluster",
-      "stop this process; if it should replace the other process, stop that process and restart this one",
+      "stop this process; if it should replace the other process, stop that " +
+        "process and restart this one",
     ),
   ),
   /**
@@ -254,10 +269,11 @@ export const MEMBER_STATES = {
     { explains: ["outage"] },
     ({ name, missing, place }: Facts<{ missing: readonly string[] }>) =>
       warning(
-        `it does not start an election until its disk is confirmed current by ${list(missing) || "its peers"} ` +
-          "(--rollback-protection=strict)",
+        "it does not start an election until its disk is confirmed current by " +
+          `${list(missing) || "its peers"} (--rollback-protection=strict)`,
         "the cluster may be unable to elect a leader",
-        `start those members; if they are lost, restart ${name} once with --rollback-protection=detect${flagsAt(place)}`,
+        `start those members; if they are lost, restart ${name} once with ` +
+          `--rollback-protection=detect${flagsAt(place)}`,
       ),
   ),
   /**
@@ -283,7 +299,8 @@ export const MEMBER_STATES = {
       const drain = ctlLine("fleet drain", [name]);
       const drains = place?.isFleet === true && place.runner !== "pod";
       const row = error(
-        `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
+        `its store is corrupt again after ${repairs} repairs in a day; memory ` +
+          "or disk may be faulty",
         REDUNDANCY,
         `move it to another machine: ${drains ? `run \`${drain}\`` : replacement(facts)}`,
       );
@@ -301,8 +318,9 @@ export const MEMBER_STATES = {
       error(
         `its ${what} was deleted, moved or replaced while it ran, so it accepts no more writes`,
         "its data exists only in this process, which may hold the last copy",
-        "if the other members have a leader, restart it unless it has exited, and it rejoins; otherwise do not stop it before you have " +
-          "saved its data with `holdfast ctl snapshot save FILE` against its endpoint, then restore that snapshot",
+        "if the other members have a leader, restart it unless it has exited, and it rejoins; " +
+          "otherwise do not stop it before you have saved its data with `holdfast ctl snapshot " +
+          "save FILE` against its endpoint, then restore that snapshot",
       ),
   ),
 };

@@ -5,10 +5,11 @@ export const OUTPUT_STATES = {
   /** A backup file is shorter than when it was written. See [Backups](docs/operating/backup.md). */
   "backup-file-truncated": ({ files }: Facts<{ files: readonly string[] }>) =>
     warning(
-      `its backup file ${files[0]}${files.length > 1 ? `, and ${files.length - 1} more are truncated` : ""}`,
+      "its backup file " +
+        `${files[0]}${files.length > 1 ? `, and ${files.length - 1} more are truncated` : ""}`,
       "a restore to a state that needs such a file fails",
-      "check the storage of the backup location; then put back a complete copy of each file, or delete " +
-        "it and see with `holdfast utl backup list` what can still be restored",
+      "check the storage of the backup location; then put back a complete copy of each file, " +
+        "or delete it and see with `holdfast utl backup list` what can still be restored",
     ),
   /** The file in `--witness-dir`, which is used to detect disk rollbacks, cannot be written. */
   "witness-failing": ({ cause }: Facts<{ cause: string }>) =>
@@ -24,6 +25,7 @@ export const OUTPUT_STATES = {
     warning(
       `its log output ${cause}`,
       "its log is incomplete, or fills the disk",
-      "check that output's mount, free space and permissions, or start its reader; logging resumes by itself",
+      "check that output's mount, free space and permissions, or start its " +
+        "reader; logging resumes by itself",
     ),
 };

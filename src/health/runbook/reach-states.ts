@@ -180,7 +180,8 @@ export const REACH_STATES = {
         return error(
           problem,
           risk,
-          `if a volume is merely unmounted, mount it and restart the host's service; otherwise ${recover}`,
+          "if a volume is merely unmounted, mount it and restart the host's " +
+            `service; otherwise ${recover}`,
         );
       }
       return error(
@@ -188,7 +189,8 @@ export const REACH_STATES = {
         risk,
         "check the network between the members, and start any that are stopped; " +
           (mayBeCutOff
-            ? `run \`holdfast health\` on their hosts, and only if their data is lost for good, ${lastResort(facts)}`
+            ? "run `holdfast health` on their hosts, and only if their data is lost for good, " +
+              `${lastResort(facts)}`
             : `if they are lost for good, ${recovery(facts.place)}`),
       );
     },
@@ -200,7 +202,8 @@ export const REACH_STATES = {
    */
   "quorum-unknown": related(OUTAGE, (facts: Facts<Outage & { silent: readonly string[] }>) =>
     error(
-      `no member that responds has a leader, and there is no response from ${groupText({ hosts: facts.silent, ...facts })}`,
+      "no member that responds has a leader, and there is no response from " +
+        `${groupText({ hosts: facts.silent, ...facts })}`,
       "nothing can be written here; the others may be stopped, or have a quorum among themselves",
       "check the network, run `holdfast health` on those hosts, and start any that are stopped; " +
         `only if they are lost for good, ${lastResort(facts)}`,
@@ -234,7 +237,8 @@ export const REACH_STATES = {
         return warning(
           "the chart expects this pod, but it has not joined the fleet",
           "the cluster has fewer members than the chart's replicas value",
-          `unless you have just scaled, ${inspection(facts)}; to do without it, lower replicas in the chart's values`,
+          `unless you have just scaled, ${inspection(facts)}; to do without it, lower replicas ` +
+            "in the chart's values",
         );
       }
       const urls = list(facts.peerUrls);

@@ -8,7 +8,8 @@ export const REPLICA_STATES = {
   "replica-lagging": related({ kind: "lag" }, ({ seconds }: Facts<{ seconds: number }>) =>
     warning(
       `this replica was last up to date ${seconds}s ago`,
-      "its watches and serializable reads are late, and a recovery from it would lose the newer writes",
+      "its watches and serializable reads are late, and a recovery from it " +
+        "would lose the newer writes",
       "check its link to the leader, its disk and its CPU",
     ),
   ),

@@ -15,8 +15,9 @@ export const REPORT_STATES = {
         `its health report is missing: ${cause}`,
         UNKNOWN,
         isGrpcOnly
-          ? "if it runs etcd or a Holdfast before 0.5 with --listen-client-http-urls, it provides no " +
-              "report: watch its metrics, or upgrade it; otherwise let HTTP/1.1 reach its client URL"
+          ? "if it runs etcd or a Holdfast before 0.5 with " +
+              "--listen-client-http-urls, it provides no report: watch its metrics, " +
+              "or upgrade it; otherwise let HTTP/1.1 reach its client URL"
           : "run `holdfast health` where its client URL can be reached, and read its log",
       ),
   ),
@@ -26,8 +27,8 @@ export const REPORT_STATES = {
    */
   "partly-checked": ({ release }: Facts<{ release: string }>) =>
     warning(
-      `it runs ${release}, which provides no health report, so its disk, memory, files and settings ` +
-        "were not checked",
+      `it runs ${release}, which provides no health report, so its disk, memory, files and ` +
+        "settings were not checked",
       UNKNOWN,
       "watch its metrics, or upgrade it (docs/operating/upgrade.md, or migration.md for etcd)",
     ),
@@ -50,15 +51,15 @@ export const REPORT_STATES = {
       warning(
         `the member at ${url} was removed from the cluster, and still runs`,
         "its clients cannot write, and their serializable reads are stale",
-        "check the network between its peer URL and the other members, or stop it and take it out of " +
-          "the clients' endpoints",
+        "check the network between its peer URL and the other members, or stop it and take it " +
+          "out of the clients' endpoints",
       ),
   ),
   /** Some findings are not shown, because only the `root` role may read them. */
   "findings-hidden": ({ count }: Facts<{ count: number }>) =>
     warning(
-      `${count === 1 ? "1 finding names" : `${count} findings name`} keys or users, and only root ` +
-        "may read them",
+      `${count === 1 ? "1 finding names" : `${count} findings name`} keys or ` +
+        "users, and only root may read them",
       "a problem goes unnoticed",
       "run `holdfast health` as a user with the role root",
     ),

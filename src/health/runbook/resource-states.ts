@@ -38,10 +38,16 @@ export interface BackupFailure {
 
 function resumeBackups(failure: BackupFailure): string {
   if (failure.sharedBy !== undefined) {
-    return "mount the shared directory on its host; if it should have its own directory, give it another path";
+    return (
+      "mount the shared directory on its host; if it should have its own " +
+      "directory, give it another path"
+    );
   }
   if (failure.isQuarantined) {
-    return "resolve the quarantine first, and keep the existing backups; backups then resume by themselves";
+    return (
+      "resolve the quarantine first, and keep the existing backups; backups then " +
+      "resume by themselves"
+    );
   }
   return failure.wasQuarantined
     ? "nothing; the quarantine has ended, and backups resume at the next attempt"
@@ -110,8 +116,8 @@ export const RESOURCE_STATES = {
     warning(
       `${percent} % of its memory limit of ${limit} is in use`,
       "from 75 % it refuses writes and disconnects slow clients",
-      "find heavy clients with `holdfast ctl top --by client`; if many keys were deleted, compact " +
-        `to the current revision and then restart it; or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+      "find heavy clients with `holdfast ctl top --by client`; if many keys were deleted, " +
+        `compact to the current revision and then restart it; or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
   /**
    * In the last minute, a client used up its share of memory, and was refused further watches,
@@ -122,8 +128,8 @@ export const RESOURCE_STATES = {
       `${client === undefined ? "a client" : `the client "${client}"`} has used up its share of ` +
         `the memory for ${what}`,
       `its further ${what} are refused`,
-      `restart the client if it leaks them (the member's log has its address), or ${RAISE_MEMORY} ` +
-        `(${SIZING_PAGE})`,
+      "restart the client if it leaks them (the member's log has its address), or " +
+        `${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
   /**
    * Keys, revisions and leases use more than 80% of the memory that is allowed for them. See
@@ -133,7 +139,8 @@ export const RESOURCE_STATES = {
     { kind: "index-use" },
     (facts: Facts<CompactionFacts & { percent: number }>) => {
       const { action, commands } = freeSpace(facts, `${RAISE_MEMORY} (${SIZING_PAGE})`);
-      const problem = `keys, revisions and leases use ${facts.percent} % of their share of its memory limit`;
+      const problem =
+        `keys, revisions and leases use ${facts.percent} % of their ` + "share of its memory limit";
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
     },
   ),
@@ -155,7 +162,8 @@ export const RESOURCE_STATES = {
     warning(
       `its storage quota of ${quota} is larger than its disk of ${disk}`,
       "the disk fills up before the quota stops writes",
-      `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})${flagsAt(place)}`,
+      "enlarge the disk, or lower --quota-backend-bytes to 40 % of it " +
+        `(${SIZING_PAGE})${flagsAt(place)}`,
     ),
   /**
    * In the last 30 seconds, the 99th percentile of WAL sync latency was over 100 ms. The parameter
@@ -182,8 +190,8 @@ export const RESOURCE_STATES = {
     error(
       `it could not write its next file: ${cause}`,
       "it stops when it needs a new WAL segment or a snapshot, and may not start again",
-      "check the directory's owner and mode, `df -i`, and `dmesg` for a disk that is read-only or " +
-        "hangs; it is checked again every few seconds",
+      "check the directory's owner and mode, `df -i`, and `dmesg` for a disk that is read-only " +
+        "or hangs; it is checked again every few seconds",
     ),
   ),
   /** The clocks of two hosts differ by more than 1 second. */
@@ -270,8 +278,9 @@ export const RESOURCE_STATES = {
         return warning(
           `it backs up to ${own}, and a copy of the cluster has written to ${others}`,
           "a restore cannot tell which backups are right, so an unattended one stops",
-          `if this is the cluster in use, stop the copy ${stopCopy} and ${move}; keep those files ` +
-            "if you may need a state from before the copy was made; this finding ends within 30 s",
+          `if this is the cluster in use, stop the copy ${stopCopy} and ` +
+            `${move}; keep those files if you may need a state from before the ` +
+            "copy was made; this finding ends within 30 s",
         );
       }
       const restore =
@@ -279,7 +288,8 @@ export const RESOURCE_STATES = {
       if (reason === "unrelated") {
         return warning(
           `it backs up to ${own}, but its cluster started without the data in ${others}`,
-          "the cluster may have lost its data, and an unattended restore cannot choose between the two",
+          "the cluster may have lost its data, and an unattended restore cannot " +
+            "choose between the two",
           `if those backups have the right data, ${restore}; otherwise ${move}, or give each ` +
             "cluster a --backup-location of its own; this finding ends within 30 s",
         );
@@ -287,10 +297,12 @@ export const RESOURCE_STATES = {
       const discard = place?.isFleet ? "run `holdfast disaster` on one of its hosts, or " : "";
       return warning(
         `it backs up to ${own}, and ${others} holds writes that its cluster lacks`,
-        "those writes were lost in a rollback or a recovery, or were made by a copy of the cluster; an unattended restore stops",
-        "if this cluster is a copy, give it a --backup-location of its own; otherwise, " +
-          `if you need the writes in those backups, ${restore}; to keep this cluster instead, stop ` +
-          `any copy ${stopCopy}, then ${discard}${move} and keep the files; this finding ends within 30 s`,
+        "those writes were lost in a rollback or a recovery, or were made by a copy of the " +
+          "cluster; an unattended restore stops",
+        "if this cluster is a copy, give it a --backup-location of its own; " +
+          `otherwise, if you need the writes in those backups, ${restore}; to ` +
+          `keep this cluster instead, stop any copy ${stopCopy}, then ` +
+          `${discard}${move} and keep the files; this finding ends within 30 s`,
       );
     },
   ),
@@ -344,11 +356,12 @@ export const RESOURCE_STATES = {
    */
   "dominant-client": ({ client, percent }: Facts<{ client?: string; percent: number }>) =>
     warning(
-      `requests are queuing, and ${client === undefined ? "one client" : `the client "${client}"`} ` +
-        `causes ${percent} % of the load`,
+      "requests are queuing, and " +
+        `${client === undefined ? "one client" : `the client "${client}"`} causes ` +
+        `${percent} % of the load`,
       "slow or refused requests",
-      `see \`holdfast ctl top --by client --window 30s\`${client === undefined ? " as root" : ""}, ` +
-        "then fix that client or limit it",
+      "see `holdfast ctl top --by client --window " +
+        `30s\`${client === undefined ? " as root" : ""}, then fix that client or limit it`,
     ),
   /**
    * In the last 30 seconds, the delays of the leader's heartbeats added up to more than 3 seconds.

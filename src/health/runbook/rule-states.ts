@@ -51,7 +51,8 @@ export const RULE_STATES = {
       const { leader, url, successor } = facts;
       const move = moveLeader(url, successor ?? "");
       const finding = error(
-        `its data is lost or corrupt, and the leader ${leader} runs etcd, which cannot repair members`,
+        `its data is lost or corrupt, and the leader ${leader} runs etcd, which ` +
+          "cannot repair members",
         REDUNDANCY,
         successor === undefined ? replacement(facts) : `run \`${move}\`, ${REACH_LEADER}`,
       );
@@ -95,9 +96,11 @@ export const RULE_STATES = {
     { kind: "link" },
     ({ peers }: Facts<{ peers: readonly string[] }>) =>
       warning(
-        `${PREFERRED}, but has no connection to ${list(peers)}, which would be left without a leader`,
+        `${PREFERRED}, but has no connection to ${list(peers)}, which would be ` +
+          "left without a leader",
         PRIORITY_RISK,
-        "check the network and the firewall between their peer URLs; leadership then moves by itself",
+        "check the network and the firewall between their peer URLs; leadership " +
+          "then moves by itself",
       ),
   ),
   /**
@@ -129,7 +132,8 @@ export const RULE_STATES = {
           ? "start more hosts, or lower the size with `holdfast ctl fleet resize`"
           : rule === "no-link"
             ? "open the peer port between these hosts"
-            : "take the step that this message gives, if any, and follow the fleet with `holdfast ctl fleet plan`",
+            : "take the step that this message gives, if any, and follow the fleet with " +
+              "`holdfast ctl fleet plan`",
       ),
   ),
   /**

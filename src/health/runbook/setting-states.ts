@@ -23,14 +23,15 @@ export const SETTING_STATES = {
     warning(
       `its peer port has no TLS (${url})`,
       "whoever reaches that port can join the fleet, and read and change all data",
-      "run `holdfast pki init FILE` once, copy FILE to every host, and restart one host at a time " +
-        `with \`--cluster-secret-file FILE --tls-transition\` (${TRANSITION_PAGE})`,
+      "run `holdfast pki init FILE` once, copy FILE to every host, and restart one host at a " +
+        `time with \`--cluster-secret-file FILE --tls-transition\` (${TRANSITION_PAGE})`,
     ),
   /** The cluster secret file has become unreadable or invalid. */
   "secret-file-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
-      "it keeps using the file's last valid contents, misses revocations and rotations, and cannot restart",
+      "it keeps using the file's last valid contents, misses revocations and " +
+        "rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
   /**
@@ -47,7 +48,8 @@ export const SETTING_STATES = {
   "tls-files-unusable": ({ failure }: Facts<{ failure: string }>) =>
     warning(
       failure,
-      "it keeps using the files' last valid contents, misses renewals and revocations, and cannot restart",
+      "it keeps using the files' last valid contents, misses renewals and " +
+        "revocations, and cannot restart",
       "repair the files, which needs no restart",
     ),
   /** A member's certificate has expired or will expire soon. See [TLS](docs/operating/tls.md). */
@@ -110,7 +112,8 @@ export const SETTING_STATES = {
     { step: 3 },
     ({ name, ...facts }: Facts<{ old: string; changes: string }>) =>
       warning(
-        `it still accepts ${facts.old}, although its peers and recent clients use the cluster secret`,
+        `it still accepts ${facts.old}, although its peers and recent clients ` +
+          "use the cluster secret",
         TRANSITION_RISK,
         `restart ${name} ${facts.changes}; restart one host at a time`,
       ),

@@ -19,16 +19,27 @@ const COMPARE_CLOCKS = "compare its host's clock with this one (`date -u`)";
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_CA.test(code)) {
-    return "its certificate is not trusted; pass its --cluster-secret-file, or its CA with --cacert";
+    return (
+      "its certificate is not trusted; pass its --cluster-secret-file, " + "or its CA with --cacert"
+    );
   }
   if (OUT_OF_DATE.test(code)) {
-    return `its certificate is not valid at this time; ${COMPARE_CLOCKS} and, if both are right, replace its certificate`;
+    return (
+      `its certificate is not valid at this time; ${COMPARE_CLOCKS} and, if both are right, ` +
+      "replace its certificate"
+    );
   }
   if (OWN_OUT_OF_DATE.test(code)) {
-    return `it rejects your certificate as expired; ${COMPARE_CLOCKS} and, if both are right, renew yours`;
+    return (
+      `it rejects your certificate as expired; ${COMPARE_CLOCKS} and, if both are ` +
+      "right, renew yours"
+    );
   }
   if (REFUSED_BY_SERVER.test(code)) {
-    return "it requires a trusted client certificate; pass --cluster-secret-file, or --cert and --key";
+    return (
+      "it requires a trusted client certificate; pass " +
+      "--cluster-secret-file, or --cert and --key"
+    );
   }
   if (!NOT_VALID.test(code) || error.message === "") return undefined;
   return `replace its certificate, which is not valid: ${error.message}`;
@@ -48,19 +59,22 @@ function remedyOf(code: string): string | undefined {
   if (code === CLOSED) {
     return (
       "if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, " +
-      "--cert and --key; if you did, the certificate may be revoked or expired, or a clock wrong: " +
-      "see the reason of 'rejected connection' in the server's log; if it is a fleet's standby " +
-      "or drained host, it serves no requests: add the other hosts to --endpoints"
+      "--cert and --key; if you did, the certificate may be revoked or expired, or a clock " +
+      "wrong: see the reason of 'rejected connection' in the server's log; if it is a fleet's " +
+      "standby or drained host, it serves no requests: add the other hosts to --endpoints"
     );
   }
   if (NOT_TLS.test(code)) {
-    return "the port does not use TLS; use an http:// endpoint, or change the server's URLs to https";
+    return (
+      "the port does not use TLS; use an http:// endpoint, or change " +
+      "the server's URLs to https"
+    );
   }
   const problem = tlsProblemOf(Object.assign(new Error(), { code }));
   if (!UNKNOWN_CA.test(code)) return problem;
   return (
-    `${problem}; if you did, your file is for another cluster or from before a rotation: copy the ` +
-    "secret file from a host, or issue new files with `holdfast pki client`"
+    `${problem}; if you did, your file is for another cluster or from before a rotation: copy ` +
+    "the secret file from a host, or issue new files with `holdfast pki client`"
   );
 }
 

@@ -62,6 +62,13 @@ test("cluster view: shows a lost quorum, the newest backup and the earliest cert
   );
 });
 
+test("cluster view: no quorum although a majority responds → says that too few can vote", () => {
+  const seen = observation(0, "");
+  const assessment = { ...seen.assessment, answeringVoters: 3 };
+  const { summary } = clusterStateOf({ ...seen, assessment }, undefined);
+  assert.match(summary, /no quorum: 3 of 3 voting members respond, but too few of them can vote/);
+});
+
 test("cluster view: the newest backup may be that of a 0.2.0 member", () => {
   const seen = observation(
     0,

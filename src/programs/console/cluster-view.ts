@@ -93,6 +93,12 @@ function summaryOf({
   if (findings.some(({ state }) => state === "quorum-unknown")) {
     return `The members that can be reached have no leader: ${responding}.`;
   }
+  if (failureTolerance < 0 && 2 * answeringVoters > voters) {
+    return (
+      `The cluster has no quorum: ${responding}, but too few of them can vote. ` +
+      "Some are waiting for a repair of their data, or cannot reach each other."
+    );
+  }
   if (failureTolerance < 0) return `The cluster has lost its quorum: ${responding}.`;
   if (leader === undefined) return `The cluster has no leader: ${responding}.`;
   const failures = plural(failureTolerance, "member failure");

@@ -53,7 +53,7 @@ test("holdfast disaster recover: --yes recovers, keeps the old data and prints n
   const first = await disaster("recover", directory, "--yes");
   assert.equal(first.code, 0, first.stderr);
   assert.match(first.stdout, /is now a single-member cluster\.\n/);
-  assert.match(first.stdout, /keys +20 \(all preserved\)\n/);
+  assert.match(first.stdout, /keys +20 \(all that this member had\)\n/);
   assert.match(first.stdout, /revision +1000000021 \(was 21\)/);
   assert.match(first.stdout, new RegExp(`kept +${directory}/before-disaster-\\d{8}T\\d{6}Z\n`));
   assert.match(first.stdout, /member add m3 --learner --peer-urls=http:\/\/10\.0\.0\.3:2380/);

@@ -66,7 +66,9 @@ const INSPECT: DisasterCommand = {
   examples: [
     {
       line: "holdfast disaster",
-      says: "on a host whose agent or member is running: show the possible data loss, ask for confirmation, and recover",
+      says:
+        "on a host whose agent or member is running: show the possible data loss, ask for " +
+        "confirmation, and recover",
     },
     {
       line: "holdfast disaster /var/lib/etcd",
@@ -116,10 +118,15 @@ export const DISASTER: Program<Invocation<DisasterIo>> = {
   holdfast disaster /var/lib/etcd
   holdfast disaster recover /var/lib/etcd --yes
 
-Run it on the side to keep, and leave the agent or member running: it shows what would be lost and
-asks, and the other hosts follow. It also inspects and recovers the directories of stopped members.
-If the disks of the lost majority can
-be brought back, on the same hosts or on others with the same addresses, start those members instead.`,
+If the lost members can be started again with their disks, on the same hosts or on other hosts with
+the same addresses, do that instead: a recovery can lose acknowledged writes.
+
+Otherwise, run this command on the host whose data you want to keep, while its agent or member is
+running. The command shows which writes may be lost, and asks for confirmation. The other hosts then
+move their data aside and rejoin.
+
+For a stopped member, the command only inspects the data directory. To recover that member, run
+"holdfast disaster recover DATA-DIR --yes". See docs/operating/quorum-loss.md.`,
   usageExitCode: Exit.USAGE,
   leadingFlags: [WAL_DIR_FLAG, YES_FLAG],
   commands: [
@@ -233,7 +240,8 @@ async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promis
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
   const others = verdict.leftOut?.survivors ?? [];
   io.stdout(
-    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen, ...others)}\n`,
+    "To recover it as a single-member cluster with all its data, run:\n\n" +
+      `  ${commandFor(verdict.chosen, ...others)}\n`,
   );
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }

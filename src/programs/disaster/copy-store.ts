@@ -14,8 +14,8 @@ const MODE = 0o600;
 export class NoSpace extends Error {
   constructor(place: string, needBytes: number, freeBytes: number) {
     super(
-      `${place}: ${megabytes(needBytes)} are needed, ${megabytes(freeBytes)} are free; free up space, or ` +
-        "copy the data directory to a larger disk and recover the copy",
+      `${place}: ${megabytes(needBytes)} are needed, ${megabytes(freeBytes)} are free; free up ` +
+        "space, or copy the data directory to a larger disk and recover the copy",
     );
     this.name = "NoSpace";
   }

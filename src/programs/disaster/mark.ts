@@ -1,5 +1,5 @@
 /**
- * The marker that a recovery writes to the new store's `local` table. It has the old cluster's ID
+ * The marker that a recovery writes to the new store's `local` table. It records the old cluster
  * and where its data is kept. Until the next entry is applied, it shows that recovery is done, so
  * that running the command again does not recover a second time.
  */

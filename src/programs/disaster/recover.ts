@@ -81,7 +81,7 @@ export interface RecoverOptions {
   readonly replaces?: DisasterPlan["replaces"];
   /**
    * The data is a copy of a cluster that runs elsewhere, which the new cluster must not replace.
-   * Undefined in an offline recovery; the host then determines this at its next start.
+   * Undefined in an offline recovery; an agent then determines this at its next start.
    */
   readonly isCopy?: boolean;
   /** In a fleet: the zones of the hosts that respond, the recovered one first. */
@@ -112,8 +112,9 @@ export async function readRecovered(place: SurvivorPaths): Promise<IntactSurvivo
   const survivor = await readSurvivor(place);
   if (isRecovered(survivor) && survivor.members.length > 0) return survivor;
   throw new Error(
-    `the recovered data in ${survivor.directory} failed verification (` +
-      `${survivor.faults.join("; ")}): the disk may be failing. The previous data is kept in before-disaster-*`,
+    `the recovered data in ${survivor.directory} failed verification ` +
+      `(${survivor.faults.join("; ")}): the disk may be failing. The previous ` +
+      "data is kept in before-disaster-*",
   );
 }
 

@@ -33,6 +33,12 @@ const TLS_LINES = [
   "",
 ];
 
+const RETURNING_LINES = [
+  "A former member that returns with its data normally rejoins by itself, unless it runs etcd or",
+  "an older release (docs/operating/quorum-loss.md). Use the steps below for the other members.",
+  "",
+];
+
 /** The next steps after recovering a fleet's host. The other hosts rejoin automatically. */
 export function restartAgentText({ peerUrls }: MemberRecord): string {
   return (
@@ -66,7 +72,8 @@ export function rejoinText(facts: RejoinFacts): string {
       "The commands below derive them from that address, so check them first.",
       "",
     ]),
-    `1. Start the service ${wasReplica ? "without --replica" : "as usual"} (systemctl start holdfast), or by hand:`,
+    `1. Start the service ${wasReplica ? "without --replica" : "as usual"} (systemctl start ` +
+      "holdfast), or by hand:",
     "",
     ...startLines(own, facts.directory, facts.walDirectory),
     "",
@@ -76,6 +83,7 @@ export function rejoinText(facts: RejoinFacts): string {
     `2. ${checkText(own)}`,
     "",
   ];
+  if (others.length > 0) lines.push(...RETURNING_LINES);
   let known = [own];
   for (const [position, other] of others.entries()) {
     known = [...known, other];
@@ -103,7 +111,8 @@ function joinLines(
     "",
     `   ${ctl(own)} member add ${shellLine(name)} --learner --peer-urls=${urls(other.peerUrls)}`,
     "",
-    `   On the host of ${printable(name)}, with a new data directory (move any old one aside and keep it).`,
+    `   On the host of ${printable(name)}, with a new data directory (move any ` +
+      "old one aside and keep it).",
     "   If it had a --wal-dir, move that aside too, and add the flag:",
     "",
     ...startLines(other, undefined, undefined, known),

@@ -81,7 +81,8 @@ export function verdictText({
     const isNewest = discarded.length === 0;
     const possible = isNewest || missing.mayBeMissing ? missingLines({ chosen, missing }) : [];
     lines.push(
-      `${isNewest ? "Most advanced" : "Would recover"}: ${chosen.directory} (last term ${log.lastTerm}, index ${log.lastIndex})`,
+      `${isNewest ? "Most advanced" : "Would recover"}: ${chosen.directory} (last term ` +
+        `${log.lastTerm}, index ${log.lastIndex})`,
       "",
       "Possible data loss:",
       ...[...discarded, ...possible].map((line) => `  ${line}`),
@@ -104,7 +105,8 @@ function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
     ),
     ...backups.flatMap(({ location, name, incarnation }) => [
       `To keep the data in ${location}/${name}-* instead:`,
-      `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
+      `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ` +
+        `${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
     ]),
   ];
 }
@@ -124,25 +126,27 @@ function missingLines({
         `every acknowledged write after index ${log.lastIndex}: ${missing.lost.length} of ` +
           `${missing.voters} voting members are lost (${lost}),`,
         isMajority
-          ? "a majority that may have committed writes which never reached this member. The number of"
+          ? "a majority that may have committed writes which never reached this " +
+            "member. The number of"
           : "and this member lacks writes that the others acknowledged. The number of",
         `such writes is unknown; the last entry here was written at ${timeText(log.lastWriteMs)}`,
       ]
     : [
-        `nothing: ${missing.present} of ${missing.voters} voting members are here (lost: ${lost}), so ` +
-          "every acknowledged",
+        `nothing: ${missing.present} of ${missing.voters} voting members are here (lost: ` +
+          `${lost}), so every acknowledged`,
         "write is on at least one of them, and the most advanced one has all of them",
       ];
   if (isMajority && chosen.currentAtMs !== undefined) {
     lines.push(
-      `This replica last heard the leader at ${timeText(chosen.currentAtMs)}, and has every write before that.`,
+      `This replica last heard the leader at ${timeText(chosen.currentAtMs)}, ` +
+        "and has every write before that.",
       ...CUT_LINK_WARNING.split("\n"),
     );
   }
   if (missing.known > 0) {
     lines.push(
-      `At least ${missing.known} entries are missing: index ${log.lastIndex + missing.known} is known ` +
-        "to have been",
+      `At least ${missing.known} entries are missing: index ${log.lastIndex + missing.known} ` +
+        "is known to have been",
       "acknowledged by a member and committed",
     );
   }

@@ -336,8 +336,8 @@ class Inspection {
     if (known === undefined || known.id === ownerId) return;
     if (!known.members.some(({ id }) => id === ownerId)) return;
     throw new Error(
-      `the WAL in ${this.#paths.wal} is that of member ${formatId(ownerId)}, but the store is that ` +
-        `of ${formatId(known.id)}; give each --wal-dir in the order of the data directories`,
+      `the WAL in ${this.#paths.wal} is that of member ${formatId(ownerId)}, but the store is ` +
+        `that of ${formatId(known.id)}; give each --wal-dir in the order of the data directories`,
     );
   }
 

@@ -167,7 +167,7 @@ test("verdictText: shows the last index, the lost members and the time of the la
   assert.match(text, /Most advanced: \/data\/m2 \(last term 3, index 100\)/);
   assert.match(text, /every acknowledged write after index 100: 2 of 3 .* are lost \(m1, m3\)/);
   assert.match(text, /the last entry here was written at 1970-01-01T00:00:01Z/);
-  assert.match(text, /may never have been acknowledged: the last 3 entries/);
+  assert.match(text, /possibly never acknowledged: the last 3 entries/);
 });
 
 /**

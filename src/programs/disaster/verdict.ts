@@ -71,16 +71,17 @@ function noneText(survivors: readonly Survivor[]): string {
   const joining = survivors.find((survivor) => isIntact(survivor) && survivor.isIncomplete);
   if (joining !== undefined) {
     return (
-      `${joining.directory} was joining and has never caught up, so it has only part of the data; ` +
-      "give another survivor, or restore a backup (holdfast utl snapshot restore)"
+      `${joining.directory} was joining and has never caught up, so it has only part of the ` +
+      "data; give another survivor, or restore a backup (holdfast utl snapshot restore)"
     );
   }
   if (survivors.some(({ isLocked }) => isLocked)) {
     return "a directory is in use, see FAULT; stop that member and try again";
   }
   return (
-    "none of the directories can be used, see FAULT; if they cannot be repaired, keep them and restore a backup elsewhere " +
-    "(holdfast utl snapshot restore); if only the WAL is at fault, that command also accepts the store's .mdb file"
+    "none of the directories can be used, see FAULT; if they cannot be repaired, keep them and " +
+    "restore a backup elsewhere (holdfast utl snapshot restore); if only the WAL is at fault, " +
+    "that command also accepts the store's .mdb file"
   );
 }
 
@@ -174,9 +175,9 @@ export function isIntact(survivor: Survivor): survivor is IntactSurvivor {
 function noNeed({ present, voters }: Missing): string {
   if (voters === 1) return "it is already a single-member cluster: start it as it is";
   return (
-    `these are ${present} of ${voters} voting members, a majority: no recovery is needed; start them ` +
-    "as they are (on other hosts: with the same addresses). To recover one of them as a new cluster " +
-    "anyway, give only its directory"
+    `these are ${present} of ${voters} voting members, a majority: no recovery is needed; ` +
+    "start them as they are (on other hosts: with the same addresses). To recover one of them " +
+    "as a new cluster anyway, give only its directory"
   );
 }
 
@@ -257,14 +258,16 @@ function warningsOf(
     const unusable = isIncomplete ? "it has never caught up" : "damaged";
     const reason = divergent.has(log.memberId) ? "its cluster had marked it as corrupt" : unusable;
     warnings.push(
-      `${directory} is more advanced (last term ${log.lastTerm}, index ${log.lastIndex}), but ${reason}: ` +
+      `${directory} is more advanced (last term ${log.lastTerm}, index ` +
+        `${log.lastIndex}), but ${reason}: ` +
         (entries > 0 ? `${entries} entries of its log are not recovered` : "it is not used"),
     );
   }
   if (divergent.has(chosen.log.memberId)) {
     warnings.push(
-      `the cluster had marked ${chosen.directory} as corrupt (alarm CORRUPT), and no other survivor is ` +
-        "left: look for another survivor or a backup first, and compare its hash with theirs",
+      `the cluster had marked ${chosen.directory} as corrupt (alarm CORRUPT), ` +
+        "and no other survivor is left: look for another survivor or a backup " +
+        "first, and compare its hash with theirs",
     );
   }
   if (chosen.store.isCorruptAlarmed) {

@@ -7,7 +7,8 @@ import { assessSurvivors } from "./verdict.ts";
 
 const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
 const HALF_DONE =
-  "Your first answer stays in effect. The hosts with those later writes keep their data, and stay\n" +
+  "Your first answer stays in effect. The hosts with those later writes keep their data, and " +
+  "stay\n" +
   "stopped until you run this command again.\n";
 
 export interface Dialog {

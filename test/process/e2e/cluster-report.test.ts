@@ -76,7 +76,7 @@ test("health: one gRPC-only port is in reach → all members' findings, in the m
   await untilCodes(m1, ["all no-fault-tolerance", "m3 unreachable"]);
   assert.match(
     (await health([m1])).stdout,
-    /^! m3: it does not respond.*\n {4}- no further voter/m,
+    /^! m3: it does not respond.*\n {4}- the cluster cannot tolerate another voter/m,
   );
   await prove(operator, ["no-fault-tolerance", "m3 unreachable"], {
     remedy: () => m3.launch(["--max-txn-ops=5"]).ready(),

@@ -52,7 +52,7 @@ test("findings: addresses, settings and priorities of three members", async (t) 
     },
     // The restarts of some remedies also bring about the cause of a later row.
     "zone-missing": {
-      says: /none is known of m3/,
+      says: /no zone is known for m3/,
       remedy: () => m3.restart(["--zone=c", "--max-txn-ops=5"]),
     },
     "zone-holds-quorum": { says: /of zone a\./, remedy: () => m2.restart(["--zone=b"]) },

@@ -55,7 +55,9 @@ test("fleet: new hosts do not bootstrap while enough --join hosts are down that 
   for (const number of [3, 4]) fleet.host(number).start();
   const down = [1, 2].map((number) => fleet.host(number).peerUrl).sort();
   const { cluster } = await fleet.until("the new hosts name the others", ({ plan }) =>
-    plan.text.includes(`2 hosts of --join do not respond and may have one (${down.join(", ")})`),
+    plan.text.includes(
+      `2 hosts of --join do not respond and may already have a cluster (${down.join(", ")})`,
+    ),
   );
   assert.equal(cluster, undefined);
 });

@@ -99,7 +99,9 @@ export async function restoreOneHost(site: Site, host: number): Promise<void> {
   await restore(site, host, restoration);
   await site.ready(kept);
   await site.sh(`host start ${name}`);
-  await site.until(`curl -s ${site.address(host)}:2381/readyz | grep -q 'it was restored while'`);
+  await site.until(
+    `curl -s ${site.address(host)}:2381/readyz | grep -q 'the old cluster still runs'`,
+  );
   await takeBack(site, kept, [host]);
 }
 
@@ -178,7 +180,7 @@ export async function takeBack(site: Site, survivor: number, hosts: readonly num
     const hasJoined = has(site, "fleet")
       ? `ctl fleet status | grep -qE '^\\W*h${host} .*(leader|voter|replica|standby) .*healthy'`
       : `health | grep -qE '^h${host} +\\w+ +(leader|follower|replica) '`;
-    const isAsked = `${ask} health | grep -qE 'two histories|different incarnations'`;
+    const isAsked = `${ask} health | grep -qE 'has two timelines|different incarnations'`;
     await site.until(`{ ${isAsked} && ${choose}; ${ask} ${hasJoined}; }`);
   }
 }

@@ -153,7 +153,7 @@ async function loseSite(site: Site, variant: string, random: Prng): Promise<Mish
     // The old site has responded, so it is still among the voter zones.
     if (variant === "rolled-back") await site.sh(voterZones(site.zones.voters));
     // The old site has acknowledged a write since the cut, and must not discard it unasked.
-    if (!isDead) await site.until("holdfast health | grep -q 'two histories'");
+    if (!isDead) await site.until("holdfast health | grep -q 'has two timelines'");
     await takeBack(site, site.hosts[0]!, old);
     for (const host of old)
       await site.until(`holdfast ctl member list | grep -q 'started, h${host},'`);

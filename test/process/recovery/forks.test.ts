@@ -54,7 +54,7 @@ inBothModes(
             text,
             /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
           );
-          assert.match(text, /took more writes before it stopped/);
+          assert.match(text, /accepted more writes before it stopped/);
           assert.match(text, /revision +2\d{9} /);
         },
       },

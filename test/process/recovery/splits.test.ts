@@ -25,7 +25,7 @@ inBothModes(
     await restoreOne(scene);
     scene.start(h3);
     await prove(scene.operator(h3), "h3 fenced", {
-      says: /restored while the cluster on h1, h2 has a leader.*`holdfast disaster`/,
+      says: /restored from a backup, but the old cluster still runs on h1, h2.*`holdfast disaster`/,
       async remedy() {
         await scene.assertRefuses(h3);
         await scene.put(h1, "/later");
@@ -45,7 +45,7 @@ inBothModes(
     const [h1, h2, h3] = scene.hosts;
     await restoreOne(scene);
     scene.start(h3);
-    await h3.server.says(/it was restored while/);
+    await h3.server.says(/it was restored from a backup, but/);
     await scene.kill(h1, h2);
     await scene.put(h3, "/restored");
     scene.start(h1, h2);
@@ -121,7 +121,7 @@ inBothModes(
     await scene.whole(["/common", "/unwanted"]);
     for (const host of [h1, h2]) {
       await restore(host);
-      await host.server.says(/it starts once those have stopped/);
+      await host.server.says(/it starts once those members have stopped/);
     }
     await restore(h3);
     await scene.whole(["/common"]);

@@ -288,7 +288,7 @@ test("disk rollback: --rollback-protection=strict, and no live peer can detect t
   assert.equal(cluster.leader(), undefined);
   assert.match(
     cluster.trace.last(200),
-    /does not campaign until its disk is confirmed current by m\d/,
+    /does not start an election until its disk is confirmed current by m\d/,
   );
   const { id } = old;
   await cluster.settled(leader.start());

@@ -140,7 +140,10 @@ export class WatchedFleet implements World {
       assert.ok(`${causes[0].member} ${causes[0].problem}`.includes(name), text);
     assert.match(findingText(causes[0]), says);
     if (tolerance < 0)
-      assert.doesNotMatch(found.problems.join(), /another host|fleet drain|its seat/);
+      assert.doesNotMatch(
+        found.problems.join(),
+        /another host|fleet drain|replaces it with|removed as a voter/,
+      );
     return causes[0];
   }
 
@@ -200,12 +203,12 @@ const SCENARIOS: Record<string, [keyof typeof LAYOUTS, (fleet: WatchedFleet) => 
     async (fleet) => {
       const [standby] = fleet.all("standby");
       const dead = crash(fleet.all(...VOTERS), 1);
-      await fleet.cause("unreachable", dead, new RegExp(`gives its seat to ${standby.name}$`));
+      await fleet.cause("unreachable", dead, new RegExp(`replaces it with ${standby.name}$`));
       const later = { tolerance: 1, afterMs: DEAD_AFTER_MS + NOTICE_MS };
       const missed = await fleet.cause(
         "standby-missing",
         dead,
-        /lost its seat.*no standby is left/,
+        /was removed as a voter.*no standby is left/,
         later,
       );
       if (fleet.cluster.prng.chance(0.5)) fleet.addHost("a");
@@ -356,7 +359,9 @@ const SCENARIOS: Record<string, [keyof typeof LAYOUTS, (fleet: WatchedFleet) => 
     async (fleet) => {
       await fleet.cause("zone-holds-quorum", [], /spread the voters/, { tolerance: 1 });
       fleet.addHost("c");
-      await fleet.cause("zone-holds-quorum", [], /the fleet is moving the votes/, { tolerance: 1 });
+      await fleet.cause("zone-holds-quorum", [], /the fleet is moving its voters/, {
+        tolerance: 1,
+      });
     },
   ],
 };

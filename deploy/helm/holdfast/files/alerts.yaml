@@ -1,4 +1,3 @@
-# Generated from deploy/monitoring/alerts.yaml by `npm run chart`.
 # Prometheus alert rules. Scrape /metrics of every host, with one job per cluster.
 # Unit tests: promtool test rules alerts.test.yaml
 groups:
@@ -17,7 +16,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: Prometheus cannot scrape it. Run holdfast health, and read its last log line.
+          description: Prometheus cannot scrape this host. Run holdfast health, and read the end of the host's log.
       - alert: HoldfastClusterDown
         expr: count by (job) (holdfast:up) unless on (job) etcd_server_has_leader == 1
         for: 2m
@@ -25,7 +24,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} has no quorum"
-          description: Its members are down or have no leader. Start them, or see docs/operating/recovery.md.
+          description: The members are down or have no leader. Start them, or see docs/operating/recovery.md.
       - alert: HoldfastTargetsMissing
         expr: count by (job) (last_over_time(holdfast:up[1d])) unless on (job) up
         for: 5m
@@ -33,7 +32,7 @@ groups:
           severity: critical
         annotations:
           summary: "All targets of {{ $labels.job }} have disappeared"
-          description: Check its pods and service discovery. If you removed the cluster, silence this for a day.
+          description: Check the pods and service discovery. If you removed the cluster, silence this for a day.
       - alert: HoldfastNoLeader
         expr: etcd_server_has_leader == 0 unless on (job, instance) holdfast_replica_lag_seconds
         for: 1m
@@ -41,7 +40,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no leader"
-          description: It is cut off, or the cluster has no quorum. Run holdfast ctl fleet status.
+          description: The member is cut off from its peers, or the cluster has no quorum. Run holdfast health.
       - alert: HoldfastReplicaLag
         expr: holdfast_replica_lag_seconds > 10
         for: 1m
@@ -49,7 +48,7 @@ groups:
           severity: warning
         annotations:
           summary: "The replica {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: A recovery from it would lose the newer writes. Check its link to the leader, its disk and its CPU.
+          description: A recovery from this replica would lose the newer writes. Check its link to the leader, its disk and its CPU.
       - alert: HoldfastVoterDown
         expr: >-
           holdfast_fleet_healthy_voters < holdfast_fleet_voters
@@ -69,7 +68,7 @@ groups:
           severity: critical
         annotations:
           summary: "One more failure stops {{ $labels.job }}"
-          description: Bring a host back, or start a new one.
+          description: The cluster loses its quorum if another voter fails. Bring a host back, or start a new one.
       - alert: HoldfastForeignHost
         expr: holdfast_fleet_foreign_hosts > 0
         for: 5m
@@ -77,7 +76,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} reaches hosts of another cluster"
-          description: Clients may be using both. holdfast ctl fleet status names the hosts.
+          description: Clients may be using both clusters. Run holdfast ctl fleet status to list the hosts.
       - alert: HoldfastRestartStopped
         expr: >-
           holdfast_fleet_restart_stopped == 1
@@ -95,7 +94,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot reach member {{ $labels.Remote }}"
-          description: If that member runs, check the peer port, the firewall and the peer certificates.
+          description: If that member is running, check the peer port, the firewall and the peer certificates.
       - alert: HoldfastLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         for: 5m
@@ -103,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} saw many elections"
-          description: Check the network, the disks and the CPU.
+          description: Writes pause during each election. Check the network, the disks and the CPU.
       - alert: HoldfastLateHeartbeats
         expr: rate(etcd_server_heartbeat_send_failures_total[5m]) > 0
         for: 15m
@@ -111,7 +110,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} sends heartbeats late"
-          description: The host is short of CPU.
+          description: The host is short of CPU, which can cause elections. Give the member more CPU time.
       - alert: HoldfastRepeatedSnapshots
         expr: increase(etcd_network_snapshot_send_success[1h]) >= 3
         labels:
@@ -126,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "Writes through {{ $labels.instance }} keep failing"
-          description: Run holdfast health.
+          description: Run holdfast health to find the cause.
       - alert: HoldfastPendingProposals
         expr: etcd_server_proposals_pending > 1000
         for: 10m
@@ -134,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: "Writes are queuing on {{ $labels.instance }}"
-          description: Clients write more than the disks can take.
+          description: Clients write faster than the disks can sync. Find them with holdfast ctl top --by client.
       - alert: HoldfastSlowDisk
         expr: >-
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1
@@ -143,7 +142,7 @@ groups:
           severity: warning
         annotations:
           summary: "WAL syncs on {{ $labels.instance }} are slow"
-          description: Every write waits for them.
+          description: Every write waits for a WAL sync. Stop other heavy users of the disk, or move the WAL to a faster disk.
       - alert: HoldfastSlowNetwork
         expr: >-
           histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
@@ -155,7 +154,7 @@ groups:
           severity: warning
         annotations:
           summary: "A peer link of {{ $labels.instance }} is slow"
-          description: Writes may wait for it. If the link is long, set the timeouts that "holdfast health" advises.
+          description: Writes may wait for this link. If the members are far apart, set the timeouts that "holdfast health" advises.
       - alert: HoldfastAlarm
         expr: etcd_debugging_server_alarms == 1
         for: 5m
@@ -163,7 +162,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has an active alarm"
-          description: Run holdfast health.
+          description: Writes may be rejected. Run holdfast health, which shows the alarm and how to clear it.
       - alert: HoldfastQuotaNear
         expr: >-
           etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
@@ -173,7 +172,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its quota"
-          description: Compact, or raise --quota-backend-bytes.
+          description: Writes are rejected at 100%. Compact old revisions, or raise --quota-backend-bytes.
       - alert: HoldfastDiskNearlyFull
         expr: holdfast_disk_free_bytes < etcd_mvcc_db_total_size_in_bytes + 2 * holdfast_disk_reserve_bytes
         for: 30m
@@ -216,7 +215,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has not finished repairing itself"
-          description: Run holdfast health.
+          description: The member is quarantined and does not serve its own data. Run holdfast health to see why.
       - alert: HoldfastDivergence
         expr: increase(holdfast_digest_mismatch_total[1h]) > 0
         labels:
@@ -249,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: "A quota on {{ $labels.limit }} refuses requests in {{ $labels.job }}"
-          description: Run holdfast ctl quota list. The members' logs name the prefix or user.
+          description: Run holdfast ctl quota list. The members' logs show the prefix or user.
       - alert: HoldfastFileDescriptors
         expr: >-
           os_fd_used / os_fd_limit > 0.8
@@ -267,7 +266,7 @@ groups:
           severity: warning
         annotations:
           summary: "Watchers on {{ $labels.instance }} are not catching up"
-          description: A client reads its watch too slowly.
+          description: A client reads its watch too slowly, and receives events late. Check the clients of this member.
       - alert: HoldfastClockSkew
         expr: abs(holdfast_peer_clock_difference_seconds) > 1
         for: 10m
@@ -289,7 +288,7 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate of a client of {{ $labels.instance }} expires within a week"
-          description: Run holdfast health, which names the client. Renew its certificate and restart it.
+          description: Run holdfast health, which identifies the client. Renew the certificate and restart the client.
       # Members up to 0.3.0 do not report their period: 900 is their --backup-period in seconds.
       # Those up to 0.2.0 have only the "image" metrics.
       - alert: HoldfastBackupOld
@@ -318,8 +317,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The hosts of {{ $labels.job }} hold two histories"
-          description: Run holdfast health to compare them, and holdfast disaster on the side to keep.
+          summary: "{{ $labels.job }} has split into two timelines"
+          description: Each side may have writes that the other lacks. Run holdfast health to compare them, then holdfast disaster on the side to keep.
       - alert: HoldfastFinding
         expr: max by (job, code) (holdfast_health_findings{code!="settings-changing"}) > 0
         for: 15m
@@ -334,7 +333,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot write or rotate its audit log, or has lost lines of it"
+          summary: "{{ $labels.instance }} cannot write or rotate its audit log, or has lost audit records"
           description: Run holdfast health, which shows the error and what to do.
       - alert: HoldfastWalArchiveStalled
         expr: >-
@@ -352,7 +351,7 @@ groups:
           severity: warning
         annotations:
           summary: "The WAL archive of {{ $labels.instance }} has repeated gaps"
-          description: The backup location is too slow.
+          description: The backup location is too slow, and revisions in a gap cannot be restored. Check its storage and network.
       - alert: HoldfastBackupMismatch
         expr: >-
           increase(holdfast_backup_snapshot_mismatches_total[1h]) > 0
@@ -361,4 +360,4 @@ groups:
           severity: warning
         annotations:
           summary: "A backup of {{ $labels.instance }} differed from its store"
-          description: Check memory and disks.
+          description: The hardware may be faulty. Check the host's memory and disks.

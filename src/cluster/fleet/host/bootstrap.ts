@@ -45,7 +45,8 @@ export function decideBootstrap(
   const servers = [...new Set([self, ...others].flatMap((host) => host.servers))].sort();
   if (servers.length > 0) {
     return wait(
-      `a cluster runs without agents at ${servers.join(", ")}; restart those members as "holdfast agent"`,
+      `a cluster runs without agents at ${servers.join(", ")}; restart those ` +
+        'members as "holdfast agent"',
     );
   }
   const settled = others.filter(({ hasData, cluster }) => hasData || cluster !== undefined);
@@ -62,9 +63,9 @@ export function decideBootstrap(
   }
   if (settled.length > 0) {
     return wait(
-      `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all its ` +
-        `members are lost for good, stop the agent on ${namesOf(settled)}, remove agent.json from ` +
-        "its data directory and start it again",
+      `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all ` +
+        `its members are lost for good, stop the agent on ${namesOf(settled)}, remove agent.json ` +
+        "from its data directory and start it again",
     );
   }
   const orphans = [self, ...others].flatMap(({ name, orphanedWal }) =>
@@ -73,14 +74,15 @@ export function decideBootstrap(
   // The member of a lone host rebuilds its store from that WAL, or exits.
   if (orphans.length > 0 && (isRestore || others.length > 0)) {
     return wait(
-      `not creating a cluster, because a WAL is left without its data (${orphans.sort().join(", ")}); ` +
-        "stop the agent there, correct --data-dir or its mount, and start it again; to discard " +
-        "that WAL's writes, move it aside instead",
+      "not creating a cluster, because a WAL is left without its data " +
+        `(${orphans.sort().join(", ")}); stop the agent there, correct --data-dir or its mount, ` +
+        "and start it again; to discard that WAL's writes, move it aside instead",
     );
   }
   if (!mayVoteIn(self.zone, self)) {
     return wait(
-      `no cluster found at --join; zone ${self.zone} is not in --voter-zones, so this host does not create one`,
+      `no cluster found at --join; zone ${self.zone} is not in --voter-zones, ` +
+        "so this host does not create one",
     );
   }
   if (self.bootstrapExpect === 0) {
@@ -102,7 +104,8 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
     const unsure = withBackups.find(({ backupsError }) => backupsError !== undefined);
     if (unsure !== undefined) {
       return wait(
-        `not creating a cluster until ${unsure.name} can tell whether backups exist: ${unsure.backupsError}`,
+        `not creating a cluster until ${unsure.name} can tell whether backups exist: ` +
+          `${unsure.backupsError}`,
       );
     }
     return wait(
@@ -147,7 +150,10 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
   // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
   if (bootstrapExpect === 1) return undefined;
   if (unresolved.length > 0) {
-    return `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may already have a cluster`;
+    return (
+      `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may ` +
+      "already have a cluster"
+    );
   }
   const silent = silentAmong(all);
   if (silent.length < bootstrapExpect) return undefined;
@@ -193,8 +199,8 @@ function keepOrRelease(
   );
   if (reports.length === 0) {
     return wait(
-      `waiting for ${bootstrapVote.name}, which may have created the cluster; if it is lost for good, ` +
-        "stop this agent and remove agent.json from its data directory",
+      `waiting for ${bootstrapVote.name}, which may have created the cluster; if it is lost ` +
+        "for good, stop this agent and remove agent.json from its data directory",
     );
   }
   if (reports.every(({ ticket }) => ticket !== bootstrapVote.ticket))

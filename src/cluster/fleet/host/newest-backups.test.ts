@@ -94,8 +94,11 @@ test("restore: the backups have lineages → a host restores only if it covers t
   assert.equal(beside({ lineage: early, revision: 99 }), "a");
   assert.equal(beside({ lineage: chosenOver(early, late) }), "b");
   assert.equal(beside({ ...recovered, lineage: chosenOver(late) }), "b");
-  assert.match(beside({ ...recovered, lineage: chosenOver(early) }), /have diverged/);
-  assert.match(beside({ ...recovered, earlier: [], lineage: chosenOver(late) }), /have diverged/);
-  assert.match(beside({ lineage: lineageOf("p:5 q:6") }), /have diverged/);
+  assert.match(beside({ ...recovered, lineage: chosenOver(early) }), /are of different timelines/);
+  assert.match(
+    beside({ ...recovered, earlier: [], lineage: chosenOver(late) }),
+    /are of different timelines/,
+  );
+  assert.match(beside({ lineage: lineageOf("p:5 q:6") }), /are of different timelines/);
   assert.match(beside({ lineage: lineageOf("p:5 q:6") }, { backups: "found" }), /may not restore/);
 });

@@ -22,7 +22,8 @@ function describe(holders: readonly Holder[]): string {
     .toSorted((a, b) => compareKeys(a.name, b.name))
     .map(
       ({ name, newest }) =>
-        `${name} has ${newest.directory}${newest.revision > 0 ? ` up to revision ${newest.revision}` : ""}`,
+        `${name} has ` +
+        `${newest.directory}${newest.revision > 0 ? ` up to revision ${newest.revision}` : ""}`,
     )
     .join(", ");
 }
@@ -60,8 +61,8 @@ export function chooseRestorer(
   if (latest.length === 0) {
     return {
       refusal:
-        `the hosts' backups are of different timelines or unrelated clusters: ${describe(sources)}; ` +
-        "move aside the backups that you do not want to restore",
+        "the hosts' backups are of different timelines or unrelated clusters: " +
+        `${describe(sources)}; move aside the backups that you do not want to restore`,
     };
   }
   const [best] = able
@@ -80,13 +81,15 @@ export function chooseRestorer(
   if (best === undefined || newer.length > 0) {
     return {
       refusal:
-        `the newest backups are on a host that may not restore them: ${describe(newer)}; ` +
-        "copy them to a host with --initial-restore-from that may create the cluster, or move them aside",
+        "the newest backups are on a host that may not restore them: " +
+        `${describe(newer)}; copy them to a host with --initial-restore-from ` +
+        "that may create the cluster, or move them aside",
     };
   }
   if (best.newest.refusal !== undefined) {
     return {
-      refusal: `${best.name} has the newest backups, but cannot restore them: ${best.newest.refusal}`,
+      refusal:
+        `${best.name} has the newest backups, but cannot restore them: ` + `${best.newest.refusal}`,
     };
   }
   // If hosts see different backups of one cluster, their locations are separate, even in buckets.

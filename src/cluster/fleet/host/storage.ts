@@ -149,7 +149,8 @@ export class HostStorage {
   async refuseLateMount(): Promise<void> {
     if (await this.hasData()) {
       throw new DataDirectoryError(
-        `data has appeared in ${this.#root}, as after a late mount; start the agent again to use it`,
+        `data has appeared in ${this.#root}, as after a late mount; start the ` +
+          "agent again to use it",
       );
     }
   }

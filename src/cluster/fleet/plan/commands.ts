@@ -92,7 +92,8 @@ function clearVoterZones(view: FleetView): PlanStep {
   const hosts = [...replicasOf(view), ...view.outsiders];
   if (hosts.length > 0) {
     throw new FleetRefusal(
-      `${namesOf(hosts)} could become voters; first drain each host, or add its zone to the voter zones`,
+      `${namesOf(hosts)} could become voters; first drain each host, or add its ` +
+        "zone to the voter zones",
     );
   }
   return step("clear the voter zones", undefined, {

@@ -79,7 +79,10 @@ test("plan: too few hosts → says how many to start", () => {
 
 test("plan: a zone returns → a voter moves there once it is steady, and no hiccup undoes the move", () => {
   const cases: [string, string][] = [
-    ["a:x b:x c:y d:z:standby,new", "3 of 3 voters are healthy; one moves to the zone of d in 45s"],
+    [
+      "a:x b:x c:y d:z:standby,new",
+      "3 of 3 voters are healthy; one voter moves to the zone of d in 45s",
+    ],
     ["a:x b:x c:y d:z:standby,new e:z:standby", "add e as a learner"],
     ["a:x b:x c:y:dead d:z:standby,new", "add d as a learner"],
     ["a:x b:x c:y:behind d:z:standby", "[catching-up]"],
@@ -160,7 +163,7 @@ test("assertSafe: rejects steps that no rule may take", () => {
     ["a b c", { kind: "remove", id: "a" }, /removing the leader/],
     ["a b c::down", { kind: "remove", id: "b" }, /lose the quorum/],
     ["a b::learner", { kind: "add", peerUrls: urlsOf("c") }, /second learner/],
-    ["a b::learner,behind", { kind: "promote", id: "b" }, /no healthy learner/],
+    ["a b::learner,behind", { kind: "promote", id: "b" }, /not a healthy learner/],
     ["a b", { kind: "update", id: "b", peerUrls: urlsOf("a") }, /one address/],
   ] as const) {
     assert.throws(() => assertSafe(action, view(hosts)), message);

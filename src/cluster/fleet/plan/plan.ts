@@ -111,7 +111,8 @@ function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
 function requireAgents(view: FleetView): FleetPlan | undefined {
   const unmanaged = view.members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
   if (unmanaged.length === 0) return undefined;
-  const text = `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast agent" with its flags`;
+  const text =
+    `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast ` + 'agent" with its flags';
   return seedVoterZones(view) ?? blocked("no-agent", text);
 }
 
@@ -196,8 +197,9 @@ function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan |
     return undefined;
   }
   const text =
-    `${namesOf(dead)} is down, and is not replaced while the hosts differ in --cluster-secret-file ` +
-    "or --tls-transition; start it with both flags, or drain it if it is lost";
+    `${namesOf(dead)} is down, and is not replaced while the hosts differ in ` +
+    "--cluster-secret-file or --tls-transition; start it with both flags, or " +
+    "drain it if it is lost";
   return blocked("tls-transition", text);
 }
 
@@ -361,7 +363,8 @@ function removeVoter(voter: FleetMemberView, why: string, view: FleetView): Flee
     return blocked("no-link", `${name} stays: ${missingLinks(healthy[0]?.agent, healthy)}`);
   }
   if (successor === undefined) {
-    const text = `${name} stays: without it, ${healthy.length} of ${rest.length} voters would be healthy`;
+    const text =
+      `${name} stays: without it, ${healthy.length} of ${rest.length} ` + "voters would be healthy";
     return blocked("quorum", text);
   }
   if (voter.isLeader) {
@@ -395,7 +398,9 @@ function explainWait(view: FleetView, voters: Voters): FleetPlan {
   if (unlinked !== undefined) return unlinked;
   const where = voterZones.length === 0 ? "" : ` in zone ${zonesText(voterZones)}`;
   if (dead.length + outside.length > 0) {
-    const text = `no standby can replace ${namesOf([...dead, ...outside])}${hungText(dead)}; start another host${where}`;
+    const text =
+      `no standby can replace ${namesOf([...dead, ...outside])}${hungText(dead)}; ` +
+      `start another host${where}`;
     const zones = [...new Set(outside.map(({ zone }) => zone))].join();
     const back = `, or go back with "${ctlLine("fleet voter-zones", [zones])}"`;
     return blocked("no-standby", outside.length > staying.length ? text + back : text);
@@ -406,7 +411,9 @@ function explainWait(view: FleetView, voters: Voters): FleetPlan {
   }
   const [moved] = movedMembers(view);
   if (moved !== undefined) {
-    const text = `${moved.member.name} is at ${moved.urls.join(",")}, which is another member's peer URL; drain one of them`;
+    const text =
+      `${moved.member.name} is at ${moved.urls.join(",")}, which is another ` +
+      "member's peer URL; drain one of them";
     return blocked("address-in-use", text);
   }
   if (!all.every(isHealthy)) return awaitVoters(view, all);
@@ -417,7 +424,9 @@ function converged(view: FleetView, voters: Voters): FleetPlan {
   const { all, staying } = voters;
   const replicas = replicasOf(view);
   const ofReplicas = ` and ${replicas.filter(isHealthy).length} of ${replicas.length} replicas`;
-  const text = `${all.length} of ${all.length} voters${replicas.length > 0 ? ofReplicas : ""} are healthy${replicaNotes(replicas)}`;
+  const text =
+    `${all.length} of ${all.length} voters${replicas.length > 0 ? ofReplicas : ""} are ` +
+    `healthy${replicaNotes(replicas)}`;
   const [next] = view.standbys
     .filter(({ zone }) => improvesSpread(zone, staying))
     .sort((a, b) => view.standbyMs(b) - view.standbyMs(a));

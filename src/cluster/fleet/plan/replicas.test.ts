@@ -168,7 +168,7 @@ test("planCommand: voter zones change only if enough members there are ready", (
     [`${VOTERS} ${REPLICAS},small`, ["w"], /has 2 ready; z cannot vote: too small/],
     [`${VOTERS} ${REPLICAS}`, ["e", "west"], /no host is in zone "west"/],
     [`${VOTERS} ${REPLICAS},old`, ["w"], /0\.5\.0 or later/],
-    [`${VOTERS} ${REPLICAS}`, [], /x, y, z would get votes; first drain/],
+    [`${VOTERS} ${REPLICAS}`, [], /x, y, z could become voters; first drain/],
   ];
   for (const [hosts, zones, says] of refusals) assert.throws(() => set(hosts, zones), says);
 });
@@ -222,7 +222,7 @@ test("checkDisaster: shows when each replica last heard the leader, and refuses 
   const small = { ...near, member: { ...near.member, unfit: "it is small" } };
   assert.match(checkDisaster([small], 0).text, /x will refuse writes, because it is small/);
   const { refusal } = checkDisaster([joining, near, far], 0);
-  assert.equal(refusal, "z is a learner that has never caught up; run this on one of x, y");
+  assert.equal(refusal, "z is a learner that has never caught up; run this command on one of x, y");
 });
 
 test("checkDisaster: a rolled-back voter with a later term → the replica with more writes recovers", () => {
@@ -231,7 +231,10 @@ test("checkDisaster: a rolled-back voter with a later term → the replica with 
     host(id, { cluster: CLUSTER, member: member(id, { members, ...position }) });
   const voter = survivor("a", { hasLostData: true, lastTerm: 4, revision: 2 });
   const replica = survivor("x", { lastTerm: 2, revision: 22 });
-  assert.equal(checkDisaster([voter, replica], 0).refusal, "x has newer data; run this there");
+  assert.equal(
+    checkDisaster([voter, replica], 0).refusal,
+    "x has newer data; run this command there",
+  );
   assert.match(checkDisaster([replica, voter], 0).text, /x has the newest data: revision 22/);
   const record = { ...view(VOTERS, EAST).record, predecessors: [CLUSTER] };
   const recovered = { ...survivor("x", { record }), cluster: { ...CLUSTER, incarnation: "ff" } };

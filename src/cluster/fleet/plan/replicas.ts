@@ -21,7 +21,10 @@ export function zonesText(zones: readonly string[]): string {
 /** Why the members cannot have voter zones; undefined if they can. */
 export function outdatedReleaseRefusal({ outdated }: FleetView): string | undefined {
   if (outdated.length === 0) return undefined;
-  return `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not known to run; upgrade first`;
+  return (
+    `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not ` +
+    "known to run; upgrade first"
+  );
 }
 
 /** Initializes the voter zones from a host's --voter-zones, unless a voter would have to move. */
@@ -103,7 +106,9 @@ export function explainZones(view: FleetView): FleetPlan | undefined {
     );
   }
   if (outsiders.length === 0 || replicasOf(view).length < REPLICAS_MAX) return undefined;
-  const text = `a fleet has at most ${REPLICAS_MAX} replicas, so ${namesOf(outsiders)} cannot run one; drain a host`;
+  const text =
+    `a fleet has at most ${REPLICAS_MAX} replicas, so ${namesOf(outsiders)} ` +
+    "cannot run one; drain a host";
   return blocked("voter-zones", text);
 }
 
@@ -112,6 +117,7 @@ export function replicaNotes(replicas: readonly FleetMemberView[]): string {
   const behind = replicas.filter(({ isActive, isCaughtUp }) => isActive && !isCaughtUp);
   const down = replicas.filter(({ isActive }) => !isActive);
   const progress = `; ${namesOf(behind)} is catching up`;
-  const advice = `; the fleet does not replace a replica that is down, so check or drain ${namesOf(down)}`;
+  const advice =
+    "; the fleet does not replace a replica that is down, so check or " + `drain ${namesOf(down)}`;
   return (behind.length > 0 ? progress : "") + (down.length > 0 ? advice : "");
 }

@@ -42,9 +42,10 @@ export function permitToForce(
   }
   const name = best.members.find(({ id }) => id === best.id)?.name || formatId(best.id);
   return new DataDirectoryError(
-    `--force-new-cluster is refused: ${name} is running and holds revision ${best.data?.revision}, ` +
-      `but this member has at most ${own.revision}, and lacks some of its writes; use the flag on ` +
-      `${name} instead, or stop it first if you want to discard those writes`,
+    `--force-new-cluster is refused: ${name} is running and holds revision ` +
+      `${best.data?.revision}, but this member has at most ${own.revision}, and ` +
+      `lacks some of its writes; use the flag on ${name} instead, or stop it ` +
+      "first if you want to discard those writes",
   );
 }
 
@@ -61,7 +62,7 @@ function refusal({ leader, members, data }: PeerReport): DataDirectoryError {
   return new DataDirectoryError(
     `--force-new-cluster is refused: the other members have a leader (${name}${holding}), and ` +
       "their writes would be lost; start this member without the flag, or stop all other members " +
-      "first if its data is to replace theirs; to make a separate cluster from a copy of the data, " +
-      'run "holdfast disaster recover DIR"',
+      "first if its data is to replace theirs; to make a separate cluster from a copy of the " +
+      'data, run "holdfast disaster recover DIR"',
   );
 }

@@ -20,9 +20,9 @@ export function reasonToDelay(
   if (earlier.length === 0) return undefined;
   const rows = earlier.flatMap(({ id, members }) => members.filter((row) => row.id === id));
   return (
-    `this member was restored while the cluster on ${namesOf(rows)} runs and lists its address; ` +
-    "it starts once those members have stopped, so stop and restore them too; or, if they still have a " +
-    "leader and you want their data, stop this member, move its data and WAL directories aside, " +
-    "and start it again"
+    `this member was restored while the cluster on ${namesOf(rows)} runs and lists its ` +
+    "address; it starts once those members have stopped, so stop and restore them too; or, if " +
+    "they still have a leader and you want their data, stop this member, move its data and WAL " +
+    "directories aside, and start it again"
   );
 }

@@ -116,10 +116,13 @@ test("health: each member reports a fork in its own way → one procedure, all h
   });
   const diverged = diagnose("diverged", { name: "e", evidence: "", revision: 5 });
   const fakes = members(5, "ae be", { a: fork("a"), b: fork("b"), e: { faults: [diverged] } });
-  assert.match(await causeOf(fakes), /two histories: a, b, c, d \(revision 5\).*, and e \(/);
+  assert.match(await causeOf(fakes), /two timelines: a, b, c, d \(revision 5\).*, and e \(/);
   const found = await check(fakes);
   assert.equal(found.failureTolerance, 0);
-  assert.doesNotMatch(reportText(found, { hasColours: false, columns: 200 }), /may fail|--force/);
+  assert.doesNotMatch(
+    reportText(found, { hasColours: false, columns: 200 }),
+    /may fail|cannot tolerate|--force/,
+  );
 });
 
 test("health: a fork without a quorum → no-quorum stays as its symptom, and advises no recovery", async () => {
@@ -139,7 +142,7 @@ test("health: a member repairs itself → it is shown as progress", async () => 
   const text = reportText(found, { hasColours: false, columns: 200 });
   assert.match(
     text,
-    /in progress:\n~ c: its data directory was empty.*\n {4}- no further voter may fail\n$/,
+    /in progress:\n~ c: its data directory was empty.*\n {4}- the cluster cannot tolerate another voter failure\n$/,
   );
 });
 

@@ -97,7 +97,10 @@ test("health: with one member down, reports degraded, names it, and tolerates no
       role: "silent",
     },
   );
-  assert.match(problems.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
+  assert.match(
+    problems.join("\n"),
+    /^the cluster cannot tolerate another voter failure.*\nb: it does not respond/,
+  );
 });
 
 // Regression: the partitioned member responded, so it was counted towards the failure tolerance.
@@ -107,7 +110,10 @@ test("health: a member partitioned from its peers leaves no failure tolerance", 
     { failureTolerance, answeringVoters },
     { failureTolerance: 0, answeringVoters: 3 },
   );
-  assert.match(problems.join("\n"), /^no further voter may fail.*\nb: it has no leader/);
+  assert.match(
+    problems.join("\n"),
+    /^the cluster cannot tolerate another voter failure.*\nb: it has no leader/,
+  );
 });
 
 // Regression: a survivor was forced into a new cluster and the others came back as the old one. The
@@ -369,7 +375,7 @@ test("health: uses Status if the client URLs serve no HTTP, and says that the re
   const hasNoPages = true;
   const all = await found(ETCD.map((fake) => ({ ...fake, hasNoPages })));
   assert.deepEqual([all.verdict, codesOf(all)], ["healthy", Array(3).fill("report-missing")]);
-  assert.match(all.findings[0]?.action ?? "", /--listen-client-http-urls, it makes none/);
+  assert.match(all.findings[0]?.action ?? "", /--listen-client-http-urls, it provides no report/);
   const alone = await found(but("b", { hasNoPages, state: "alone" }));
   assert.equal(alone.verdict, "degraded");
   assert.deepEqual(listedProblems(alone).slice(1), ["b: it has no leader"]);
@@ -458,11 +464,11 @@ test("health: reports quota use, clock skew and a lost peer", async () => {
   ];
   const { problems } = await found(but("b", { more: { links }, inUseBytes: 900_000 }));
   assert.deepEqual(listedProblems({ problems }), [
-    "no further voter may fail",
+    "the cluster cannot tolerate another voter failure",
     "b: 90 % of the storage quota is in use",
     "b: its clock differs from that of a by 2.5 s",
     "b: it has no connection to c",
-    "there is no connection between c and b, although both sides run",
+    "there is no connection between c and b, although both sides are running",
   ]);
 });
 
@@ -483,7 +489,7 @@ test("reportText: prints one row per member, cut at the terminal's width", async
   assert.equal(lines[2], "b       2   unreachable  -");
   // Problem descriptions are not cut.
   assert.ok((lines[6] ?? "").startsWith("! b: it does not respond. Risk: the cluster tolerates"));
-  assert.deepEqual(lines.slice(7), ["    - no further voter may fail", ""]);
+  assert.deepEqual(lines.slice(7), ["    - the cluster cannot tolerate another voter failure", ""]);
 });
 
 test("reportText: distant members → their round-trip times, and the timeouts to set", async () => {
@@ -521,7 +527,7 @@ test("healthJson: lists the members with their roles and figures", async () => {
 test("healthJson: the old fields `spare` and `troubles` repeat `failureTolerance` and `problems`", async () => {
   const json = JSON.parse(healthJson(await found(but("b", { state: "down" }))));
   assert.deepEqual([json.failureTolerance, json.spare], [0, 0]);
-  assert.match(json.problems[0], /^no further voter may fail/);
+  assert.match(json.problems[0], /^the cluster cannot tolerate another voter failure/);
   assert.deepEqual(json.troubles, json.problems);
 });
 

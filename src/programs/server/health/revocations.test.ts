@@ -119,7 +119,10 @@ test("revocations: two files each lack one of the other's → the advice is not 
   await learn(shared, hostWith(FILE, ["2a", "2b"]));
   assert.match(shared.findings(true)[0]?.action ?? "", /^copy the file from/);
   await learn(shared, hostWith(FILE, ["2b"]));
-  assert.match(shared.findings(true)[0]?.action ?? "", /revoke the missing ones in this file/);
+  assert.match(
+    shared.findings(true)[0]?.action ?? "",
+    /revoke the missing certificates in this file/,
+  );
 });
 
 test("revocations: taken out of this host's files while their sender is silent → lifted, until it says otherwise", async (t) => {
