@@ -222,9 +222,8 @@ function refusalOf(hosts: Hosts): string | undefined {
     return "a majority of the voters is running; wait for the election, and check their logs";
   const ahead = able.filter((host) => isAhead(host, self));
   if (ahead.length === 0) return undefined;
-  return (
-    `${namesOf(ahead)} ${ahead.length > 1 ? "have" : "has"} newer data; ` + "run this command there"
-  );
+  const verb = ahead.length > 1 ? "have" : "has";
+  return `${namesOf(ahead)} ${verb} newer data; run this command there`;
 }
 
 function situationText(
@@ -261,8 +260,8 @@ function quorumLossText(
   const isMajorityLost = lost.length >= quorumSize(voters.length);
   const isNewest = loss.length === 0;
   const unknownLoss =
-    `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and ` +
-    "may\n" +
+    `Writes after index ${own.lastIndex} may be missing: the lost voters ` +
+    "are a majority, and may\n" +
     "have acknowledged writes that never reached this host. Their number is unknown.";
   const noLoss =
     "No acknowledged write is missing: the lost voters could not commit by themselves.";

@@ -88,7 +88,7 @@ function summaryOf({
   isForked,
 }: Assessment): string {
   const responding = `${answeringVoters} of ${voters} voting members respond`;
-  if (isForked) return "The hosts do not share one history.";
+  if (isForked) return "The cluster has split into two timelines.";
   if (verdict === "unknown") return "Some members cannot be queried, so their health is unknown.";
   if (findings.some(({ state }) => state === "quorum-unknown")) {
     return `The members that can be reached have no leader: ${responding}.`;

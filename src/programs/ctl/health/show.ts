@@ -109,7 +109,7 @@ function summaryOf(found: Assessment): string {
   const lead = leader === undefined ? "no leader" : `the leader is ${leader}`;
   const isWork = incidentsOf(found.findings).every(({ level }) => level === "progress");
   const toDo = problems.length === 0 ? "no problems found" : isWork ? "in progress:" : "problems:";
-  if (found.isForked) return `${answer}, but the hosts do not share one history; ${toDo}`;
+  if (found.isForked) return `${answer}, but the cluster has split into two timelines; ${toDo}`;
   if (unknownVoters > 0 && failureTolerance >= 0) {
     const known = leader === undefined ? "" : `; ${lead}`;
     return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
