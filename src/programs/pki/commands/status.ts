@@ -51,7 +51,8 @@ function jsonOf(responses: HostResponses, file: FileSummary): string {
   ];
   const reasons = Object.values(reasonsToRefuse(responses, file)).flat();
   const clients = clientsOf(responses);
-  return `${JSON.stringify({ file, hosts, clients, nextStep: nextStep(file), blockingMembers: reasons })}\n`;
+  const status = { file, hosts, clients, nextStep: nextStep(file), obstacles: reasons };
+  return `${JSON.stringify(status)}\n`;
 }
 
 function textOf(responses: HostResponses, file: FileSummary): string {
