@@ -21,10 +21,10 @@ export interface MemberView {
   readonly version: string | undefined;
   readonly zone: string | undefined;
   readonly leaderPriority: number | undefined;
-  /** The member leads because of move-leader, and priorities do not move it. */
+  /** The member was made leader by move-leader, which overrides leader priorities. */
   readonly isLeaderHeld: boolean;
   readonly lagEntries: number | undefined;
-  /** Of a replica: the time since it last had every committed write. */
+  /** For a replica, the time since it last had every committed write. */
   readonly lagSeconds: number | undefined;
   /** The round-trip times to the other members, each like "m2 40 ms". */
   readonly roundTrips: readonly string[];
@@ -44,7 +44,7 @@ export interface ChartSample {
 }
 
 export interface RestorableView {
-  /** The oldest snapshot. */
+  /** The time of the oldest snapshot. */
   readonly oldestMs: number;
   /** Every revision from this time up to `newestMs` can be restored. */
   readonly continuousSinceMs: number;
@@ -54,11 +54,11 @@ export interface RestorableView {
 export interface HostView {
   readonly name: string;
   readonly role: string;
-  /** It runs, but stores nothing. */
+  /** The host's member is running, but is not storing new entries. */
   readonly isStalled: boolean;
-  /** The running hosts to which it has no connection. */
+  /** The running hosts to which this host has no connection. */
   readonly cutFrom: readonly string[];
-  /** In a fork, the side that it is on: 1 or 2. */
+  /** If the cluster has forked, the timeline that this host is on: 1 or 2. */
   readonly history: number | undefined;
 }
 
@@ -216,7 +216,7 @@ interface LoadCells {
 
 export interface LoadView {
   readonly columns: readonly { readonly name: string; readonly title: string }[];
-  /** Names are printable text, not keys. */
+  /** Each row's `name` is already escaped for display; it is not a `Key` byte string. */
   readonly rows: readonly (LoadCells & { readonly name: string })[];
   readonly other: LoadCells | undefined;
   readonly total: LoadCells;
@@ -234,7 +234,7 @@ export interface UndoView {
   }[];
   /** The cluster's revision when the call began. */
   readonly revision: number;
-  /** Changes when the cluster is wiped or restored. */
+  /** The cluster ID and incarnation. The value changes when the cluster is wiped or restored. */
   readonly history: string;
 }
 
@@ -275,7 +275,7 @@ export interface Calls {
   /** Fails if a key to be deleted was written after `revision`. */
   delete: [{ key: Key; isPrefix: boolean; revision: number }, Empty];
   undoPreview: [UndoRequest, UndoView];
-  /** `keepAfter` and `history` are the preview's revision and history. */
+  /** `keepAfter` and `history` must be the `revision` and `history` fields of the preview. */
   undo: [UndoRequest & { keepAfter: number; history: string }, UndoView];
   moveLeader: [{ id: string }, Empty];
 }

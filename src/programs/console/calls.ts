@@ -34,7 +34,10 @@ function write(change: typeof putKey) {
   return ifWritable(({ client, fields }) => change(client, fields).then(() => ({})));
 }
 
-/** A bare command would go to the cluster on its reader's host. */
+/**
+ * Adds the console's endpoints to the commands that a response suggests. Without them, a pasted
+ * command would go to whichever cluster runs on the user's own host.
+ */
 function advising<T>(handle: (call: ConsoleCall) => Promise<T>) {
   return async (call: ConsoleCall): Promise<T> =>
     withConnection(await handle(call), call.client.endpoints);

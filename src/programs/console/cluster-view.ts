@@ -64,7 +64,10 @@ export function clusterStateOf(
   };
 }
 
-/** Members may have separate locations, so all times come from the one with the newest backups. */
+/**
+ * The time span that backups can restore. Members may use different backup locations, so all times
+ * are taken from the member with the newest backups.
+ */
 function restorableOf(members: readonly MemberPoll[]): RestorableView | undefined {
   const views = members.map(({ metrics }): RestorableView => {
     const timeMs = (name: string): number =>

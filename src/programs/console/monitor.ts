@@ -1,4 +1,7 @@
-/** Polls the cluster in the background, so that the console's charts and events have a history. */
+/**
+ * Polls the cluster in the background, so that the console's charts and events cover the recent
+ * past.
+ */
 import { type Client, isRefusal, type TlsOptions } from "#client";
 import { httpGet } from "#cli/http-get";
 import {
@@ -77,7 +80,7 @@ export class Monitor {
     return { ...this.#state, samples: this.#samples };
   }
 
-  /** Asks the members now: they keep the history of their load themselves. */
+  /** Queries the members on demand. No polling is needed, since they record their past load. */
   async load(query: LoadQuery): Promise<ClusterLoad> {
     const failures: unknown[] = [];
     try {
@@ -117,7 +120,7 @@ export class Monitor {
     this.#state = clusterStateOf(now, this.fleet);
   }
 
-  /** Fetches the leader's /fleet/status through any agent. Members without an agent lack it. */
+  /** Fetches the leader's /fleet/status through any agent. Only agents serve that page. */
   async #readFleet({ poll }: ClusterObservation): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const urls = running.flatMap(({ member }) => member.clientUrls.slice(0, 1));

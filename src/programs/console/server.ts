@@ -28,7 +28,7 @@ export interface RunningConsole {
   close(): Promise<void>;
 }
 
-/** Whether other machines can reach it, directly or through a proxy. */
+/** Whether other machines can reach the console, directly or through a proxy. */
 export function isExposed(host: string, allowedHosts: readonly string[] = []): boolean {
   return !isLoopback(host) || allowedHosts.length > 0;
 }

@@ -6,7 +6,7 @@ import { RequestRefused } from "./request.ts";
 
 const SESSION_MS = 8 * 60 * 60_000;
 const SESSIONS_MAX = 64;
-/** Checking a password costs the cluster a bcrypt hash. */
+/** Concurrent logins are limited, because each makes the cluster compute a bcrypt hash. */
 const PENDING_LOGINS_MAX = 4;
 
 export type Auth =

@@ -37,7 +37,7 @@ async function timeToLive(client: Client, lease: bigint) {
   }
 }
 
-/** The oldest key holds the lock. Empty if it has just been released. */
+/** Finds a lock's holder, which is its oldest key. Returns [] if the lock was just released. */
 async function readLock(client: Client, name: string): Promise<LeasesView["locks"]> {
   const { kvs, count } = await client.kv.get(Buffer.from(`${name}/`, "latin1"), {
     prefix: true,

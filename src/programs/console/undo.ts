@@ -16,7 +16,7 @@ import { type RequestFields, RequestRefused } from "./request.ts";
 
 /** A plan is held in memory. If it is larger, the user is sent to `holdfast ctl undo`. */
 const PLAN_BYTES_MAX = 32 * 1024 * 1024;
-/** Keys that are listed for each action. */
+/** The maximum number of keys listed for each action. */
 const LISTED_KEYS = 50;
 
 export async function previewUndo(
@@ -29,8 +29,8 @@ export async function previewUndo(
 }
 
 /**
- * Plans again, keeping every write since the preview. Once it writes, it finishes even if the
- * browser goes away.
+ * Performs the undo. It is planned again, so that keys written since the preview are left alone.
+ * Once writing has begun, the undo finishes even if the browser disconnects.
  */
 export async function makeUndo(
   client: Client,

@@ -25,7 +25,7 @@ const SECRET_VALUE = new RegExp(
   "i",
 );
 
-/** A guess from the key's name and the value's content. */
+/** Guesses from the key's name and the value's content whether the value is a secret. */
 export function isSecret(key: Buffer, value: Buffer): boolean {
   return (
     SECRET_KEY.test(key.toString("latin1")) ||
@@ -52,7 +52,10 @@ export function render(value: Buffer, format: ValueFormat): string {
   return `${whole.slice(0, SHOWN_CHARACTERS_MAX)}\n... and ${hidden} characters more`;
 }
 
-/** Browsers turn a carriage return in a text area into a line feed. */
+/**
+ * The value as text for editing, or undefined if it is binary or contains a carriage return, which
+ * a text area would turn into a line feed.
+ */
 export function editableText(value: Buffer): string | undefined {
   return value.includes("\r") ? undefined : readableText(value);
 }

@@ -41,7 +41,7 @@ export function zonesOf(assessment: Assessment, fleet: FleetView | undefined): Z
   })).sort(byName);
 }
 
-/** The names on each side of a fork, or of a conflict between two incarnations. */
+/** The host names on each side of a fork, or of a conflict between two incarnations. */
 function sidesOf({ findings }: Assessment): string[][] {
   const { ours, theirs } =
     findings.find(({ causedBy, parameters }) => causedBy === undefined && parameters?.["theirs"])

@@ -12,7 +12,7 @@ export async function callExtension<Q, R>(
   lacking: string,
 ): Promise<R> {
   const client = await context.client();
-  // The client's own choice comes first, because it avoids endpoints that are down.
+  // First let the client pick an endpoint, since it avoids those that are down. Then try each.
   let failure: ClientError | undefined;
   for (const endpoint of [undefined, ...client.endpoints]) {
     try {

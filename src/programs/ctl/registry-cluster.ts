@@ -180,7 +180,7 @@ export const CLUSTER_COMMANDS: readonly CtlCommandEntry[] = [
   {
     group: "Cluster",
     name: "snapshot save",
-    // A unique prefix up to 0.6.0.
+    // Up to 0.6.0 this abbreviation was unambiguous, so scripts may use it.
     aliases: ["snapshot s"],
     summary: "Saves a snapshot of a member's store to a file",
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,

@@ -11,7 +11,7 @@ const HOST = "127.0.0.1";
 /** While a link is cut, a sender is paused after this many bytes, as by a full socket buffer. */
 const HELD_BYTES_MAX = 1024 * 1024;
 
-/** The path between two places. Any number of proxies and connections can share one. */
+/** A simulated network link. Any number of proxies and connections can share one. */
 export class NetworkPath {
   /** Each direction takes half of this. A change applies to data that is sent afterwards. */
   roundTripMs: number;
@@ -29,7 +29,7 @@ export class NetworkPath {
     return this.#isCut;
   }
 
-  /** Nothing arrives any more, not even the end of a connection, and neither side is told. */
+  /** Silently stops all delivery, including that of connection closes and resets. */
   cut(): void {
     this.#isCut = true;
   }
@@ -53,7 +53,9 @@ export interface DelayProxyOptions {
   readonly port?: number;
   readonly targetPort: number;
   readonly path: NetworkPath;
-  /** Sees each chunk from a client until it returns a path, which that connection then takes. */
+  /**
+   * Picks a connection's path from its data. Called for each client chunk until it returns a path.
+   */
   readonly route?: (chunk: Buffer) => NetworkPath | undefined;
 }
 
@@ -97,7 +99,8 @@ class Relay {
       client.off("data", findPath);
     };
     if (route !== undefined) client.on("data", findPath);
-    // A client that gives up before anything got through never completed its TCP handshake.
+    // If a client disconnects before any data has crossed a cut link, discard its data: on a real
+    // network, its TCP handshake would never have completed.
     const giveUp = (): void => {
       if (this.path.isCut && target.bytesWritten === 0) this.destroy();
     };

@@ -73,7 +73,7 @@ class DevCluster {
   }
 
   async run(): Promise<number> {
-    // Its reader is gone. Stop as after a hangup, so that the temporary data is removed.
+    // An error means that stdout was closed. Stop cleanly, so that the temporary data is removed.
     process.stdout.on("error", () => this.#stop(0));
     await this.#network.start(this.#plan.members);
     const webConsole = await startDevConsole(this.#plan);

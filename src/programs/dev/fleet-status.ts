@@ -13,7 +13,7 @@ export async function askFleet(ports: readonly number[]): Promise<FleetStatus | 
   const answers = await Promise.allSettled(ports.map(ask));
   const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const led = statuses.find(({ leader }) => leader !== undefined);
-  // A replica that is cut off tells only its own site how far it lags.
+  // Only agents at a cut-off replica's own site know its lag, so look in every response.
   const lagging = statuses.flatMap(({ hosts }) => hosts).filter((one) => "lagSeconds" in one);
   const hosts = led?.hosts.map((host) => ({
     ...lagging.find(({ id }) => id === host.id),

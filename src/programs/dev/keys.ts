@@ -11,7 +11,7 @@ export type Verb = "kill" | "freeze" | "start";
 export const KEYS_HELP =
   "keys: k1 kill -9 · s1 start · f1 freeze, thaw (1 = m1) · l kill leader · q stop";
 
-/** With sites. It has to fit 80 columns as well. */
+/** The help line shown with --sites. Like KEYS_HELP, it must fit in 80 columns. */
 export const SITE_KEYS_HELP =
   "keys: c1 cut off, reconnect site1 · k1 kill · s1 start · f1 freeze · q stop";
 

@@ -33,7 +33,7 @@ export interface DevOptions {
 
 const MEMBERS_MAX = 9;
 const LATENCY_MS_MAX = 2_000;
-/** Node takes a longer interval for 1 ms. */
+/** Node's timers overflow at about 24.8 days, and then fire after 1 ms. */
 const KILL_INTERVAL_MS_MAX = 24 * 86_400_000;
 const PORTS_PER_MEMBER = 2;
 const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;

@@ -12,7 +12,10 @@ const BASE_PORT_DEFAULT = 2379;
 const PORT_MAX = 65_535;
 /** The agents' --dead-after: short, so that a user can watch a dead member being replaced. */
 const DEAD_AFTER = "5s";
-/** `fleet restart` gives a host this long, and a distant one needs more time to rejoin. */
+/**
+ * --dead-after with --sites. It is longer because it also limits how long `fleet restart` waits for
+ * a host, and a distant host needs more time to rejoin.
+ */
 const DEAD_AFTER_AT_SITES = "15s";
 const STATE_FILE = "dev.json";
 
@@ -22,7 +25,9 @@ export interface PlannedMember {
   readonly clientPort: number;
   /** The port at which the other members reach this one. */
   readonly peerPort: number;
-  /** With sites a proxy has `peerPort`, and the member listens on another port. */
+  /**
+   * The port that the member listens on. With --sites it differs, since a proxy takes `peerPort`.
+   */
   readonly listenPeerPort: number;
   /** The number of the member's site, from 1. Undefined without sites. */
   readonly site: number | undefined;
@@ -122,7 +127,7 @@ export function siteName(site: number): string {
   return `site${site}`;
 }
 
-/** Members are dealt to the sites in turn. Their advertised ports do not depend on the sites. */
+/** Members are assigned to sites round-robin. Their advertised ports do not depend on the sites. */
 function placesOf({ members, basePort }: Shape, sites: number | undefined) {
   if (sites !== undefined && sites > members) {
     throw new PlanError(`${members} members cannot fill ${sites} sites; lower --sites`);

@@ -10,9 +10,9 @@ export interface ScreenRow {
   readonly clientPort: number;
   readonly state: ChildState;
   readonly status: StatusResponse | undefined;
-  /** A host of a fleet that has no member. */
+  /** Whether this is a fleet host that runs no member. */
   readonly isStandby?: boolean;
-  /** Of a replica: the time since it last had every committed write. */
+  /** For a replica, the time since it last had every committed write. */
   readonly lagSeconds?: number | undefined;
   /** The member's site as it is shown; undefined in a cluster without sites. */
   readonly site?: string | undefined;

@@ -7,9 +7,13 @@ import type { PlannedMember } from "./plan.ts";
 
 /** A round trip varies by up to this share of the latency. */
 const JITTER_SHARE = 0.05;
-/** All connections come from 127.0.0.1, but members and agents send their own peer URL. */
+/**
+ * Identifies a caller by the peer URL in its headers, since all connections come from 127.0.0.1.
+ */
 const CALLER_PORT = /^(?:x-peerurls|x-holdfast-agent): http:\/\/127\.0\.0\.1:(\d+)/im;
-/** The site of a caller that has not named itself, as in a first request for the member list. */
+/**
+ * The site of a caller that has not sent its peer URL, as in a first request for the member list.
+ */
 const UNKNOWN_SITE = 0;
 
 type Place = Pick<PlannedMember, "site" | "peerPort" | "listenPeerPort">;
@@ -22,7 +26,10 @@ export class SiteNetwork {
   readonly #cutOff = new Set<number>();
   readonly #proxies: DelayProxy[] = [];
 
-  /** `latencyMs` is the round-trip time between any two sites, or gives it for each pair. */
+  /**
+   * `latencyMs` is the round-trip time between any two sites, or a function that returns it for
+   * each pair.
+   */
   constructor(
     latencyMs: number | ((from: number, to: number) => number),
     jitterShare = JITTER_SHARE,

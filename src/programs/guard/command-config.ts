@@ -8,7 +8,10 @@ const PREFIX = "HOLDFAST_GUARD_";
 /** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
-/** Variables withheld from the command, whose systemd pings would mask stale configuration. */
+/**
+ * Variables that the command does not inherit. If it could ping systemd's watchdog itself, systemd
+ * would not notice when the configuration goes stale.
+ */
 const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_[^=]*)=/;
 
 /**

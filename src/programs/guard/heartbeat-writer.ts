@@ -18,7 +18,9 @@ const TAKEOVER_PERIODS = 2;
 /** A request's timeout is short to fail over quickly, and doubles with each failure. */
 const REQUEST_MS_MIN = 500;
 const REQUEST_MS_MAX = 2_000;
-/** For a distant cluster, it starts at this multiple of the time that the last request took. */
+/**
+ * The timeout is at least this multiple of the last request's duration, to suit distant clusters.
+ */
 const REQUEST_SLACK = 3;
 const RETRY_MS_MAX = 250;
 

@@ -30,7 +30,7 @@ export function goesToGroup(signal: number): boolean {
 }
 
 export interface SignalEffect {
-  /** While no command runs, the guard ends by this signal. */
+  /** Whether this signal terminates the guard if no command is running. */
   readonly endsIdleGuard: boolean;
   readonly isFinal: boolean;
 }

@@ -1,7 +1,7 @@
 import type { GuardRuntime } from "#client/guard";
 import { sleep } from "#io";
 
-/** Never returns early by the clock, as a timer may. Returns at once when `signal` is aborted. */
+/** Sleeps until the clock reaches `atMs`, even if a timer fires early, or until `signal` aborts. */
 export async function sleepUntil(
   { clock, timers }: GuardRuntime,
   atMs: number,

@@ -56,7 +56,7 @@ export interface SupervisorEvents {
 }
 
 export interface GuardOutcome {
-  /** Negative: the guard ends by the signal with that number, as its command did. */
+  /** If negative, the guard kills itself with signal `-exitCode`, to exit as its command did. */
   readonly exitCode: number;
   /** The reason for the exit, if the guard itself chose the exit code. */
   readonly error?: string | undefined;
@@ -100,7 +100,7 @@ export class Supervisor {
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   #updatedAtMs = Number.NEGATIVE_INFINITY;
   #waitingFor: StopReason | undefined = undefined;
-  /** Restarts after an exit since the command last ran for `BACKOFF_MS_MAX`. */
+  /** Consecutive restarts, for the backoff. Reset when the command has run for `BACKOFF_MS_MAX`. */
   #restarts = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #isLastRun = false;
@@ -157,7 +157,9 @@ export class Supervisor {
     this.#update();
   }
 
-  /** From the runner: the command and its descendants are gone. `exitCode` is as in Outcome. */
+  /**
+   * From the runner: the command and its descendants are gone. `exitCode` is as in GuardOutcome.
+   */
   exited(exitCode: number, hasExpired: boolean): void {
     const run = this.#run;
     if (run === undefined) return;

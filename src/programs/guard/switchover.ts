@@ -27,7 +27,10 @@ const TRANSIENT: ReadonlySet<number> = new Set([Code.UNAVAILABLE, Code.DEADLINE_
 
 export interface PendingGuard {
   readonly guard: RegisteredGuard;
-  /** Time until the guard has certainly stopped. Undefined if it must report or lose its lease. */
+  /**
+   * Time until the guard has certainly stopped. Undefined if there is no such bound: the wait then
+   * ends only when the guard confirms the revision or its lease expires.
+   */
   readonly remainingMs: number | undefined;
 }
 
@@ -43,7 +46,10 @@ export interface SwitchProgress {
 
 export interface SwitchOptions {
   readonly registryPrefix: string;
-  /** Wait for guards erased by a restore. Default: the longest staleness bound, at least 30 s. */
+  /**
+   * How long to wait for guards whose registrations were erased by a restore. Default: the longest
+   * staleness bound, at least 30 s.
+   */
   readonly forgottenBoundMs?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly onProgress: (progress: SwitchProgress) => void;

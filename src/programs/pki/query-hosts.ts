@@ -15,7 +15,7 @@ import {
 import { array, boolean, count, number, object, parseAs, type Schema, string } from "#schema";
 
 const PEER_PORT = 2380;
-/** Far more than a fleet has. It bounds the search if a host lists ever new ones. */
+/** Ends the discovery if hosts keep listing new URLs. No real fleet comes near this number. */
 const URLS_MAX = 1_000;
 
 const CLIENT = object({
@@ -87,7 +87,7 @@ export async function queryHosts({ file, urls, timeoutMs }: QueryOptions): Promi
   const asked = new Set<string>();
   let isComplete = false;
 
-  /** Returns the hosts that this one knows. */
+  /** Fetches one host's report, and returns the other hosts that it lists. */
   const ask = async (host: HostAddress): Promise<HostAddress[]> => {
     let error = "";
     for (const url of host.peerUrls) {
@@ -124,7 +124,10 @@ export async function queryHosts({ file, urls, timeoutMs }: QueryOptions): Promi
   return { reports: [...reports.values()].sort(byName), silent: silent.sort(byName), isComplete };
 }
 
-/** A fleet lists a standby only while it responds in time, but a slow one is still connected. */
+/**
+ * Finds hosts that are connected to a peer but were not queried. A slow standby can be missing from
+ * the fleet's status, and must still get the new secret file.
+ */
 export function unlisted(
   reports: readonly Pick<SecretReport, "name" | "peers">[],
   silent: readonly HostAddress[],
@@ -135,7 +138,9 @@ export function unlisted(
   return [...names].map((name) => ({ name, peerUrls: [], error }));
 }
 
-/** An agent listens for peers on one of the host's addresses, and not on loopback. */
+/**
+ * All IP addresses of this host. Loopback is not enough: an agent's peer port is not bound to it.
+ */
 function thisHost(): { name: string; peerUrls: string[] } {
   const addresses = ownHosts([]).filter((host) => isIP(host) !== 0);
   return { name: "this host", peerUrls: addresses.map(peerUrlOf) };
@@ -152,7 +157,8 @@ function getterOf(file: SecretFile, timeoutMs: number): Get {
   }));
   // The agents' routes require this header, to keep browsers out.
   const headers = { "x-holdfast-agent": "" };
-  // A host that is moving from certificates of its own presents those unless it is asked.
+  // A host that is migrating from its own certificates to the cluster secret presents the old
+  // certificate, unless the client asks for the secret's certificate through ALPN.
   const ALPNProtocols = ["http/1.1", SECRET_PROTOCOL];
   return async (url, path) => {
     // A member that is moving to TLS still advertises http, and serves both on one port.
@@ -181,7 +187,10 @@ async function reportOf(get: Get, url: string): Promise<SecretReport> {
   return report;
 }
 
-/** The members, and a fleet's standbys. A standby lists no members, and a plain member no fleet. */
+/**
+ * The members and fleet hosts that a host knows. Both pages are read, because a standby has no
+ * member list, and a member without an agent has no fleet status.
+ */
 async function hostsKnownTo(get: Get, url: string): Promise<HostAddress[]> {
   const read = async <T>(path: string, schema: Schema<T>): Promise<T | undefined> => {
     const { status, body } = await get(url, path);

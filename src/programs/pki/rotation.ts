@@ -9,7 +9,7 @@ import {
 } from "#host/pki";
 import type { HostAddress, HostResponses } from "./query-hosts.ts";
 
-/** Hosts first accept the new secret, then use it, and at last refuse the old one. */
+/** Hosts first accept the new secret, then use it, and finally refuse the old one. */
 export type RotationStep = "add" | "switch" | "drop";
 
 /** No host can see which CA a client trusts, so the operator has to be told. */
@@ -79,8 +79,8 @@ export function clientsOf({ reports }: HostResponses): Caller[] {
 }
 
 /**
- * The issued certificates that dropping the previous secret would cut off. One that is not
- * connected counts until its name has connected from its address with a newer certificate.
+ * The issued certificates that dropping the previous secret would cut off. A disconnected client is
+ * included until a client with the same name and address has connected with a newer certificate.
  */
 export function clientsBehind(responses: HostResponses, { previous }: FileSummary): Caller[] {
   const issued = clientsOf(responses).filter(({ isIssued }) => isIssued);
@@ -102,7 +102,7 @@ export interface RefusalReasons {
   readonly clients: readonly string[];
 }
 
-/** What stands against the next step. Even the first must not start from an outdated file. */
+/** Why the next step is unsafe. Hosts are checked even for step 1, in case `file` is outdated. */
 export function reasonsToRefuse(responses: HostResponses, file: FileSummary): RefusalReasons {
   const clients = clientsBehind(responses, file).map(
     ({ name, address, secretId, serial }) =>

@@ -12,10 +12,10 @@ interface Point {
   readonly revision: number;
 }
 
-/** The JSON form of one history. A gap lies between its two points, which are not part of it. */
+/** The JSON form of one timeline. A gap lies between its two points, which are not part of it. */
 interface Listed {
   readonly incarnation: string;
-  /** The value of `--incarnation` that selects it. */
+  /** The value of `--incarnation` that selects this timeline. */
   readonly id: string;
   readonly directories: readonly string[];
   readonly ranges: readonly {

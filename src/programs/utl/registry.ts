@@ -62,7 +62,7 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "defrag",
-    // A unique prefix up to 0.4.0.
+    // Up to 0.4.0 this abbreviation was unambiguous, so scripts may use it.
     aliases: ["d"],
     summary: "Defragments the store of a stopped member",
     load: async () => (await import("./defrag-command.ts")).defrag,
@@ -123,7 +123,7 @@ export function runUtl(words: readonly string[], io: CliOutput): Promise<number>
   return runProgram(UTL, words, io);
 }
 
-/** For `ctl`, which has some of these commands too. */
+/** Loads a command by name for `ctl`, which offers some of these commands too. */
 export function loadUtlCommand(name: string): Promise<UtlCommand> {
   const entry = COMMANDS.find((one) => one.name === name);
   assert(entry !== undefined, "utl has the command");

@@ -151,7 +151,7 @@ async function* decompressZstd(from: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** An error of either stream reaches the reader of the result. */
+/** Pipes `input` through `transform`. An error in either stream is thrown to the consumer. */
 function through(input: Readable, transform: Transform): AsyncIterable<Buffer> {
   input.on("error", (error) => transform.destroy(error));
   transform.on("close", () => input.destroy());

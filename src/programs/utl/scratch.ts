@@ -10,7 +10,7 @@ export interface ScratchPlace {
   readonly parent: string;
   /** The command, for the directory's name. */
   readonly name: string;
-  /** How the user chooses another parent. */
+  /** Advice for error messages on how to choose another parent directory. */
   readonly remedy: string;
 }
 

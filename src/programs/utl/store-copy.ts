@@ -39,7 +39,8 @@ async function copyChanges(from: FileHandle, to: FileHandle): Promise<void> {
 
 /**
  * Calls `use` with a temporary copy of the store's last commit, made beside the path `beside`. LMDB
- * overwrites no page of that commit before the next one, so a copy between two commits is whole.
+ * overwrites no page of that commit before the next one, so a copy between two commits is
+ * consistent.
  */
 export async function withStoreCopy<T>(
   dataDirectory: string,

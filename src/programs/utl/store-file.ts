@@ -8,7 +8,7 @@ import { CliError } from "#cli";
 import { openBboltSnapshot, pathsOf, writeChunks } from "#datadir";
 import { hostDisk, shareDirectory, systemTimers } from "#host";
 
-/** Even opening the original would write to it. */
+/** Copies a store file for reading. The original cannot be used, since opening it writes to it. */
 export async function copyStoreFile(from: string, to: string): Promise<void> {
   mkdirSync(dirname(to), { recursive: true });
   await copyFile(from, to, constants.COPYFILE_FICLONE);

@@ -106,8 +106,8 @@ export class Backups {
   }
 
   /**
-   * Oldest first, each with its newest file. An incarnation has several if copies of its data have
-   * diverged, and `id` selects one. Rejects if there are no backups.
+   * The timelines in the backups, oldest first, each with its newest file. An incarnation has
+   * several if the cluster forked; `id` tells them apart. Rejects if there are no backups.
    */
   async timelines(): Promise<{ incarnation: string; id: string; last: Archived | undefined }[]> {
     const { timelines } = await readInventory(this.#location);

@@ -9,7 +9,7 @@ const SECONDS_SHOWN_MIN = 60;
 
 type Line = readonly [label: string, field: Exclude<keyof ChartSample, "atMs">];
 
-/** A function, so that each redraw follows the color scheme. */
+/** Returns a getter for a CSS color, so that each redraw uses the current light or dark theme. */
 function color(name: string): () => string {
   return () => getComputedStyle(document.documentElement).getPropertyValue(name);
 }

@@ -38,7 +38,7 @@ export async function call<Name extends CallName>(
   throw new CallError(body as Failure);
 }
 
-/** Waits for the time, and then until the tab is visible. */
+/** Waits for `ms`, and then until the tab is visible. */
 async function pause(ms: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, ms));
   while (document.hidden) {
@@ -49,14 +49,15 @@ async function pause(ms: number): Promise<void> {
 }
 
 export interface Loaded<Data> {
-  /** The last result stays while the cluster is unavailable. */
+  /** The last successful result. It is kept while the cluster is unavailable. */
   readonly data?: Data | undefined;
   readonly error?: Failure;
 }
 
 /**
- * Calls again every `everyMs`, and when `tick` changes. A new tick waits for the call in flight, so
- * frequent changes cannot starve a slow call. An undefined request makes no call.
+ * Makes an API call, and repeats it every `everyMs`, and when `tick` changes. A new tick waits for
+ * the call in flight, so frequent changes cannot starve a slow call. An undefined request makes no
+ * call.
  */
 export function useCall<Name extends CallName>(
   name: Name,
@@ -97,7 +98,7 @@ export function useCall<Name extends CallName>(
   return state.id === id ? state : {};
 }
 
-/** A number that grows when a key under the prefix changes. Undefined watches nothing. */
+/** A number that grows when a key under the prefix changes. Without a prefix, it never changes. */
 export function useChanges(prefix: Key | undefined): number {
   const [tick, setTick] = useState(0);
   useEffect(() => {
@@ -105,7 +106,7 @@ export function useChanges(prefix: Key | undefined): number {
     const stop = new AbortController();
     const follow = async () => {
       for (let after = 0; !stop.signal.aborted; ) {
-        // Where a watch fails, the page polls instead, and its own calls show what is wrong.
+        // If the watch fails, fall back to polling. The page's other calls will display the error.
         const seen = await call("changes", { prefix, after }, stop.signal).catch(() => undefined);
         if (stop.signal.aborted) return;
         if (seen?.hasChanged !== false) setTick((count) => count + 1);

@@ -11,7 +11,7 @@ interface DialogProps {
   readonly onClose: () => void;
 }
 
-/** Without `current` it creates a key, whose name starts as `path`. */
+/** Edits a key. Without `current`, creates a key, and prefills its name with `path`. */
 export function EditDialog(
   props: DialogProps & { current?: { text: string; modRevision: number } },
 ) {

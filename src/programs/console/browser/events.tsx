@@ -1,4 +1,4 @@
-/** The timeline. */
+/** The events view: elections, membership changes, alarms and repairs, newest first. */
 import type { TimelineEvent } from "../api.ts";
 import { useCall } from "./client.tsx";
 import { timeText } from "./format.tsx";

@@ -1,4 +1,4 @@
-/** One level of the key tree. Only the pages near the viewport exist, however long the level is. */
+/** One level of the key tree. Only the pages near the viewport are rendered. */
 import { useEffect, useState } from "preact/hooks";
 import type { Key } from "../api.ts";
 import { useCall } from "./client.tsx";
@@ -19,7 +19,7 @@ interface ListProps {
 }
 
 export function KeyList(props: ListProps) {
-  // Where each page that has been reached starts.
+  // The first key of each page that has been discovered so far.
   const [starts, setStarts] = useState<readonly Key[]>([""]);
   const [middle, setMiddle] = useState(0);
   const first = Math.max(0, Math.min(middle, starts.length - 1) - 1);

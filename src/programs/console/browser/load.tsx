@@ -82,7 +82,7 @@ function cellsOf(name: ComponentChildren, { share, cells }: LoadView["total"]) {
   ];
 }
 
-/** A directory links to its keys, unless its name has escapes. */
+/** A row's name. A prefix that ends in "/" links to its keys, unless it contains escapes. */
 function Name({ name, isKey }: { name: string; isKey: boolean }) {
   if (!isKey || !/^[^\\]*\/$/.test(name)) return <span class="mono">{name}</span>;
   return (

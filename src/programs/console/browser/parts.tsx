@@ -25,7 +25,7 @@ const TITLES: Readonly<Record<Failure["kind"], string>> = {
   unavailable: "Unavailable",
 };
 
-/** Text in which commands stand between backticks. */
+/** Renders text, with the parts between backticks as code. */
 export function Prose({ text }: { text: string }) {
   return <>{text.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;
 }
@@ -42,7 +42,7 @@ export function Problem({ error }: { error: Failure | undefined }) {
   );
 }
 
-/** The error, the data, or both when the data is from before the error. */
+/** Renders a call's data or its error. If a refresh failed, shows the error above the old data. */
 export function Await<Data>(props: { loaded: Loaded<Data>; children: (data: Data) => VNode }) {
   const { data, error } = props.loaded;
   return (
@@ -141,7 +141,7 @@ interface ConfirmProps extends Parent {
   readonly isDangerous?: boolean;
   /** The change has been made, so there is nothing to cancel. */
   readonly isDone?: boolean;
-  /** Undefined disables the button. Resolving with false keeps the dialog open. */
+  /** What the button does; undefined disables it. The dialog stays open if the result is false. */
   readonly action: (() => Promise<unknown>) | undefined;
   readonly onClose: () => void;
 }

@@ -16,7 +16,10 @@ interface Scan {
   readonly revision: number;
 }
 
-/** Keeps the largest groups, and the two that the next step can still add to. */
+/**
+ * Adds one step of the scan to the totals. Keeps only the largest groups, and the two that may
+ * still grow: the keys directly under `prefix`, and the directory in which the step ended.
+ */
 function merge(prefix: Key, known: readonly PrefixUsage[], more: readonly PrefixUsage[]) {
   const sums = new Map(known.map((group) => [group.prefix, group]));
   for (const group of more) {

@@ -42,7 +42,10 @@ function idOf(text: string): bigint {
   }
 }
 
-/** Undefined if all endpoints respond and none leads. Rejects if none leads and one failed. */
+/**
+ * Finds the leader among the endpoints. If it is not among them, returns undefined, or rejects if
+ * an endpoint failed to respond.
+ */
 async function findLeader(
   client: Client,
   timeoutMs: number,

@@ -1,5 +1,5 @@
 /**
- * The commands that etcdctl had up to 3.5, and that belong to etcdutl since. They work with every
+ * The commands that etcdctl had up to 3.5, and that then moved to etcdutl. They work with every
  * --compat, because recovery scripts call them after they have deleted the data directory.
  */
 import { loadUtlCommand } from "#utl";

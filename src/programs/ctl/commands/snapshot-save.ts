@@ -70,7 +70,7 @@ function openDraft(path: string): FileDraft {
   }
 }
 
-/** Names the file in an error of a write or sync, so that it is not taken for the member's disk. */
+/** Adds the local path to a write or sync error, so that nobody suspects the member's disk. */
 function saveErrorText(error: NodeJS.ErrnoException, path: string): string {
   const isWrite = ["write", "fsync", "fdatasync"].includes(error.syscall ?? "");
   if (!isWrite) return error.message;
@@ -96,7 +96,7 @@ async function fetchInto(
   const now = (): number => performance.now();
   const bar = new ProgressReporter(io, { what: "fetching snapshot", total: 0, unit: "bytes", now });
   const check = new TrailingDigest();
-  // Without it, the disk would only begin its work when the transfer has ended.
+  // Sync during the transfer. Otherwise all data would be flushed at the end, which takes longer.
   const sync = new BackgroundSync(() => promisify(fdatasync)(descriptor));
   let syncAt = SYNC_BYTES;
   let version = "";

@@ -15,7 +15,7 @@ import { sleep } from "#io";
 import { withTargets } from "../health/targets.ts";
 import { clustersWarning } from "./other-clusters.ts";
 
-/** A host that hangs delays the status by half of this. */
+/** The timeout for reading health findings. A hung host delays `fleet status` by half of it. */
 const FINDINGS_TIMEOUT_MS = 3_000;
 const RETRY_MS = 200;
 const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';
@@ -76,7 +76,9 @@ export async function readStatus(context: Context): Promise<FleetStatus> {
   throw new CliError(`cannot get the fleet's status from ${failures.join("; ")}`);
 }
 
-/** Undefined if no endpoint gives them, or if they need credentials. */
+/**
+ * The cluster's health findings. Undefined if no endpoint serves them, or credentials are needed.
+ */
 export async function readFindings(context: Context): Promise<readonly Finding[] | undefined> {
   const client = await context.client();
   return await findingsAt(clusterReaderOf(context, client, FINDINGS_TIMEOUT_MS), client.endpoints);

@@ -12,7 +12,7 @@ import { findingsText, HEADER, hostRow, planLine, planText, statusText } from ".
 import { StopWait } from "./stop-wait.ts";
 
 const POLL_MS = 250;
-/** What the fleet waits for is shown once it has lasted this long. */
+/** When the fleet has been at the same step for this long, the step is printed. */
 const TELL_WAIT_MS = 5_000;
 /** During a change of leader, a status may lack a committed command for up to this long. */
 const STALE_MS_MAX = 5_000;
@@ -110,7 +110,8 @@ export const voterZones: Command = {
     const isDone = ({ hosts, plan: { state, rule } }: FleetStatus): boolean => {
       const voters = hosts.filter(isVoter);
       const isMoved = voters.every(({ zone }) => isInside(zone));
-      // A former voter's host is about to get its replica.
+      // Keep waiting while a host outside the voter zones has yet to start or catch up as a
+      // replica.
       const isReturning = hosts.some(
         ({ zone, role, health, isDrained }) =>
           !isInside(zone) &&
@@ -198,9 +199,9 @@ function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
 }
 
 /**
- * Prints the leader's decisions, starting with the one for this command, until `isDone`.
- * `isStored` says whether the fleet still aims for what the command asked. Resolves with the last
- * status, unless it did not wait.
+ * Prints the leader's decisions, starting with the one for this command, until `isDone`. `isStored`
+ * says whether the fleet still aims for what the command asked. Resolves with the last status, or
+ * with undefined under --no-wait.
  */
 async function follow(
   context: Context,
@@ -236,7 +237,7 @@ async function follow(
         return now;
       }
     }
-    // A countdown in the text is no news.
+    // Ignore countdowns when comparing, so that the same step is not printed again.
     const wait = last.replaceAll(/\d+s\b/g, "");
     if (wait !== waiting.text) waiting = { text: wait, tellAtMs: performance.now() + TELL_WAIT_MS };
     if (performance.now() >= waiting.tellAtMs) {

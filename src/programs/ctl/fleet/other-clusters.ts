@@ -6,7 +6,10 @@ import { differentClusters } from "#verdict";
 
 const PAGE = object({ cluster: object({ id: hexId, incarnation: string.optional() }) });
 
-/** Empty if the endpoints that respond agree. The status itself shows the hosts that are down. */
+/**
+ * Returns a warning, or "" if all responding endpoints belong to one cluster. Unreachable endpoints
+ * are ignored, since the status already shows which hosts are down.
+ */
 export async function clustersWarning(
   reader: Pick<ClusterReader, "get">,
   endpoints: readonly string[],

@@ -1,16 +1,23 @@
 /**
- * A removed member still holds requests, until it has stopped and sent their clients to the other
- * members. They would fail if its host were switched off, so a command must not return before that.
+ * Waits for removed members to stop. Until a removed member has stopped and redirected its clients,
+ * it still has requests in flight. They would fail if the operator switched the host off, so `fleet
+ * drain` and `fleet resize` must not return earlier.
  */
 import type { FleetStatus } from "#fleet";
 
-/** A stop takes 3 s at most. A host that waits longer has another reason, such as a bad disk. */
+/**
+ * A member stops within 3 s. A host still "waiting" after this has another fault, such as a bad
+ * disk.
+ */
 const STOP_MS_MAX = 5_000;
 
 export class StopWait {
   #endMs: number | undefined;
 
-  /** Call it once the removals are done. A host is "waiting" from then until it is a standby. */
+  /**
+   * Whether the wait is over. Call it only after the members have been removed. A host has the role
+   * "waiting" from its member's removal until it becomes a standby.
+   */
   isOver(hosts: FleetStatus["hosts"], nowMs: number): boolean {
     this.#endMs ??= nowMs + STOP_MS_MAX;
     return nowMs >= this.#endMs || hosts.every(({ role }) => role !== "waiting");

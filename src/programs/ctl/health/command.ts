@@ -42,7 +42,8 @@ export const health: Command = {
   run: async (context, _, flags) => {
     const format = context.requireFormat("simple", "json");
     const timeoutMs = flags.durationMs("timeout");
-    // If gRPC gave up before HTTP, a slow member would be healthy and leaderless in one report.
+    // Give gRPC the same timeout as HTTP. If only the gRPC call timed out, a slow member would be
+    // reported as both healthy and leaderless.
     const client = await context.client(
       context.flags.isGiven("dial-timeout") ? {} : { connectTimeoutMs: timeoutMs },
     );
@@ -58,7 +59,7 @@ export const health: Command = {
   },
 };
 
-/** The assessment as it is printed. JSON has escapes of its own. */
+/** Assesses the cluster for printing. Control characters are escaped here only for text output. */
 function assessFor(context: Context, poll: ClusterPoll): Assessment {
   const found = withTargets(assessPoll(poll, context.minor), context);
   if (context.requireFormat("simple", "json") === "json") return found;

@@ -59,7 +59,7 @@ function roundTripLines({ rows, roundTrips }: Assessment): string[] {
   ]);
 }
 
-/** Nothing while every member has the default priority. */
+/** The line of leader priorities. It is omitted if every member has the default priority. */
 function priorityLines({ rows }: Assessment): string[] {
   if (rows.every(({ leaderPriority = PRIORITY_DEFAULT }) => leaderPriority === PRIORITY_DEFAULT))
     return [];

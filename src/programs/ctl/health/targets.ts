@@ -1,13 +1,14 @@
 /**
- * Makes the `holdfast ctl` commands in advice name the cluster that was asked. A host cannot know
- * how its caller reaches it, and a bare command goes to the local cluster, which may be another.
+ * Adds the user's connection flags to the `holdfast ctl` commands that advice suggests. The host
+ * that wrote the advice cannot know them, and without them a pasted command would go to the local
+ * cluster, which may be a different one.
  */
 import { type Flags, withConnection } from "#cli";
 import { envNameOf } from "../globals.ts";
 
 const SWITCHES = ["insecure-discovery", "insecure-skip-tls-verify", "insecure-transport"];
 
-/** The flags that select a cluster and open it, without those that may hold a password or token. */
+/** The connection flags to copy. Flags that may hold a password or token are left out. */
 const CARRIED = [
   "endpoints",
   "discovery-srv",
@@ -24,7 +25,9 @@ interface Caller {
   readonly io: { readonly env: Readonly<Record<string, string | undefined>> };
 }
 
-/** Variables of the caller's environment are not repeated: its next command has them too. */
+/**
+ * Settings from environment variables are not added, since the user's next command inherits them.
+ */
 export function withTargets<T>(advice: T, { flags, io }: Caller): T {
   const typed = CARRIED.filter((name) => flags.isGiven(name) && !io.env[envNameOf(name)]);
   const endpoints = flags.isGiven("endpoints") ? flags.list("endpoints") : [];

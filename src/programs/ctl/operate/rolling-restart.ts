@@ -65,7 +65,8 @@ export class RollingRestart {
           if (one.id !== notes.current) tell(io, `-  ${one.name}: already done`);
       }
       if (turn === undefined) {
-        // If the leader's turn came, in this run or in the one that it resumes, the hold is ours.
+        // A leadership transfer suspends leader priorities. Turn them back on if the transfer was
+        // made by this run, or by the interrupted run that it resumes.
         const isOurs = hasMoved || (view.leader !== undefined && isRestarted(notes, view.leader));
         if (isOurs) await releaseLeadership(this.#options, view);
         skipped = skippedLines(view);
@@ -131,7 +132,8 @@ export class RollingRestart {
     const starts = view.members.map((one) => {
       const { id, name, startSeconds, member } = one;
       if (startSeconds !== undefined) return [id, startSeconds] as const;
-      // If it returns in time, it gets its turn.
+      // This replica is unreachable. If it comes back, its start time differs from 0, so
+      // `isRestarted` treats it as restarted.
       if (isSkipped(view, one)) return [id, 0] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(

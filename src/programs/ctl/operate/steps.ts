@@ -26,7 +26,7 @@ const MOVES_MAX = 3;
 export interface MemberActions {
   /** `endpoint` must be the leader's. */
   moveLeader(endpoint: string, target: bigint): Promise<void>;
-  /** Ends the hold of `moveLeader`, so that priorities choose the leader again. */
+  /** Lets leader priorities choose the leader again. `moveLeader` suspends them. */
   releaseLeader(endpoint: string): Promise<void>;
   /** Resolves when the member can answer a linearizable read. */
   readAt(endpoint: string): Promise<void>;
@@ -84,8 +84,8 @@ export function tell(io: CliIo, line: string): void {
 
 /**
  * Transfers leadership to a healthy voter, and waits until all responding voters follow a new
- * leader. Throws CliError if there is no candidate. If priorities differ, the new leader is held
- * until `releaseLeadership`.
+ * leader. Throws CliError if there is no candidate. Leader priorities are then suspended until
+ * `releaseLeadership`.
  */
 export async function moveLeadership(
   operation: Operation,
@@ -127,7 +127,7 @@ export async function moveLeadership(
   tell(io, `   ${target.name} took over leadership from ${leader.name}`);
 }
 
-/** Ends the hold that `moveLeadership` left, if any. A failure is reported, and not thrown. */
+/** Re-enables leader priorities after `moveLeadership`. A failure is printed, not thrown. */
 export async function releaseLeadership(
   { io, actions }: Operation,
   { leader }: ClusterView,

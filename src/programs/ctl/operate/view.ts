@@ -22,11 +22,11 @@ export interface PolledMember {
   readonly status: MemberStatus | undefined;
   /** The process start time by the member's clock; undefined if it does not say. */
   readonly startSeconds: number | undefined;
-  /** Its Holdfast version, if its health report has it. */
+  /** The member's Holdfast version, if its health report includes one. */
   readonly release?: string | undefined;
   /** Undefined if the member reports no leader priority. */
   readonly priority: number | undefined;
-  /** The member leads because of a MoveLeader, and priorities do not move it. */
+  /** The member was made leader by MoveLeader, which overrides leader priorities. */
   readonly isHeld: boolean;
   /** The member's own alarms and the cluster-wide ones. */
   readonly alarms: readonly string[];

@@ -20,7 +20,7 @@ export type Found<T> =
 export interface WaitOptions {
   /** The progress text shown on a terminal during the wait, such as `waiting for m2`. */
   readonly what: string;
-  /** Starts again whenever `done` rises. */
+  /** The timeout. It restarts whenever a poll reports progress (a higher `done`). */
   readonly timeoutMs: number;
   /** Advice that ends the timeout error. */
   readonly hint: string;

@@ -133,7 +133,7 @@ function rateOf(text: string): number | undefined {
   }
 }
 
-/** The quota is kept all the same: the user may be added later. */
+/** An unknown user causes only a warning, because the user may be added after the quota. */
 async function warnOfUnknownUser(context: Context, user: string): Promise<void> {
   const name = JSON.stringify(user);
   if (!(await call(context, AUTH.status, {})).enabled) {
@@ -143,7 +143,9 @@ async function warnOfUnknownUser(context: Context, user: string): Promise<void> 
   }
 }
 
-/** The cluster counts on its own, so interrupting this loses nothing. */
+/**
+ * Waits until the cluster has counted the existing keys. Counting continues if this is interrupted.
+ */
 async function untilCounted(context: Context, subject: Subject): Promise<QuotaRow> {
   for (let polls = 0; ; polls += 1) {
     const { quotas } = await call(context, QUOTA_LIST, undefined);

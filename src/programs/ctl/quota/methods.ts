@@ -12,7 +12,7 @@ import {
 } from "#wire";
 import type { Answer } from "../auth/methods.ts";
 
-/** A user if `user` is not empty, and otherwise a prefix. */
+/** What a quota applies to: a user if `user` is not empty, and otherwise a prefix. */
 export type Subject = Pick<QuotaMessage, "prefix" | "user">;
 
 type Status = MessageShape<typeof QuotaListResponseSchema.fields>["quotas"][number];

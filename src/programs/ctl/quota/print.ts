@@ -59,7 +59,7 @@ function fieldsOf(row: QuotaRow): string {
   return `${lines.join("")}\n`;
 }
 
-/** With the names and the nesting of holdfastpb.QuotaStatus, as the JSON gateway has them. */
+/** A quota as JSON, in the form that the JSON gateway uses for holdfastpb.QuotaStatus. */
 function jsonOf(row: QuotaRow) {
   return omitEmpty({
     quota: omitEmpty({

@@ -25,7 +25,7 @@ export interface LoadScreen {
   readonly title: string;
   readonly columns: number;
   readonly lines: number;
-  /** The last line, which lists the keys of a live view. */
+  /** The last line, which lists the keyboard shortcuts of a live view. */
   readonly footer?: string;
 }
 

@@ -14,7 +14,9 @@ import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { loadJson, loadPage, type LoadView } from "./load-page.ts";
 
-/** Longer than for the members' view, since this one is for members that are overloaded. */
+/**
+ * Longer than the timeout of plain `top`, because this view is used when members are overloaded.
+ */
 const POLL_TIMEOUT_MS = 3_000;
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
 const SORTS = LOAD_COLUMNS.map(({ name }) => name);

@@ -1,4 +1,7 @@
-/** `undo --from`: finds the earlier state in backups or a snapshot, and checks whose they are. */
+/**
+ * `undo --from`: finds the earlier state in backups or a snapshot, and checks that it came from
+ * this cluster.
+ */
 import { badArgs, CliError } from "#cli";
 import { ForeignState, isInSpan, replayWrites } from "#undo";
 import {
@@ -45,7 +48,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
     (one) => incarnation === undefined || one.incarnation === incarnation || one.id === incarnation,
   );
   const isOwn = incarnation !== undefined && own !== undefined && chosen[0]?.incarnation === own;
-  // Copies of a cluster that diverged have used the same revisions for different writes.
+  // The timelines of a forked cluster use the same revision numbers for different writes.
   const hasForked = chosen.some((one) => one.id !== one.incarnation);
   const isUndecided = hasForked && chosen.length > 1;
   const end = isUndecided ? undefined : chosen.at(-1)?.last;
@@ -98,7 +101,10 @@ async function planFromState(job: Job, state: StoredState, source: string): Prom
   }
 }
 
-/** etcd has no incarnations. Its member IDs are weaker evidence, which `planUndo` adds to. */
+/**
+ * Throws ForeignState unless the state came from this cluster. etcd has no incarnations, so member
+ * IDs are compared instead. That is weaker evidence, and `planUndo` makes further checks.
+ */
 async function checkOrigin({ start, cluster }: Job, state: StoredState): Promise<void> {
   if (state.incarnation !== undefined && start.incarnation !== undefined) {
     if (state.incarnation !== start.incarnation) {

@@ -31,7 +31,10 @@ export interface UndoPlan {
   readonly timeMs?: number | undefined;
 }
 
-/** Undefined if the revision is compacted, or becomes so while it is read. */
+/**
+ * Plans from the cluster's history. Undefined if the revision is compacted before or during the
+ * read.
+ */
 export async function planFromHistory(job: Job, revision: number): Promise<UndoPlan | undefined> {
   try {
     const earlier = stateInHistory(job.cluster, job.span, revision);
@@ -52,7 +55,8 @@ export async function planFrom(job: Job, earlier: EarlierState, source: string):
   }
   const onDeletesUnknown = (): void => {
     const { flags } = job.context;
-    // Nobody would read the warning before a concurrent delete is overwritten.
+    // With --yes there is no prompt at which to react to a warning, so fail instead of bringing
+    // back keys that were deleted concurrently.
     if (job.keepAfter === undefined && flags.on("yes") && !flags.on("dry-run")) {
       throw new CliError(
         `revision ${keepAfter} was compacted while this command ran, so keys that were deleted ` +

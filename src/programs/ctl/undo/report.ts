@@ -7,7 +7,7 @@ import { hexBytes } from "../print/header.ts";
 import { goJson } from "../print/json.ts";
 import type { UndoPlan } from "./plan.ts";
 
-/** Keys that a preview lists for each action. A dry run and JSON list all. */
+/** How many keys a preview lists for each action. A dry run and JSON output list every key. */
 const PREVIEW_KEYS = 20;
 
 const REMEDIES: Partial<Record<SkipReason, string>> = {
@@ -64,7 +64,9 @@ export class Report {
     this.#text(`  ${step.action.padEnd(6)}  ${name}${why}`);
   }
 
-  /** `words` select the same cluster and keys in another command. */
+  /**
+   * Prints the result. `words` are the connection flags and key selection for the revert command.
+   */
   outcome({ tally, isComplete, revert }: UndoOutcome, words: readonly string[]): void {
     const { create, change, delete: deletes } = tally;
     const counts = `${create} created, ${change} changed, ${deletes} deleted.`;

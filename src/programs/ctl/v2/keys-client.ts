@@ -88,7 +88,10 @@ export class KeysClient {
     }
   }
 
-  /** Undefined for an empty response, which ends a wait, and after `signal` has aborted. */
+  /**
+   * Tries each endpoint in turn. Returns undefined if `signal` is aborted, or if the response is
+   * empty, which is how a server ends a watch without an event.
+   */
   async #send(
     key: string,
     parameters: () => Parameters,

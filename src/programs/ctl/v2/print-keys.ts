@@ -17,7 +17,7 @@ export function keyResponseText(response: KeyResponse, format: string): string {
   );
 }
 
-/** With the fields, order and defaults of etcd's Go client. */
+/** A node as JSON, with the fields, order and defaults of etcd's Go client. */
 function nodeJson(node: KeyNode): unknown {
   const { key = "", dir, value = "", createdIndex = 0, modifiedIndex = 0, expiration, ttl } = node;
   const nodes = node.nodes?.map(nodeJson) ?? null;

@@ -77,7 +77,7 @@ interface Setting {
   readonly io: CliIo;
 }
 
-/** Drops lines while the reader of stderr is stalled. It must not hold up a start or a stop. */
+/** Drops lines while the reader of stderr is stalled. Logging must not delay a start or a stop. */
 function nonBlockingLogger(io: CliIo): (line: string) => void {
   const log = loggerOf(io);
   let dropped = 0;
@@ -146,7 +146,9 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
   }
 }
 
-/** The startup banner. It is held back until the command is first logged, to keep errors short. */
+/**
+ * The startup banner. It is printed with the first log line, so that an early error appears alone.
+ */
 function bannerOf(options: RunOptions, limits: string): string[] {
   const bound = formatDuration(options.maxStaleMs + options.stopMs);
   const lines = [

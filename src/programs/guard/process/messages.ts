@@ -15,7 +15,10 @@ export interface ExecRequest {
 export interface StartMessage {
   readonly kind: "start";
   readonly request: ExecRequest;
-  /** Keeps this name because a running guard may start the watchdog of a newer release. */
+  /**
+   * The signal escalation. Do not rename the field: after an upgrade, a guard that is already
+   * running may send this message to the watchdog of a newer release.
+   */
   readonly ladder: SignalEscalation;
   readonly deadlineMs: number;
 }

@@ -59,7 +59,7 @@ class Run {
     this.#main = { pid, errors };
     closeSync(requestEnd);
     closeSync(errorEnd);
-    // Arm the kernel's kill of the group at our exit first, so the command never runs without it.
+    // Before the command may start, have the kernel kill its process group if this process dies.
     this.#killGroup = killGroupOnExit(pid);
     const pipe = new Socket({ fd: requests, readable: false });
     // The write fails only if the process has died, which `reap` reports.

@@ -258,7 +258,7 @@ export class SubnetAgent {
 
   #probeStep(): Promise<number> {
     const { host, problems } = this.#parts;
-    // A host whose subnet belongs to another must not write probe reports under that subnet.
+    // A host whose subnet belongs to another host must not write probe reports under that subnet.
     const local = problems.has("duplicate-owner") ? undefined : host.local;
     return this.#prober.round(local, new Map([...host.skipped, ...host.overlapping]));
   }

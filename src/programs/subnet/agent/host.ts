@@ -101,7 +101,10 @@ export class Host {
     return this.#current?.datapath.skipped ?? new Map();
   }
 
-  /** Leases left without a route because they overlap a network of this host, with its name. */
+  /**
+   * Leases left without a route because they overlap a network of this host, each with that
+   * network's name.
+   */
   get overlapping(): ReadonlyMap<string, string> {
     return this.#current?.datapath.overlapping ?? new Map();
   }
@@ -167,7 +170,10 @@ export class Host {
     return { ...owner, vni, mac: this.#macOf(4, vni), macV6: v6 && this.#macOf(6, vni) };
   }
 
-  /** With host-gw the host has an address in its subnet only once there is a bridge. */
+  /**
+   * The probe port to publish, or undefined if the host has no address in its subnet to be probed
+   * at. With host-gw, it has one only after the bridge has been created.
+   */
   #probePort(config: NetworkConfig): number | undefined {
     const { subnets } = this.check;
     const hasAddress =
@@ -238,7 +244,9 @@ export class Host {
     );
   }
 
-  /** Whether the target differs from the one that the host was configured for. */
+  /**
+   * Switches to a new datapath if the target or the interface has changed. Returns whether it did.
+   */
   #retarget({ config, subnets }: Target): boolean {
     const self = this.identify(config);
     const { device, local: source, localV6, mtu } = this.underlay;
@@ -288,7 +296,9 @@ export class Host {
     );
   }
 
-  /** subnet.env reaches new containers only. */
+  /**
+   * Reports containers whose MTU is too high. A new MTU in subnet.env affects only new containers.
+   */
   #reportContainerMtu(mtu: number): void {
     const { bridge } = this.#options;
     const count = this.state.links.filter(

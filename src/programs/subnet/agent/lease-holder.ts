@@ -182,7 +182,7 @@ export class LeaseHolder {
 
   /**
    * Updates the claim once the store shows the record that was sent last. If the address and the
-   * hardware have changed since, nothing else tells that record from another host's.
+   * hardware have changed since, the record would otherwise look like that of another host.
    */
   #claimSentRecord(): void {
     if (this.#sent === undefined || this.claim === undefined) return;
@@ -222,7 +222,7 @@ export class LeaseHolder {
     );
   }
 
-  /** Reports an older lease of a running host with this host's public address. */
+  /** Reports a problem if another running host has an older lease with the same public address. */
   async #checkAddress(own: SubnetLease): Promise<void> {
     const check = this.#ownerCheck;
     const twin = findAddressTwin(this.#parts.registry.table, own);

@@ -107,7 +107,8 @@ export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId
 }
 
 /**
- * Who wrote the lease, by its contents. "unsure": treat it as ours unless its writer still runs.
+ * Infers from a lease's contents who wrote it. An "unsure" lease is treated as this host's, unless
+ * a check finds that its writer is still running.
  */
 function authorOf(
   situation: OwnershipFacts,

@@ -3,7 +3,7 @@ import type { Clock, Logger } from "#io";
 
 /** A problem that repair has not cleared after this long counts against the host's health. */
 const REPAIR_MS_MAX = 5_000;
-/** Entries named in one log line. */
+/** The maximum number of items that one log line lists. */
 const NAMED_MAX = 5;
 
 /**

@@ -36,7 +36,7 @@ const DEAF_MS = 500;
 const RESTORE_BATCH = 50;
 /** Longest random delay before restoring lost leases, if another host noticed the loss first. */
 const RESTORE_JITTER_MS = 1_000;
-/** Most full reads of the store in one sync. If exceeded: the sync fails and is repeated. */
+/** The limit on full reads of the store in one sync. Beyond it, the sync fails and is retried. */
 const LISTINGS_MAX = 5;
 
 export class SubnetRegistry {

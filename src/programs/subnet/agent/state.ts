@@ -24,7 +24,9 @@ export interface Claim extends Subnets {
   readonly publicIp?: string | undefined;
   readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
-  /** If the subnets were reserved: the store's epoch ID then, which changes with each data loss. */
+  /**
+   * For a reservation, the ID of the store's epoch in which it was seen. Data loss changes the ID.
+   */
   readonly reservedIn?: string | undefined;
   /** Wall time of the last renewal. */
   readonly renewedMs?: number | undefined;

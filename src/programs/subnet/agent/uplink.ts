@@ -21,7 +21,9 @@ function isCard({ kind, addresses }: NetworkLink): boolean {
   return isOnNetwork && ["veth", "macvlan", "ipvlan"].includes(kind);
 }
 
-/** A hash, so that the lease does not publish the machine ID. */
+/**
+ * Derives a host ID from MAC addresses and machine IDs. They are hashed, since leases publish it.
+ */
 async function readHostId({ files, log }: HostPorts, state: KernelState): Promise<string> {
   const parts = [...new Set(state.links.filter(isCard).map(({ mac }) => mac ?? ""))].sort();
   for (const path of ID_FILES) {

@@ -36,8 +36,8 @@ export function systemDatagrams(log: Logger, timers: Timers): Datagrams {
         close: () => void socket.close(),
       };
     },
-    // A kernel responds to a datagram for a closed port with ICMP, which needs no raw socket to
-    // see.
+    // Sends UDP to a closed port. A live host replies with ICMP "port unreachable", which arrives
+    // as ECONNREFUSED. Unlike ping, this needs no raw socket.
     async isHostUp(address) {
       const socket = socketFor(address);
       let isUp = false;

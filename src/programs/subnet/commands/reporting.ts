@@ -8,7 +8,7 @@ import { exposition, gauge, type Metric } from "#prometheus";
 import { type Problems, REASONS } from "../agent/problems.ts";
 import type { Address } from "./daemon-flags.ts";
 
-/** More connections to a health endpoint are dropped. */
+/** Connections to a health endpoint beyond this number are dropped. */
 const CONNECTIONS_MAX = 256;
 const HEALTHY = "The cell is healthy! The cell is configured with the correct subnet.\n";
 
@@ -86,7 +86,7 @@ export const flanneldRoutes: Routes = (path, status) => {
   return status.isReady ? [200, "flanneld is ready"] : [503, "flanneld is not ready yet"];
 };
 
-/** Resolves once it listens. */
+/** Serves the routes over HTTP. Resolves once the server is listening. */
 export function serve(
   address: Address,
   routes: Routes,

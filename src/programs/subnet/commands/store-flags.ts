@@ -33,7 +33,7 @@ function tlsOf(flags: Flags): ClientOptions["tls"] {
   return (ca ?? cert) && { ca, cert, key };
 }
 
-/** Sends nothing yet. The caller closes the store. */
+/** Creates the store's client without sending a request. The caller must close the store. */
 export function openStore(flags: Flags): EtcdStore {
   const endpoints = flags.list("etcd-endpoints").filter((endpoint) => endpoint !== "");
   if (endpoints.length === 0) throw new FlagError("--etcd-endpoints is empty");

@@ -44,7 +44,10 @@ type Planned = readonly (readonly [key: string, entry: TableEntry])[] | string;
 export class Datapath {
   /** Leases that have no route, each with the reason. */
   readonly skipped = new Map<string, string>();
-  /** Leases that have no route because it would cover one of the host's networks, with its name. */
+  /**
+   * Leases that have no route because it would cover one of the host's networks, each with that
+   * network's name.
+   */
   readonly overlapping = new Map<string, string>();
   /** The devices have been set up. A peer's route that the kernel refuses does not change this. */
   isConfigured = false;

@@ -114,7 +114,7 @@ function deviceSources(state: KernelState): (string | undefined)[] {
   return state.links.filter(({ name }) => isOverlayDevice(name)).map(({ vxlan }) => vxlan?.local);
 }
 
-/** In order of preference. */
+/** The interfaces that could carry traffic to the other hosts, best first. */
 async function candidates(
   kernel: Kernel,
   state: KernelState,

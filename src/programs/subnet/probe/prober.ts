@@ -20,7 +20,7 @@ const ROUND_MS = 3_000;
 const STARTING_MS = 250;
 /** Hosts probed per round, and the most that an isolated host asks to probe it back. */
 const SAMPLE_SIZE = 3;
-/** Most hosts whose requests to be probed are served at once. Further ones wait. */
+/** The maximum number of hosts that are probed at their own request in one round. Others wait. */
 const REQUESTERS_MAX = 8;
 /** How long the hosts that were asked have to respond. */
 const WAIT_TIMEOUT_MS = 20_000;

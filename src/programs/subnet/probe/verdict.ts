@@ -8,7 +8,10 @@ import { attempt, FormatError, JsonFields } from "#subnet-store";
 /** "too-large": small packets pass, and those of the containers' MTU do not. */
 export type ProbeOutcome = "ok" | "lost" | "too-large";
 
-/** Stored under `_meta/probe/` while hosts cross-check a failure. IPv4 subnets name hosts. */
+/**
+ * Stored under `_meta/probe/` while hosts cross-check a failure. Hosts are identified by their IPv4
+ * subnets.
+ */
 export interface ProbeReport {
   /** This host reaches nobody, and asks these hosts to probe it. */
   readonly asks: readonly string[];

@@ -15,7 +15,7 @@ import { type LocalState, pairsOf, withLocalState } from "./local-state.ts";
 import type { Source } from "./member-files.ts";
 import { InspectOutput, pairFields, uncommittedNote } from "./output.ts";
 
-/** As diff(1). */
+/** The same exit codes as diff(1). */
 const EXIT = { different: 1, error: 2 } as const;
 
 export const diff: UtlCommand = {
@@ -52,7 +52,7 @@ type NewSide = Pick<EarlierState, "revision" | "pairs"> & { readonly name: strin
 interface Job {
   readonly old: Source;
   readonly span: UndoRange;
-  /** From --since. */
+  /** The revision given with --since, if any. */
   readonly given: number | undefined;
   readonly output: InspectOutput;
   readonly spool: Spool;
@@ -90,7 +90,8 @@ async function diffWithCluster(job: Job, flags: Flags): Promise<number> {
   applyEnvironment(flags, output.io.env, "ETCDCTL", CONNECTION_FLAGS);
   const cluster = { client: await openClient(flags, output.io), options: {} };
   try {
-    // A refusal should come before the copy, which may be slow, and the revision after it.
+    // Check access first, so that an error comes before the slow copy of the store. The revision to
+    // compare with is read after the copy, so that it is recent.
     await positionOf(cluster, span);
     return await withLocalState(old, async (state) => {
       const now = stateInHistory(cluster, span, (await positionOf(cluster, span)).revision);
@@ -154,7 +155,7 @@ async function printDifferences(
     const { old, now } = difference;
     const verdict = verdictOf(difference, since);
     const key = bytesFromLatin1(difference.key);
-    // The action is the new side's if only that changed the key, and otherwise the old side's.
+    // Describe what the old side did to the key, unless only the new side changed it.
     const [from, to] = verdict === "later" ? [old, now] : [now, old];
     const action = to === undefined ? "delete" : from === undefined ? "create" : "change";
     output.line(
@@ -163,7 +164,7 @@ async function printDifferences(
       { old: old && pairFields(old), new: now && pairFields(now) },
     );
     counts[verdict] += 1;
-    // Let a signal through now and then.
+    // Yield regularly, so that signal handlers can run.
     if (counts[verdict] % 1_000 === 0) await yieldToLoop(systemTimers);
   }
   return counts;

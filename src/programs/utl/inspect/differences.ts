@@ -1,8 +1,8 @@
 /**
- * Compares old data with new, and decides which side changed each key since their histories parted.
+ * Compares old data with new, and decides which side changed each key since the two forked.
  *
- * The new side is compacted at a recovery, and records no such point. But the old side had each
- * write up to it, so the newest of those that the new side still holds is a lower bound.
+ * The revision of the fork has to be estimated: a recovery compacts the new side, and does not
+ * record it. The newest write that both sides hold gives a lower bound.
  */
 import type { Key } from "#base";
 import type { Store } from "#mvcc";
@@ -23,7 +23,7 @@ export interface Difference {
 export interface Comparison {
   /** In key order. Valid until the spool is closed. */
   readonly differences: Iterable<Difference>;
-  /** Both sides have the same history at least up to here. */
+  /** Both sides have the same history at least up to this revision. */
   readonly sharedRevision: number;
   /** The lowest revision at which the two sides are seen to have different writes, or Infinity. */
   readonly forkedRevision: number;
@@ -63,7 +63,7 @@ export function verdictOf({ old, now }: Difference, since: number): ChangedSide 
   return isOldChanged ? "lost" : "later";
 }
 
-/** Whether the store's history has this very write. */
+/** Whether the store's history has exactly this write. */
 function hasHad(store: Store, pair: Pair): boolean {
   if (pair.modRevision > store.currentRevision) return false;
   const record = store.get(pair.key, Math.max(pair.modRevision, store.compactRevision));

@@ -79,7 +79,10 @@ export function withLocalState<T>(
   });
 }
 
-/** A member that has lost its WAL goes on with an empty store, beside the one with its data. */
+/**
+ * Throws if the store is empty because of a repair. A member that has lost its WAL moves its store
+ * aside and continues with an empty one.
+ */
 function refuseEmptied({ member }: DataDirectory): void {
   const aside = readdirSync(member).filter((name) => name.startsWith(entryName("damagedStore")));
   if (aside.length === 0) return;
@@ -98,7 +101,7 @@ function copySnapshot(path: string, copy: DataDirectory): Promise<void> {
   });
 }
 
-/** Returns the directory of the WAL that continues the copy. */
+/** Copies the member's store. Returns the directory of the WAL to replay on top of the copy. */
 async function copyMember({ paths, isEtcd }: MemberFiles, copy: DataDirectory): Promise<string> {
   if (isEtcd) {
     const state = await inspectEtcd({ disk, paths });
@@ -134,7 +137,7 @@ async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
   );
 }
 
-/** In key order. */
+/** Yields the store's current key-value pairs in the range, in key order. */
 export async function* pairsOf(store: Store, { from, to }: UndoRange): AsyncGenerator<KeyValue> {
   const query = { revision: 0, limit: 0, countOnly: false, keysOnly: false };
   const cursor = store.openRange({ ...query, key: from, rangeEnd: to || "\0" });

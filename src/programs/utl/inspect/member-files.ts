@@ -1,4 +1,4 @@
-/** Finds the files of a stopped member, also if they were moved aside, and changes none of them. */
+/** Finds the files of a stopped member, even if they were moved aside, and changes none of them. */
 import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { CliError } from "#cli";
@@ -26,8 +26,9 @@ export interface MemberFiles {
 }
 
 /**
- * No member can start on the files during `use`. Those that were renamed get their usual names as
- * links in `scratch`. Throws DirectoryInUse if a member is running on them.
+ * Locks the files, so that no member can start on them during `use`. Files that were moved aside
+ * are symlinked under their usual names in `scratch`. Throws DirectoryInUse if a member is running
+ * on them.
  */
 export async function withMemberFiles<T>(
   { path, walDirectory }: Source,
@@ -69,7 +70,10 @@ export async function withMemberFiles<T>(
   }
 }
 
-/** A separate WAL was moved aside with the member's directory, and under the same label. */
+/**
+ * Finds the WAL of a member that ran with --wal-dir. If the member's directory was moved aside, its
+ * WAL was renamed with the same suffix.
+ */
 function findWal(
   member: string,
   given: string,

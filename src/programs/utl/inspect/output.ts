@@ -13,7 +13,7 @@ const BAD_FORMAT_EXIT = 3;
 export type OutputFields = Readonly<Record<string, unknown>>;
 
 export class InspectOutput {
-  /** Unlike the output of the other commands, it ends the process when a write fails. */
+  /** Unlike the `io` of other utl commands, this one ends the process when a write fails. */
   readonly io = processIo();
   readonly #isJson: boolean;
 
@@ -28,7 +28,7 @@ export class InspectOutput {
     this.#isJson = format === "json";
   }
 
-  /** `head` is `start` as JSON has it. Both are followed by `fields`. */
+  /** Prints one item: `start` in text output or `head` in JSON output, followed by `fields`. */
   line(start: string, head: OutputFields, fields: OutputFields = {}): void {
     const line = this.#isJson
       ? JSON.stringify({ ...head, ...fields }, withBase64)
@@ -41,7 +41,7 @@ export function pairFields({ modRevision, lease, value }: Pair): OutputFields {
   return { mod_revision: modRevision, lease: idText(lease), value };
 }
 
-/** A further line of a summary, or "". */
+/** A summary line that warns of writes that may be uncommitted, or "" if there are none. */
 export function uncommittedNote(path: string, { store, committedRevision }: LocalState): string {
   return committedRevision === store.currentRevision
     ? ""

@@ -20,7 +20,10 @@ import type { OutputFields } from "./output.ts";
 
 type Described = OutputFields & { readonly operation: string };
 
-/** Passes on the entries since the last gap, without those that a later leader replaced. */
+/**
+ * Calls `take` for each entry after the WAL's last gap, except entries that a later leader
+ * replaced.
+ */
 export async function readEntries(
   directory: string,
   take: (entry: Entry, isCommitted: boolean) => void,
@@ -44,7 +47,10 @@ export async function readEntries(
   return log;
 }
 
-/** Every field is chosen by name, here or for the audit log, so no password or token is shown. */
+/**
+ * Describes an entry for display. Only fields that are explicitly listed, here or by the audit log,
+ * are included, so passwords and tokens are never shown.
+ */
 export function describeEntry(entry: Entry): Described {
   if (entry.type !== EntryType.NORMAL) {
     const isSimple = entry.type === EntryType.CONF_CHANGE;

@@ -1,4 +1,6 @@
-/** Applies the entries that etcd has stored once more, and compares the results with etcd's. */
+/**
+ * Replays the WAL entries that etcd has already applied, and compares the result with etcd's store.
+ */
 import type { DataDirectory, EtcdState, Replay } from "#datadir";
 import { etcdEntries, readEtcdLog } from "#wal";
 import {
@@ -100,7 +102,10 @@ async function scanWal(shop: Workshop, { paths, walBytes, state, etcd }: EtcdFil
   return { scan, firstIndex };
 }
 
-/** `isDisputed`: all differences come after an entry on which etcd's releases disagree. */
+/**
+ * Replays the WAL from `start`. `isDisputed` is true if every difference comes after an entry that
+ * etcd's own releases apply in different ways, so that the differences prove nothing.
+ */
 async function replayFrom(
   shop: Workshop,
   files: ScannedFiles,

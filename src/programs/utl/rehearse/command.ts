@@ -19,11 +19,14 @@ import { copySource, findSource, type Source } from "./source.ts";
 import { type Conflict, type Trial, tryDirectory, trySnapshot } from "./trial.ts";
 import { Workshop } from "./workshop.ts";
 
-/** 1 is any failure that leaves no verdict. 2 to 7 have other meanings in the tools. */
+/** Exit code 1 is for failures without a verdict. Other commands already use 2 to 7. */
 const EXIT_CODES = { blocked: 8, differs: 9 } as const;
-/** The store that is built, relative to the files that it is built from. */
+/** The estimated size of the new store, as a multiple of the size of etcd's files. */
 const STORE_FACTOR = 1.5;
-/** Left free for an etcd on the same file system, which ends if it cannot add a 64 MB WAL file. */
+/**
+ * Space left free for an etcd on the same file system, which exits if it cannot add a 64 MB WAL
+ * file.
+ */
 const SPARE_BYTES = 320_000_000;
 const REMEDY = "give another --scratch-dir";
 const DAMAGE = /^(DataDirectoryError|MalformedError|SnapshotCorrupt|SnapshotRefused|WalCorrupt)$/;
@@ -95,13 +98,16 @@ async function sourceOf(path: string, options: TriedOptions): Promise<Source> {
     if (code === "EACCES") {
       throw new CliError(`cannot read ${denied}: permission denied; run as etcd's user or as root`);
     }
-    // The WAL may be missing only because the refused options name it.
+    // Mention the invalid options too: they may contain the --wal-dir that would locate the WAL.
     if (options.refusal === undefined || !(error instanceof CliError)) throw error;
     throw new CliError(`${error.message}; and etcd's options are refused: ${options.refusal}`);
   }
 }
 
-/** The options describe the original. A copy that has a WAL of its own goes with that one. */
+/**
+ * The separate WAL directory to read, if any. etcd's --wal-dir belongs to the original data
+ * directory, so it is ignored for a copy that contains its own WAL.
+ */
 async function walDirectoryOf(path: string, { config }: TriedOptions): Promise<string | undefined> {
   const isOriginal = resolve(config.dataDirectory) === resolve(path);
   const hasOwn = isDirectory(path) && (await walExists(hostDisk, pathsOf(path).wal));
@@ -152,7 +158,7 @@ async function tryCopy(
   }
 }
 
-/** Names etcd's files instead of their copies, and says what damage means for the verdict. */
+/** Rewrites an error to show etcd's paths instead of the scratch copies, and adds advice. */
 function explained(error: unknown, { path, paths }: Source, copy: DataDirectory): unknown {
   const isDamage = error instanceof HistoryIncomplete || DAMAGE.test((error as Error).name);
   if (!isDamage && !(error instanceof CliError)) return error;
@@ -160,7 +166,7 @@ function explained(error: unknown, { path, paths }: Source, copy: DataDirectory)
   if (paths === undefined) {
     return new CliError(`no verdict: ${text.replaceAll(`${copy.snapshots}/db`, () => path)}`);
   }
-  // A starting member's advice does not fit here.
+  // Drop the error's own advice, which is meant for a member that fails to start.
   const fault =
     error instanceof SnapshotCorrupt
       ? `${error.path} is corrupt at offset ${error.offset}`

@@ -1,11 +1,14 @@
-/** Compares a Holdfast store with etcd's. A difference names no key, value, user or password. */
+/**
+ * Compares a Holdfast store with etcd's. The reported differences never reveal a key, value, user
+ * or password.
+ */
 import { type Backend, scanAll } from "#backend";
 import type { Store } from "#mvcc";
 import type { BucketRow } from "#snapshot";
 import { AuthRoleRowSchema, AuthUserRowSchema, decodeLeaseRecord, decodeMessage } from "#wire";
 import { type EtcdStore, revisionOf, type SmallTable } from "./etcd-store.ts";
 
-/** etcd raises a TTL to 1.5 election timeouts as it applies a grant. This is the most it can be. */
+/** etcd raises a short lease TTL to 1.5 election timeouts, which is at most this many seconds. */
 const RAISED_TTL_SECONDS_MAX = 75;
 
 export interface Difference {
@@ -14,7 +17,7 @@ export interface Difference {
   readonly revision?: number;
 }
 
-/** Whether Holdfast's row stands for etcd's. A row that one side lacks is undefined. */
+/** Whether Holdfast's row is equivalent to etcd's row. A row that one side lacks is undefined. */
 export type RowRule = (ours: Buffer | undefined, etcds: Buffer | undefined, key: Buffer) => boolean;
 export type Rules = Partial<Record<SmallTable, RowRule>>;
 
@@ -34,7 +37,7 @@ function sameView(view: (row: Buffer) => unknown): RowRule {
     JSON.stringify(ours && view(ours)) === JSON.stringify(etcds && view(etcds));
 }
 
-/** An import adds a row of Holdfast's own to table `auth`. */
+/** The rules for an imported store. Holdfast's own extra row in the table `auth` is ignored. */
 export const IMPORTED: Rules = {
   auth: (ours, etcds, key) => key.toString().startsWith("holdfast") || sameBytes(ours, etcds, key),
   authRoles: sameBytes,
@@ -53,7 +56,9 @@ export function isAuthSwitch(key: Buffer): boolean {
   return key.toString() === "authEnabled";
 }
 
-/** For users and roles that each side has encoded itself. */
+/**
+ * Rules that compare users and roles by content, since the two sides may encode them differently.
+ */
 export function authRules(withPasswords: boolean): Rules {
   return {
     auth: (ours, etcds, key) => !isAuthSwitch(key) || (ours?.[0] === 1) === (etcds?.[0] === 1),
@@ -123,8 +128,9 @@ async function compareTotals(etcd: EtcdStore, store: Store): Promise<Difference 
 }
 
 /**
- * Either side may still hold records that a compaction is to delete, so a compacted record need not
- * be on both. HashKV covers those of them that must stay.
+ * The first revision at which the stores' key records differ. A record up to `optionalUpTo` may be
+ * missing on one side, because either store may not have finished its compaction. The HashKV
+ * comparison checks the records that a compaction must keep.
  */
 async function firstDifferentRevision(
   db: EtcdStore["db"],

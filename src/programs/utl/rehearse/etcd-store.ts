@@ -15,7 +15,7 @@ export type SmallTable = (typeof SMALL_TABLES)[number];
 export interface EtcdStore {
   readonly db: BboltFile;
   readonly revision: number;
-  /** -1 if it was never compacted. Compacted records may still be in the file. */
+  /** -1 if the store was never compacted. Compacted records may still be in the file. */
   readonly compactRevision: number;
   readonly hash: number;
   readonly rows: Readonly<Record<SmallTable, readonly BucketRow[]>>;
@@ -51,7 +51,10 @@ export async function readEtcdStore(db: BboltFile): Promise<EtcdStore> {
 
 export class HistoryIncomplete extends CliError {}
 
-/** bbolt's pages have no checksums. A gap shows that they are from different times. */
+/**
+ * Throws if a revision is missing. bbolt's pages have no checksums, so such a gap is the sign of a
+ * file that was copied while etcd wrote to it.
+ */
 async function* withoutGaps(
   pages: AsyncIterable<readonly BucketRow[]>,
   compactRevision: number,

@@ -10,7 +10,10 @@ import { alarmsIn, type EtcdStore, revisionOf } from "./etcd-store.ts";
 import type { WalScan } from "./wal-scan.ts";
 import type { Workshop } from "./workshop.ts";
 
-/** The first ties may join a write from before the WAL to a retry of it that failed. */
+/**
+ * A tie matches a stored record to the WAL entry that wrote it. The first ties are not trusted: the
+ * record may be older than the WAL, and the entry only a failed retry of the same write.
+ */
 const TIES_SKIPPED = 2;
 
 /** A replay begins with the entry `index`, on a store at `revision`. */
@@ -40,7 +43,8 @@ export async function findStart(
       const { key, value, version } = decodeKeyValue(row.value);
       const index = version === 0 ? undefined : scan.writerOf(key, value);
       if (index === undefined) continue;
-      // Entries make revisions in order and one at most, or the ties so far were with older writes.
+      // An entry creates at most one revision. If the revision advanced more than the index, the
+      // earlier ties were false matches with older writes, so start over.
       if (index - last.index < revision - last.revision) [start, ties] = [undefined, 0];
       last = { index, revision };
       ties += 1;
@@ -50,7 +54,9 @@ export async function findStart(
   return start;
 }
 
-/** Creates the store in `directory` as it was at `start`, which is past the survey's limits. */
+/**
+ * Creates the store in `directory` as it was at `start`, which must be after the scan's barriers.
+ */
 export async function rebuild(
   shop: Workshop,
   from: { readonly path: string; readonly etcd: EtcdStore; readonly scan: WalScan },
@@ -63,7 +69,8 @@ export async function rebuild(
     !refusesGrants && (scan.grants.get(id) ?? 0) >= start.index;
   const isInDoubt = (id: bigint): boolean =>
     (scan.mentions.get(id) ?? 0) >= start.index && !mayBeGranted(id);
-  // A lease that is gone now existed if it had a key, or got one later. Otherwise it had no effect.
+  // A lease that etcd has since deleted must be recreated if a key was attached to it at `start` or
+  // later. Other deleted leases do not affect the replay.
   const leaseOfKey = new Map<string, bigint>();
   const usedLater = new Set<bigint>();
   await importStore({

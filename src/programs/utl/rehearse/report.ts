@@ -11,7 +11,7 @@ const MIB = 2 ** 20;
 const BASE_MEMORY_BYTES = 192 * MIB;
 const MEMORY_PER_INDEX_BYTE = 2.5;
 const MEMORY_STEP_BYTES = 256 * MIB;
-/** A new WAL segment, and the one that is kept ready. */
+/** Disk space for the first WAL segment and the preallocated next one. */
 const NEW_WAL_BYTES = 128_000_000;
 const DEFAULT_QUOTA_BYTES = 2 ** 31;
 const MANUAL = "docs/operating/migration.md";
@@ -38,7 +38,7 @@ export interface Given {
   readonly start: TriedStart;
   /** The WAL directory that was read. Undefined for a snapshot. */
   readonly wal: string | undefined;
-  /** On the file system of `path`. */
+  /** The free space on the file system of `path`. */
   readonly freeBytes: number;
 }
 
@@ -135,7 +135,7 @@ function sizeWarnings({ migrated, state }: Trial, { path, options, freeBytes }: 
   return warnings;
 }
 
-/** Never repeats etcd's flags, which may hold a password. */
+/** The advice on what to do next. It never repeats etcd's flags, which may hold a password. */
 function nextOf(
   verdict: Report["verdict"],
   { state, minorVersion, lacksChecksum }: Trial,

@@ -21,7 +21,10 @@ import { holdingTimers, hostDisk } from "#host";
 import { sleep } from "#io";
 import { isStoreFile } from "../restore-input.ts";
 
-/** Longer than a tick of the clock that dates files, so that any later write has another date. */
+/**
+ * The wait before copying. It exceeds the resolution of file times, so any later write changes
+ * them.
+ */
 const TICK_MS = 20;
 /** Covers bbolt's two meta pages at any page size. Each commit rewrites one of them. */
 const HEAD_BYTES = 128 * 1024;
@@ -29,11 +32,13 @@ const CHUNK_BYTES = 1024 * 1024;
 
 export interface SourceFile {
   readonly path: string;
-  /** The place of its copy in a data directory. */
+  /** The part of the scratch data directory that the file is copied to. */
   readonly area: "snapshots" | "wal";
   readonly name: string;
   readonly bytes: number;
-  /** Differs after a write, and after a commit of bbolt even if file times are coarse or cached. */
+  /**
+   * A fingerprint that changes on a write. It detects bbolt commits even with coarse file times.
+   */
   readonly stamp: string;
 }
 
@@ -68,7 +73,10 @@ export async function findSource(path: string, walDirectory: string | undefined)
   );
 }
 
-/** A path is often one level off: `member`, or the parent of Debian's `default`. */
+/**
+ * Suggests the directory that the user probably meant. A common mistake is to give the `member`
+ * subdirectory, or on Debian the parent of `default`.
+ */
 function intended(path: string): string {
   const above = resolve(path).replace(/\/member(\/snap|\/wal)?$/, "");
   const near = [above, join(path, "default")].find((root) => existsSync(pathsOf(root).etcdStore));

@@ -179,7 +179,7 @@ interface Imported {
   readonly paths: DataDirectory;
   readonly etcd: EtcdStore;
   readonly rules: Rules;
-  /** False after a restore, which finishes the last compaction. */
+  /** Whether every record was copied. False after a restore, which drops compacted records. */
   readonly isCopy: boolean;
   readonly elapsed: Stopwatch;
   /** What a member applies when it starts on the imported store. */
@@ -206,7 +206,10 @@ function checkImport(shop: Workshop, { paths, etcd, rules, isCopy, elapsed, entr
   });
 }
 
-/** A removed member is often cut off before it learns that its removal is committed. */
+/**
+ * Returns a blocker if the member was removed. Uncommitted removals are included, because a removed
+ * member is often disconnected before it learns of the commit.
+ */
 function removal({ metadata, membership, entries }: EtcdState): string[] {
   const isRemoved =
     membership.removed.includes(metadata.nodeId) ||

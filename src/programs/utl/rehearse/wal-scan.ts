@@ -3,7 +3,7 @@
  *
  * A WAL that reaches back to an empty store can be replayed whole. Any other replay begins at a
  * state rebuilt from etcd's store, which keeps the history of keys but not of leases, users or
- * alarms. So it must begin after each entry whose outcome depends on what they were before.
+ * alarms. So it must begin after each entry whose outcome depends on their earlier state.
  */
 import { bytesFromLatin1, crc32c, LEASE_TTL_SECONDS_MAX } from "#base";
 import { addsLongName, minorOf, requestOf } from "#datadir";
@@ -21,9 +21,9 @@ import {
 
 /** Only this many entries before the end of etcd's store are candidates for a rebuilt state. */
 const RECENT_ENTRIES = 500_000;
-/** Beyond this many, the earlier puts are forgotten. */
+/** The limit on tracked puts. When it is reached, all earlier puts are forgotten. */
 const PUTS_MAX = 2_000_000;
-/** With more permissions in a role, etcd's sort is not stable. */
+/** If a role has more permissions than this, etcd sorts them in an unstable order. */
 const STABLE_PERMISSIONS_MAX = 12;
 const INT64_MAX = 2n ** 63n - 1n;
 const AUTH_READS = /^(authenticate|status|(user|role)(Get|List))$/;
@@ -45,22 +45,26 @@ export interface WalScanOptions {
 }
 
 export class WalScan {
-  /** No replay can pass this. */
+  /** Every replay must begin after this entry. */
   limit: Barrier | undefined;
-  /** A replay from a rebuilt state cannot pass this. */
+  /** A replay from a rebuilt state must also begin after this entry. */
   rebuildLimit: Barrier | undefined;
   /** Ascending indexes of the entries that etcd's own releases apply in different ways. */
   readonly disputed: number[] = [];
   /** The index of each lease's last grant. */
   readonly grants = new Map<bigint, number>();
-  /** The index of the last entry that names each lease. */
+  /** The index of the last entry that refers to each lease. */
   readonly mentions = new Map<bigint, number>();
   /** What the entries after `storedIndex` may have changed in the store, if it may be ahead. */
   readonly ahead = { leases: new Set<bigint>(), auth: false, alarms: false, compaction: false };
-  /** Each member salts such a password itself, so the hashes differ. */
+  /**
+   * Whether an entry has a plaintext password. Each member salts it itself, so the hashes differ.
+   */
   hasPlainPasswords = false;
   readonly #options: WalScanOptions;
-  /** By fingerprint: the index of the entry with that put, or 0 if no single entry is certain. */
+  /**
+   * Maps a put's fingerprint to the index of the entry that wrote it, or to 0 if that is ambiguous.
+   */
   readonly #puts = new Map<number, number>();
   /** Keys that a put with `ignore_value` may have given a value that is not in its entry. */
   readonly #keptValues = new Set<string>();
@@ -141,8 +145,9 @@ export class WalScan {
   }
 
   /**
-   * `isTie` is false in a branch that a program may send again and again in vain, such as "create
-   * if absent". The stored record with that value can then be older than the WAL.
+   * `isTie` says whether a put may be matched to a stored record with the same value. It is false
+   * in a branch that clients often resend without effect, such as "create if absent", because the
+   * stored record may then be older than the WAL.
    */
   #takeOperation(
     index: number,
@@ -151,7 +156,8 @@ export class WalScan {
     depth: number,
     isTie: boolean,
   ): void {
-    // Only later patch releases check permissions in nested transactions, and fully for their puts.
+    // etcd's patch releases differ in how they check permissions for nested transactions, and for
+    // puts in a transaction that use a lease or `prevKv`.
     const isChecked = this.#hasAuth && user !== "root";
     if (operation.kind === "txn") {
       if (isChecked && depth > 0) this.#dispute(index);
@@ -188,7 +194,7 @@ export class WalScan {
   }
 
   #mention(index: number, id: bigint): void {
-    // Some releases forget such a lease when they restart.
+    // Some etcd releases lose a lease with a negative or the maximum ID when they restart.
     if (id < 0n || id === INT64_MAX) this.#dispute(index);
     if (index > this.#options.storedIndex) this.ahead.leases.add(id);
     if (this.#isRecent(index)) this.mentions.set(id, index);
@@ -212,7 +218,10 @@ export class WalScan {
     if (count > STABLE_PERMISSIONS_MAX) this.#dispute(index);
   }
 
-  /** At a restart, etcd 3.4 applies failed requests again, which such an entry lets succeed. */
+  /**
+   * Marks the entry as disputed on etcd 3.4. That release reapplies failed requests when it
+   * restarts, and a change of alarms, leases or auth can make them succeed the second time.
+   */
   #disputeIn34(index: number): void {
     if (this.#isEtcd34) this.#dispute(index);
   }
@@ -236,7 +245,7 @@ function namesRevision({ target, result, operand }: Compare): boolean {
   return isModEqual && operand?.kind === "modRevision" && operand.value > 0;
 }
 
-/** 53 bits. */
+/** A 53-bit hash of a key and its value, which fits a JavaScript number exactly. */
 function fingerprint(key: string, value: Buffer): number {
   const ofKey = crc32c(0, bytesFromLatin1(key));
   return (crc32c(ofKey, value) >>> 0) * 2 ** 21 + (ofKey >>> 11);

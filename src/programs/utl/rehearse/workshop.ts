@@ -1,4 +1,4 @@
-/** The host's services for the steps of a rehearsal, and the progress bar that their reads move. */
+/** The disk, clock and store access of a rehearsal, with a progress bar that counts bytes read. */
 import { type Backend, openLmdbBackend } from "#backend";
 import { closing } from "#base";
 import { ProgressReporter, type ProgressIo } from "#cli";
@@ -44,7 +44,7 @@ export class Workshop {
     this.#readBytes += bytes;
   }
 
-  /** Shows a bar while `work` reads about `total` bytes, or the time if that is 0. */
+  /** Shows a bar while `work` reads about `total` bytes, or the elapsed time if `total` is 0. */
   async step<T>(what: string, total: number, work: () => Promise<T>): Promise<T> {
     const now = (): number => systemClock.monotonicMs();
     const progress = new ProgressReporter(this.#io, { what, total, unit: "bytes", now });
