@@ -34,7 +34,9 @@ export const CONSOLE: ProgramOptions & Command = {
       says: "also edit and delete keys",
     },
     {
-      line: "holdfast console --listen 0.0.0.0:2390 --auth cluster --listen-cert c.pem --listen-key k.pem",
+      line:
+        "holdfast console --listen 0.0.0.0:2390 --auth cluster " +
+        "--listen-cert c.pem --listen-key k.pem",
       says: "serve a team, whose members log in as users of the cluster",
     },
   ],

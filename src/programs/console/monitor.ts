@@ -89,7 +89,7 @@ export class Monitor {
       if (!(error instanceof RootNeeded)) throw failures.find(isAboutCredentials) ?? error;
       throw new RequestRefused(
         "denied",
-        "This view names users and keys, so it needs the role root.",
+        "This view shows user names and keys, so it needs the role root.",
       );
     }
   }

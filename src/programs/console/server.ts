@@ -37,7 +37,8 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
   const { host, port, tls, auth, allowedHosts } = options;
   if (auth.mode === "none" && isExposed(host, allowedHosts)) {
     throw new Error(
-      "--auth none needs a loopback address and no --allowed-hosts; use --auth token or --auth cluster",
+      "--auth none needs a loopback address and no --allowed-hosts; " +
+        "use --auth token or --auth cluster",
     );
   }
   const server = tls === undefined ? createServer() : createTlsServer(tls);

@@ -79,7 +79,7 @@ async function plan(
     if (bytes > PLAN_BYTES_MAX) {
       throw new RequestRefused(
         "invalid",
-        "This is too much for the console. Use `holdfast ctl undo`.",
+        "This undo is too large for the console. Use `holdfast ctl undo`.",
       );
     }
   }

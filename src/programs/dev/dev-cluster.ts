@@ -81,7 +81,8 @@ class DevCluster {
     const { directory, isTemporary, members } = this.#plan;
     const kept = isTemporary ? "removed on exit" : "kept";
     this.#screen.say(
-      `starting ${members.length} ${this.#plan.isFleet ? "hosts" : "members"}; data and logs in ${directory} (${kept})`,
+      `starting ${members.length} ${this.#plan.isFleet ? "hosts" : "members"}; ` +
+        `data and logs in ${directory} (${kept})`,
     );
     if (this.#sites !== undefined) {
       const { count, latencyMs } = this.#sites;

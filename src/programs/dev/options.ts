@@ -71,7 +71,8 @@ export const DEV: ProgramOptions & Omit<Command, "run"> = {
   usage: "[options] [-- member flags]",
   usageExitCode: 2,
   description:
-    "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members, and cut\nsites off; the screen lists them.",
+    "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members, and cut\n" +
+    "sites off; the screen lists them.",
   examples: [
     { line: "holdfast dev", says: "three members on ports 2379 to 2384, with temporary data" },
     {

@@ -209,7 +209,10 @@ async function hostsKnownTo(get: Get, url: string): Promise<HostAddress[]> {
 function reasonOf(error: unknown): string {
   if (!(error instanceof HttpGetError)) return errorText(error);
   if (/SELF_SIGNED|UNABLE_TO_/.test(error.code)) {
-    return "it has none of the secrets in this file, its peer port has a certificate of its own, or this is not its peer port";
+    return (
+      "it has none of the secrets in this file, its peer port has a certificate of its own, " +
+      "or this is not its peer port"
+    );
   }
   return isClosed(error) ? "it closed the connection; see its log" : error.message;
 }

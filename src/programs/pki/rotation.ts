@@ -14,8 +14,10 @@ export type RotationStep = "add" | "switch" | "drop";
 
 /** No host can see which CA a client trusts, so the operator has to be told. */
 export const RESTART_ADVICE =
-  "Restart every client once it has its new files. Many, such as kube-apiserver, read ca.pem only\n" +
-  "when they start: until then they trust the old secret, and cannot connect to a 0.3.0 host after\n" +
+  "Restart every client once it has its new files. Many, such as kube-apiserver, read ca.pem " +
+  "only\n" +
+  "when they start: until then they trust the old secret, and cannot connect to a " +
+  "0.3.0 host after\n" +
   "step 3.";
 
 export function nextStep({ next, previous }: FileSummary): RotationStep {
@@ -60,7 +62,7 @@ export function hostsBehind(
     }),
     ...silent.map((host) => `${labelOf(host)} cannot be asked: ${host.error}`),
   ];
-  if (!isComplete) lines.push("no host has listed the members; name a running one with --hosts");
+  if (!isComplete) lines.push("no host has listed the members; give a running member with --hosts");
   return lines;
 }
 

@@ -116,7 +116,8 @@ function checkAge({ revision, timeMs }: Verified, nowMs: number, maxAgeMs: numbe
   throw new CliError(
     `the newest backup (revision ${revision}, ${new Date(timeMs).toISOString()}) restores, but ` +
       (ageMs > 0
-        ? `is ${distance} old, more than --max-age ${formatDuration(maxAgeMs)}; check the members with "holdfast health"`
+        ? `is ${distance} old, more than --max-age ${formatDuration(maxAgeMs)}; ` +
+          'check the members with "holdfast health"'
         : `is dated ${distance} ahead, so its age is unknown; check the clocks`),
   );
 }

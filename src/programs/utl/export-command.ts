@@ -57,7 +57,8 @@ async function convert(place: DataPlace, io: CliOutput): Promise<void> {
   for (const warning of warnings) io.stderr(`Warning: ${warning}\n`);
   const etcd = minorVersion === undefined ? "etcd" : `etcd 3.${minorVersion}`;
   io.stdout(
-    `${root} is in etcd's format. Start ${etcd} on it with the same flags, less Holdfast's own.\n`,
+    `${root} is in etcd's format. Start ${etcd} on it with the same flags, ` +
+      "except those that only Holdfast has.\n",
   );
   io.stdout(`Holdfast's files are kept as *${suffix}.\n`);
 }

@@ -19,8 +19,8 @@ export function checkMembers(
   const missing = own.peerUrls.filter((url) => !advertised.includes(url));
   if (missing.length > 0) {
     throw new CliError(
-      `--initial-cluster has ${formatInitialCluster([{ name, peerUrls: missing }])} but missing from ` +
-        `--initial-advertise-peer-urls=${advertised.join(",")}`,
+      `--initial-cluster has ${formatInitialCluster([{ name, peerUrls: missing }])} ` +
+        `but missing from --initial-advertise-peer-urls=${advertised.join(",")}`,
     );
   }
   const extra = advertised.filter((url) => !own.peerUrls.includes(url));

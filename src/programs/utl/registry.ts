@@ -79,7 +79,7 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "diff",
-    summary: "Shows which writes of a snapshot or a stopped member a cluster, or other data, lacks",
+    summary: "Compares the keys of a snapshot or a stopped member with a cluster or other data",
     load: async () => (await import("./inspect/diff-command.ts")).diff,
   },
   {

@@ -60,7 +60,8 @@ export const restore: UtlCommand = {
     textFlag(
       "initial-cluster-token",
       "",
-      "token of the new cluster; by default derived from a snapshot file's checksum, else etcd-cluster",
+      "token of the new cluster; " +
+        "by default derived from a snapshot file's checksum, else etcd-cluster",
     ),
     textFlag("initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member"),
     ...BACKUP_FLAGS,

@@ -48,7 +48,8 @@ export async function refuseNonFile(path: string): Promise<void> {
     const root = resolve(path, "../../..");
     throw refusal(
       (await hostDisk.exists(pathsOf(root).store))
-        ? `Holdfast keeps no data there. Start a member on ${root}, or make it a new cluster with ` +
+        ? `Holdfast keeps no data there. Start a member on ${root}, ` +
+            "or make it a new cluster with " +
             `\`holdfast disaster recover ${shellWord(root)}\`; for a snapshot of a ` +
             "running member, use `etcdctl snapshot save FILE`"
         : "it is a copy of Holdfast's member/snap/db, which holds no data. Restore a file from " +

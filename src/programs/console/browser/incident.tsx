@@ -45,7 +45,7 @@ function Host({ host: { name, role, isStalled, cutFrom, history } }: { host: Hos
       <strong>{name}</strong> <Role role={role} />
       {isStalled && <Badge tone="error">stalled</Badge>}
       {history !== undefined && (
-        <Badge tone={history === 1 ? "accent" : "warning"}>history {history}</Badge>
+        <Badge tone={history === 1 ? "accent" : "warning"}>timeline {history}</Badge>
       )}
       {cutFrom.length > 0 && <p class="cut">No link to {cutFrom.join(", ")}</p>}
     </li>

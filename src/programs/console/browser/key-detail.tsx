@@ -126,11 +126,12 @@ function History(props: {
       <ol class="history">
         {versions.map((one, at) => {
           const before = one.version === 1 ? "" : versions[at + 1]?.text;
+          const url = urlWith({ rev: one.modRevision });
           return (
             <li key={one.modRevision}>
               <div class="toolbar spread">
                 <span>
-                  <Link to={urlWith({ rev: one.modRevision })}>Revision {one.modRevision}</Link>{" "}
+                  <Link to={url}>Revision {one.modRevision}</Link>{" "}
                   <span class="muted">
                     {one.version === 1 ? "created" : `version ${one.version}`} ·{" "}
                     {humanBytes(one.bytes)}

@@ -164,6 +164,7 @@ export function Subnets({ params: { prefix = "" } }: ViewProps) {
 function Network({ prefix, config, configError, graceSeconds, leases, malformed }: SubnetsView) {
   const used =
     config && `${config.backend} · ${leases.length} of ${plural(config.capacity, "subnet")} leased`;
+  const whyEmpty = configError ?? "no host has a lease";
   const rows = leases.map((lease) => [
     <span class="mono">
       {lease.subnet} {lease.ipv6Subnet}
@@ -196,7 +197,7 @@ function Network({ prefix, config, configError, graceSeconds, leases, malformed 
         {rows.length === 0 ? (
           <Empty
             title="No subnets"
-            text={`${prefix}: ${configError ?? "no host has a lease"}. See \`holdfast subnet --help\`.`}
+            text={`${prefix}: ${whyEmpty}. See \`holdfast subnet --help\`.`}
           />
         ) : (
           <Table
@@ -231,7 +232,8 @@ export function Fleet() {
 
 function Hosts({ size, healthyVoters, standbys, plan, restart, hosts }: FleetView) {
   const tone = { converged: "good", blocked: "error" }[plan.state] ?? "warning";
-  const counts = `${healthyVoters} of ${plural(size, "voter")} healthy · ${plural(standbys, "standby")}`;
+  const voters = plural(size, "voter");
+const counts = `${healthyVoters} of ${voters} healthy · ${plural(standbys, "standby")}`;
   return (
     <>
       <p class={`notice ${tone}`} role="status">

@@ -20,8 +20,8 @@ export const alarmList: Command = {
 export const alarmDisarm: Command = {
   usage: "",
   description:
-    "Clears all alarms and prints them. Remove the cause first: free up space after NOSPACE, and\n" +
-    "repair or replace the member after CORRUPT.",
+    "Clears all alarms and prints them. Remove the cause first: free up space after NOSPACE,\n" +
+    "and repair or replace the member after CORRUPT.",
   examples: [{ line: "etcdctl alarm disarm", says: "accept writes again" }],
   flags: [],
   run: async (context, args) => {

@@ -43,8 +43,8 @@ export const checkDatascale: Command = {
     try {
       const before = await memoryBytes(context, clients, "before");
       context.out(
-        `Start data scale check for work load [${model.count} key-value pairs, ${PAIR_BYTES} bytes ` +
-          `per key-value, ${model.clients} concurrent clients].\n`,
+        `Start data scale check for work load [${model.count} key-value pairs, ` +
+          `${PAIR_BYTES} bytes per key-value, ${model.clients} concurrent clients].\n`,
       );
       const result = await runLoad({
         workers: model.clients,

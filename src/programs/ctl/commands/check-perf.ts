@@ -22,9 +22,9 @@ export const checkPerf: Command = {
   usage: "[options]",
   description:
     "Writes 256-byte keys with 1 KiB values under --prefix at 150 (s), 1,000 (m), 8,000 (l) or\n" +
-    "15,000 (xl) per second, then deletes them. Passes if it reaches 90% of the rate, no request\n" +
-    "takes over 0.5 s, and the standard deviation of latency is at most 0.1 s. Exits with 1\n" +
-    "otherwise.",
+    "15,000 (xl) per second, then deletes them. Passes if it reaches 90% of the rate, no\n" +
+    "request takes over 0.5 s, and the standard deviation of latency is at most 0.1 s. Exits\n" +
+    "with 1 otherwise.",
   examples: [
     { line: "etcdctl check perf", says: "run the small load for a minute" },
     {

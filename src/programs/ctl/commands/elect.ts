@@ -8,8 +8,8 @@ import { end, firstOf } from "./lock.ts";
 export const elect: Command = {
   usage: "<election-name> [proposal]",
   description:
-    "Campaigns with a proposal, prints the key and proposal once elected, and stays leader until\n" +
-    "interrupted. With -l it only observes the election.",
+    "Campaigns with a proposal, prints the key and proposal once elected, and stays leader\n" +
+    "until interrupted. With -l it only observes the election.",
   examples: [
     { line: "etcdctl elect scheduler host-7", says: "campaign in an election" },
     { line: "etcdctl elect -l scheduler", says: "print each new leader" },

@@ -99,8 +99,8 @@ export const endpointStatus: Command = {
 export const endpointHashKv: Command = {
   usage: "[options]",
   description:
-    "Prints a hash of all keys and their history. Members with the same data print the same hash.\n" +
-    "Use --rev to compare members while the cluster is taking writes. Unless\n" +
+    "Prints a hash of all keys and their history. Members with the same data print the same\n" +
+    "hash. Use --rev to compare members while the cluster is taking writes. Unless\n" +
     "--command-timeout is given, the timeout grows by 1 s for each 10 MB of the store.",
   examples: [
     { line: "etcdctl endpoint hashkv --cluster", says: "compare the data of all members" },

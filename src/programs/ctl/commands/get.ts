@@ -73,7 +73,8 @@ function explainStream(error: Error & { code?: number }): never {
   const isMissing = error.code === UNIMPLEMENTED && !error.message.includes("custom sort");
   if (!isMissing || error.message.includes("revision filters")) throw error;
   throw new CliError(
-    `the server has no RangeStream, which was added in etcd 3.7 (${error.message}); leave --stream out`,
+    `the server has no RangeStream, which was added in etcd 3.7 (${error.message}); ` +
+      "leave --stream out",
     Exit.ERROR,
     error,
   );

@@ -11,10 +11,10 @@ const KILL_MS = 5_000;
 export const lock: Command = {
   usage: "<lockname> [exec-command arg1 arg2 ...]",
   description:
-    "Acquires the lock and holds it until interrupted, or until the command exits; the command's\n" +
-    "exit code is passed on. The command gets the lock's key and revision in ETCD_LOCK_KEY and\n" +
-    "ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the lock is lost: the\n" +
-    "command gets SIGTERM, and SIGKILL 5 s later.",
+    "Acquires the lock and holds it until interrupted, or until the command exits; the\n" +
+    "command's exit code is passed on. The command gets the lock's key and revision in\n" +
+    "ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the\n" +
+    "lock is lost: the command gets SIGTERM, and SIGKILL 5 s later.",
   examples: [
     { line: "etcdctl lock nightly", says: "hold the lock until Ctrl-C" },
     { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },

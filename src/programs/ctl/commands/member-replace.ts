@@ -16,9 +16,9 @@ const ID_HINT = "; give the member's ID from `holdfast health` or `member list`,
 export const memberReplace: Command = {
   usage: "<id> [options]",
   description:
-    "Checks that the other members have quorum, removes the member, adds a learner with its peer URLs,\n" +
-    "prints how to start it (or starts it with --exec), waits until it has caught up, and promotes\n" +
-    "it. If interrupted at any step, run the same command again to resume.\n" +
+    "Checks that the other members have quorum, removes the member, adds a learner with its\n" +
+    "peer URLs, prints how to start it (or starts it with --exec), waits until it has caught\n" +
+    "up, and promotes it. If interrupted at any step, run the same command again to resume.\n" +
     `Placeholders in --exec: ${PLACEHOLDERS}, %c initial cluster.`,
   examples: [
     {

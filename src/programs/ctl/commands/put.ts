@@ -15,8 +15,8 @@ export const PUT_FLAGS = [
 export const put: Command = {
   usage: "[options] <key> [value]",
   description:
-    "Without a value argument, the value is read from stdin. Put `--` before a value with a dash:\n" +
-    "put <key> -- <value>.",
+    "Without a value argument, the value is read from stdin. Put `--` before a value with a\n" +
+    "dash: put <key> -- <value>.",
   examples: [
     { line: "etcdctl put greeting hello", says: "write one key" },
     { line: "etcdctl put config/app < app.json", says: "store a file as the value" },

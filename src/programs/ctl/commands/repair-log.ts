@@ -17,8 +17,8 @@ function logCommand(kindName: (kind: string) => string): Command {
   return {
     usage: "[options]",
     description:
-      "Each entry records a finding, the reason for the decision, and the action taken. Entries of\n" +
-      "all members are merged by time. Exits with 1 if a member cannot be queried.",
+      "Each entry records a finding, the reason for the decision, and the action taken. Entries\n" +
+      "of all members are merged by time. Exits with 1 if a member cannot be queried.",
     examples: [
       { line: "etcdctl repair log", says: "events of all members" },
       {

@@ -11,11 +11,11 @@ import { openOperation } from "../operate/steps.ts";
 export const rollingRestart: Command = {
   usage: "--exec <command> [options]",
   description:
-    "Restarts the followers, then transfers leadership and restarts the former leader. Each member\n" +
-    "must catch up before the next one restarts. Nothing is restarted while a member is unhealthy or\n" +
-    "quorum would be lost, and the first failure stops the command. If interrupted, run the same\n" +
-    "command within an hour to resume: it skips members that have the expected version or, without\n" +
-    "--expect-version, whose process start time has changed.\n" +
+    "Restarts the followers, then transfers leadership and restarts the former leader. Each\n" +
+    "member must catch up before the next one restarts. Nothing is restarted while a member is\n" +
+    "unhealthy or quorum would be lost, and the first failure stops the command. If\n" +
+    "interrupted, run the same command within an hour to resume: it skips members that have the\n" +
+    "expected version or, without --expect-version, whose process start time has changed.\n" +
     `Placeholders in --exec: ${PLACEHOLDERS}.`,
   examples: [
     {

@@ -9,8 +9,8 @@ export const watch: Command = {
   description:
     "Prints changes as they happen until interrupted, and resumes after lost connections and\n" +
     "server restarts. A command after `--` runs for each event, with ETCD_WATCH_KEY,\n" +
-    "ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION in its environment. The key\n" +
-    "can also be set with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.",
+    "ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION in its environment. The\n" +
+    "key can also be set with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.",
   examples: [
     { line: "etcdctl watch greeting", says: "watch one key" },
     {

@@ -86,8 +86,9 @@ export const voterZones: Command = {
   usage: "[options] <zone>[,<zone>...]",
   arity: [0, Infinity],
   description:
-    "Replicas in these zones get the votes one at a time, and the former voters become replicas. It is\n" +
-    "refused unless enough of them have caught up. To follow it after an interruption, run it again.",
+    "Replicas in these zones become voters one at a time, and the former voters become\n" +
+    "replicas. The command is refused unless enough replicas have caught up. To follow the\n" +
+    "progress after an interruption, run it again.",
   examples: [
     { line: "etcdctl fleet voter-zones west", says: "switch over to the site west" },
     {
@@ -130,9 +131,9 @@ export const drain: Command = {
   usage: "[options] <host>",
   arity: [1, 1],
   description:
-    "A standby takes the member's place first. Without one, the cluster has one voter fewer. The host's\n" +
-    "data is kept. Once the command succeeds without --no-wait, the host can be switched off.\n" +
-    "<host> is its name, its ID or its peer URL.",
+    "A standby takes the member's place first. Without one, the cluster has one voter fewer.\n" +
+    "The host's data is kept. Once the command succeeds without --no-wait, the host can be\n" +
+    "switched off. <host> is its name, its ID or its peer URL.",
   examples: [
     { line: "etcdctl fleet drain db3", says: "move the member off db3" },
     { line: "etcdctl fleet drain db3 --undo", says: "make db3 a standby again" },
@@ -165,8 +166,9 @@ export const restart: Command = {
   usage: "[options]",
   arity: [0, 0],
   description:
-    "Each agent starts the program that is installed on its host: standbys first, then followers, then\n" +
-    "the leader. It stops, with exit code 1, if a host does not come back within --dead-after.",
+    "Each agent starts the program that is installed on its host: standbys first, then\n" +
+    "followers, then the leader. It stops, with exit code 1, if a host does not come back\n" +
+    "within --dead-after.",
   examples: [{ line: "etcdctl fleet restart", says: "upgrade to the installed version" }],
   flags: [switchFlag("cancel", "restart no further hosts"), ...WAIT_FLAGS],
   run: async (context, _args, flags) => {
@@ -189,7 +191,8 @@ function warnOfMissingVoters(context: Context, done: string, end: FleetStatus | 
   const running = end.hosts.filter((host) => isVoter(host) && host.health !== "down").length;
   if (running >= end.size) return;
   context.err(
-    `Warning: ${done}, but the cluster runs only ${running} of ${end.size} voters and can tolerate ${plural(end.failureTolerance, "failure")}\n`,
+    `Warning: ${done}, but the cluster runs only ${running} of ${end.size} voters and ` +
+      `can tolerate ${plural(end.failureTolerance, "failure")}\n`,
   );
 }
 

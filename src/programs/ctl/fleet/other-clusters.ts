@@ -27,7 +27,8 @@ export async function clustersWarning(
   );
   if (clusters.length === 0) return "";
   return (
-    `Warning: the endpoints belong to ${clusters.length} different clusters: ${printable(clusters.join("; "))}. ` +
+    `Warning: the endpoints belong to ${clusters.length} different clusters: ` +
+    `${printable(clusters.join("; "))}. ` +
     "This status shows only one; run `holdfast health` with the same endpoints.\n"
   );
 }

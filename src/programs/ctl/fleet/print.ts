@@ -32,7 +32,8 @@ export function statusText(received: FleetStatus): string {
   ]);
   const lacksQuorum = status.leader === undefined && healthyVoters < quorumSize(voters);
   const summary =
-    `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
+    `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ` +
+    `${plural(standbys, "standby")}. ` +
     (lacksQuorum
       ? `No quorum: it takes ${plural(quorumSize(voters), "voter")}.\n`
       : `The cluster can tolerate ${plural(failureTolerance, "failure")}.\n`);

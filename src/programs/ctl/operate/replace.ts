@@ -128,7 +128,8 @@ export class Replacement {
     const urls = peerUrls.length > 0 ? peerUrls : (noted?.peerUrls ?? old?.peerUrls ?? []);
     if (urls.length === 0) {
       throw badArgs(
-        `there is no member ${oldId.toString(16)}, and no record of its removal in ${notes.path}; ` +
+        `there is no member ${oldId.toString(16)}, ` +
+          `and no record of its removal in ${notes.path}; ` +
           "check the ID with `etcdctl member list`. If it was removed, give --name and --peer-urls",
       );
     }
@@ -276,7 +277,8 @@ function startText(host: string, variables: Readonly<Record<string, string>>): s
   return [
     `3. Now on ${host}: stop the old member, move its data directory aside, and start it with`,
     ...rows,
-    "   Under systemd, append these to /etc/holdfast/holdfast.env and run: systemctl start holdfast",
+    "   Under systemd, append these to /etc/holdfast/holdfast.env and run: " +
+      "systemctl start holdfast",
     "   Set up a new host first (docs/operating/cluster.md#under-systemd).",
   ].join("\n");
 }

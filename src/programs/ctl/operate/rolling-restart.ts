@@ -48,7 +48,8 @@ export class RollingRestart {
     });
     const passed = done.map((one) => `-  ${one.name}: already done`);
     const rule = "Each member must catch up with the leader before the next one restarts.";
-    return `${[...passed, ...skippedLines(view), ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
+    const all = [...passed, ...skippedLines(view), ...lines, ...(turns.length > 1 ? [rule] : [])];
+    return `${all.join("\n")}\n`;
   }
 
   /** Throws CliError at the first failure. Running it again resumes. */
@@ -137,8 +138,9 @@ export class RollingRestart {
       if (isSkipped(view, one)) return [id, 0] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(
-        `${name}: ${url} does not report the process start time, so there is no way to verify that it was ` +
-          "restarted. Does the member serve HTTP elsewhere (--listen-client-http-urls)? Then restart " +
+        `${name}: ${url} does not report the process start time, so there is no way to ` +
+          "verify that it was restarted. Does the member serve HTTP elsewhere " +
+          "(--listen-client-http-urls)? Then restart " +
           "one member after the other by hand, checking `holdfast health` after each",
       );
     });

@@ -166,7 +166,8 @@ ${kvs}`;
 
 function txnFields(answer: TxnResponse, style: KvStyle): string {
   const parts = answer.responses.map((result) => resultFields(result, style)).join("");
-  return `${headerFields(answer.header, style.isHex, style.minor)}"Succeeded" : ${answer.succeeded}\n${parts}`;
+  const head = headerFields(answer.header, style.isHex, style.minor);
+  return `${head}"Succeeded" : ${answer.succeeded}\n${parts}`;
 }
 
 function resultFields(result: TxnResult, style: KvStyle): string {

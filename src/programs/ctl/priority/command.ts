@@ -14,15 +14,16 @@ const HEADER = ["MEMBER", "ID", "PRIORITY", "SOURCE", "LEADER"];
 export const memberPriority: Command = {
   usage: "[options] [<name or id> (<priority> | reset)]",
   description:
-    "Prints the members' leader priorities, after changing one if it is given. Leadership moves to\n" +
-    "the healthy member with the highest. A member with 0 leads only while no other can. A value set\n" +
-    "here wins over --leader-priority until it is reset or the member starts with a different flag.",
+    "Prints the members' leader priorities, after changing one if it is given. Leadership moves\n" +
+    "to the healthy member with the highest priority. A member with priority 0 leads only while\n" +
+    "no other member can. A value set here overrides --leader-priority until it is reset or the\n" +
+    "member starts with a different flag.",
   examples: [
     { line: "etcdctl member priority m1 10", says: "prefer m1 as the leader" },
     { line: "etcdctl member priority m1 reset", says: "return to its --leader-priority" },
     { line: "etcdctl member priority --release", says: "let priorities undo a move-leader" },
   ],
-  flags: [switchFlag("release", "end the hold of move-leader, so that priorities apply again")],
+  flags: [switchFlag("release", "apply priorities again after move-leader has suspended them")],
   run: async (context, args, flags) => {
     const isRelease = flags.on("release");
     const [member, value] = args;

@@ -17,9 +17,9 @@ const COUNT_POLL_MS = 200;
 export const quotaSet: Command = {
   usage: "[options] (prefix <prefix> | user <name>)",
   description:
-    "Limits the bytes and keys under a prefix, or the requests per second of a user on each member.\n" +
-    "Replaces all limits that the prefix or user had. A full prefix refuses only writes that grow it.\n" +
-    "Waits until the keys that a prefix already has are counted.",
+    "Limits the bytes and keys under a prefix, or the requests per second of a user on each\n" +
+    "member. Replaces all limits that the prefix or user had. A full prefix refuses only writes\n" +
+    "that grow it. Waits until the keys that a prefix already has are counted.",
   examples: [
     {
       line: "etcdctl quota set prefix /registry/events/ --bytes 500MB --keys 200000",
@@ -60,7 +60,8 @@ export const quotaSet: Command = {
     if (subject.prefix.toString().endsWith("*")) {
       context.err(
         "Warning: * is not a wildcard here, so the quota covers only keys that begin with " +
-          `${JSON.stringify(subject.prefix.toString())}; delete it and set it again without the *\n`,
+          `${JSON.stringify(subject.prefix.toString())}; ` +
+          "delete it and set it again without the *\n",
       );
     }
     if (row.user !== "") await warnOfUnknownUser(context, row.user);
@@ -70,7 +71,8 @@ export const quotaSet: Command = {
 export const quotaList: Command = {
   usage: "",
   description:
-    "Prints each quota with its usage. A user's request rate is the recent peak on the member that responds.",
+    "Prints each quota with its usage. A user's request rate is the recent peak on the member\n" +
+    "that responds.",
   examples: [{ line: "etcdctl quota list -w table", says: "see which prefix is nearly full" }],
   flags: [],
   run: async (context, args) => {

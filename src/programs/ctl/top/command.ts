@@ -21,9 +21,9 @@ export const top: Command = {
     "sizes and the 99th percentile of WAL sync time. On a terminal it refreshes until q or\n" +
     "Ctrl-C; otherwise, or with --once, it prints one sample of one --interval.\n\n" +
     "--by client and --by prefix show who causes the load, and on which keys, summed over all\n" +
-    "members, for now or for any time in the last hour. TIME/S is the time from arrival to response\n" +
-    "of all requests in a second, and WAIT/S the part of it spent in the queue. With authentication\n" +
-    "on, this needs the role root. -w json prints one sample.",
+    "members, for now or for any time in the last hour. TIME/S is the time from arrival to\n" +
+    "response of all requests in a second, and WAIT/S the part of it spent in the queue. With\n" +
+    "authentication on, this needs the role root. -w json prints one sample.",
   examples: [
     { line: "etcdctl top", says: "monitor the local member's cluster" },
     { line: "etcdctl top --once --interval 10s", says: "average over ten seconds" },

@@ -55,14 +55,18 @@ export function loadJson(load: ClusterLoad, view: LoadView): string {
   const { by, seconds, agoSeconds, sort, limit } = view;
   const round = (_: string, value: unknown): unknown =>
     typeof value === "number" ? Math.round(value * 1000) / 1000 : value;
-  return `${JSON.stringify({ by, seconds, agoSeconds, ...heaviest(load, sort.field, limit) }, round)}\n`;
+  const sample = { by, seconds, agoSeconds, ...heaviest(load, sort.field, limit) };
+  return `${JSON.stringify(sample, round)}\n`;
 }
 
 function headOf({ members }: ClusterLoad, { agoSeconds, sort }: LoadView, title: string): string {
   const counted = members.filter(({ seconds }) => seconds > 0);
   const length = durationText(Math.max(0, ...counted.map(({ seconds }) => seconds)));
   const period = agoSeconds === 0 ? `last ${length}` : `${length}, ${durationText(agoSeconds)} ago`;
-  return `${title}  ${period}; ${counted.length} of ${members.length} members; sorted by ${sort.name}`;
+  return (
+    `${title}  ${period}; ${counted.length} of ${members.length} members; ` +
+    `sorted by ${sort.name}`
+  );
 }
 
 function durationText(seconds: number): string {

@@ -56,7 +56,7 @@ function viewOf(flags: Flags, by: LoadView["by"]): LoadView {
   if (seconds < 1) throw badArgs("--window must be at least 1s");
   if (agoSeconds < 0) throw badArgs("--ago must not be negative");
   if (seconds + agoSeconds > LOAD_HISTORY_SECONDS) {
-    throw badArgs("--window and --ago must add up to at most 1h: members remember no more");
+    throw badArgs("--window and --ago must add up to at most 1h: members keep no older data");
   }
   if (limit < 1) throw badArgs("--limit must be at least 1");
   return { by, sort, seconds, agoSeconds, limit };

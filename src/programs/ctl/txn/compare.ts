@@ -27,7 +27,8 @@ export function parseCompare(line: string): Compare {
   if (!RELATIONS.has(relation)) {
     const known = [...RELATIONS].join(" ");
     throw invalid(
-      `malformed comparison: ${shown(line)} (unknown relation ${shown(relation)}, want one of ${known})`,
+      `malformed comparison: ${shown(line)} (unknown relation ${shown(relation)}, ` +
+        `want one of ${known})`,
     );
   }
   return make.build(Buffer.from(key, "latin1"), relation as Relation, operand);

@@ -11,9 +11,11 @@ import { readRequest, UNDO_FLAGS } from "./request.ts";
 export const undo: Command = {
   usage: "<prefix> --to-revision <revision> | --to-time <time> [--from <location>] [options]",
   description:
-    "Shows what it would create, change and delete, and asks. It then writes guarded transactions,\n" +
-    "so watchers see the changes, and a key that is written meanwhile is kept and reported.\n" +
-    `Exits with ${Exit.PARTIAL} if a key was left after such a write, or for a permission, its size or a quota.`,
+    "Shows what it would create, change and delete, and asks for confirmation. It then writes\n" +
+    "guarded transactions, so watchers see the changes, and a key that is written meanwhile is\n" +
+    "kept and reported.\n" +
+    `Exits with ${Exit.PARTIAL} if a key was not restored because of such a write, a missing\n` +
+    "permission, its size or a quota.",
   examples: [
     {
       line: "etcdctl undo /app/ --to-revision 300450 --dry-run",

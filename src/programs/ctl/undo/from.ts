@@ -37,7 +37,8 @@ export async function planFromStored(job: Job): Promise<UndoPlan> {
 async function planFromBackups(job: Job, backups: Backups, given: Target): Promise<UndoPlan> {
   if (given.timeMs === undefined && given.revision === undefined) {
     throw badArgs(
-      `${backups.name} is not a snapshot file; with scheduled backups, undo needs --to-revision or --to-time`,
+      `${backups.name} is not a snapshot file; with scheduled backups, ` +
+        "undo needs --to-revision or --to-time",
     );
   }
   const all = await backups.timelines();

@@ -12,7 +12,7 @@ const PREVIEW_KEYS = 20;
 
 const REMEDIES: Partial<Record<SkipReason, string>> = {
   leased: "see --leased",
-  "lease-gone": "--leased=all restores such keys for good",
+  "lease-gone": "--leased=all restores such keys without a lease",
   "too-large": "see --max-request-bytes",
   "over-quota": "see quota list; this undo's deletes may have freed space for another run",
 };

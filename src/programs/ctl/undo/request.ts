@@ -32,7 +32,8 @@ export const UNDO_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "leased",
     "skip",
-    "keys with a lease: skip them, undo those whose lease is live, or all (without a lease if it is gone)",
+    "keys with a lease: skip them, undo those whose lease is live, " +
+      "or all (without a lease if it is gone)",
     LEASE_POLICIES,
   ),
   switchFlag("exact", "undo the one key named, instead of a prefix"),

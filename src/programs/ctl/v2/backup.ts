@@ -8,8 +8,9 @@ import type { Command } from "../command.ts";
 export const backup: Command = {
   usage: "--data-dir <path> --backup-dir <path>",
   description:
-    "Writes the data directory of a new cluster of one member, with the v2 and v3 keys. It lacks\n" +
-    "the writes since the store's last commit: up to 5 s, unless the member was stopped cleanly.",
+    "Writes the data directory of a new cluster of one member, with the v2 and v3 keys. The\n" +
+    "copy lacks the writes since the store's last commit: up to 5 s, unless the member was\n" +
+    "stopped cleanly.",
   arity: [0, 0],
   examples: [
     {

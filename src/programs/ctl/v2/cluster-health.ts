@@ -18,9 +18,9 @@ const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
 export const clusterHealth: Command = {
   usage: "[options]",
   description:
-    "Queries /health on all members in parallel, each for at most --timeout. Exits with 0 if the\n" +
-    "cluster is healthy, 5 if it is not, and 4 if the members cannot be listed. `holdfast health`\n" +
-    "shows more detail.",
+    "Queries /health on all members in parallel, each for at most --timeout. Exits with 0 if\n" +
+    "the cluster is healthy, 5 if it is not, and 4 if the members cannot be listed.\n" +
+    "`holdfast health` shows more detail.",
   examples: [
     {
       line: "etcdctl --endpoints https://127.0.0.1:2379 --ca-file=ca.pem cluster-health",

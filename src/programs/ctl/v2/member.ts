@@ -150,7 +150,8 @@ export const memberUpdateV2: Command = {
     if (id === undefined || urls === undefined || others.length > 0) {
       throw refusal(
         context,
-        "Provide an ID and a list of comma separated peerURL (0xabcd http://example.com,http://example1.com)",
+        "Provide an ID and a list of comma separated peerURL (0xabcd " +
+          "http://example.com,http://example1.com)",
       );
     }
     await withMembers(context, flags, async ({ client, totalTimeoutMs: timeoutMs }, members) => {

@@ -12,7 +12,8 @@ export const list: Command = {
   usage: "[options]",
   description: [
     "REVISION is the oldest revision that the guard's command may be using. BOUND is --max-stale",
-    "plus the --kill ladder. A guard that is cut off keeps its last state until its lease expires.",
+    "plus the waits in --kill. A guard that is cut off keeps its last state until its lease",
+    "expires.",
   ].join("\n"),
   examples: [{ line: "holdfast guard list -w json", says: "for scripts" }],
   flags: [

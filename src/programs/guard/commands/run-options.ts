@@ -29,7 +29,9 @@ export const RUN_FLAGS: readonly FlagSpec[] = [
     name: "require",
     kind: "repeated",
     initial: "",
-    help: "run only while FIELD==VALUE or FIELD!=VALUE holds in the JSON value; with --prefix, KEY[:FIELD]==VALUE; repeatable",
+    help:
+      "run only while FIELD==VALUE or FIELD!=VALUE holds in the JSON value; " +
+      "with --prefix, KEY[:FIELD]==VALUE; repeatable",
   },
   durationFlag("max-stale", "10s", "stop the command when its configuration is this old"),
   textFlag("method", "quorum", "quorum, or heartbeat (reads the first endpoint locally)", METHODS),

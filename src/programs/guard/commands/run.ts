@@ -49,7 +49,9 @@ export const run: Command = {
       says: "sync only while dc1 is provably the primary",
     },
     {
-      line: "holdfast guard run --key /db --require 'role==primary' --lock /locks/backup -- ./backup",
+      line:
+        "holdfast guard run --key /db --require 'role==primary' " +
+        "--lock /locks/backup -- ./backup",
       says: "one instance at a time, with a condition on a JSON field",
     },
   ],

@@ -11,7 +11,8 @@ import type { FromWatchdog } from "./messages.ts";
 import { WatchdogClient } from "./watchdog-client.ts";
 
 const DAEMONIZED =
-  "the command has exited, so the processes that it left are stopped; run a daemon in the foreground";
+  "the command has exited, so the processes that it left are stopped; " +
+  "run a daemon in the foreground";
 
 export interface RunnerOptions {
   /** The program and its arguments, as latin1 byte strings. */

@@ -9,8 +9,8 @@ import { checkUserName, SECRET_FILE_FLAG, secretPathOf } from "./shared.ts";
 export const client: Command = {
   usage: "<name> --cluster-secret-file <file> --out <directory> [options]",
   description: [
-    "Writes ca.pem, cert.pem and key.pem for etcdctl, kube-apiserver or any other client, replacing",
-    "files of those names, whose owner and mode it keeps. With authentication on, <name> is the etcd",
+    "Writes ca.pem, cert.pem and key.pem for etcdctl, kube-apiserver or any other client. Existing",
+    "files are replaced, and keep their owner and mode. With authentication on, <name> is the etcd",
     "user. The certificate works only on the client port.",
   ].join("\n"),
   examples: [

@@ -5,7 +5,7 @@ export const init: Command = {
   usage: "<file>",
   description: [
     "Writes a random secret to a new file with mode 0600. It never overwrites a file.",
-    "Whoever has the secret has the cluster.",
+    "Whoever has the secret has full control of the cluster.",
   ].join("\n"),
   examples: [
     { line: "holdfast pki init /etc/holdfast/cluster.secret", says: "once for a whole cluster" },

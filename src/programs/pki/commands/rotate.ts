@@ -12,7 +12,8 @@ import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } fr
 const REMEDIES = {
   hosts: "Give every host the same file and start those that are down, or use --force.",
   clients:
-    'Give these clients new files from "holdfast pki client" and restart them, or use --ignore-clients.',
+    'Give these clients new files from "holdfast pki client" and restart them, ' +
+    "or use --ignore-clients.",
 };
 
 export const rotate: Command = {
@@ -47,7 +48,8 @@ export const rotate: Command = {
       const kind = kinds.find((one) => reasons[one].length > 0);
       if (kind !== undefined) {
         throw new CliError(
-          `the next step is not safe yet, so ${path} is unchanged:\n${indented(reasons[kind])}${REMEDIES[kind]}`,
+          `the next step is not safe yet, so ${path} is unchanged:\n` +
+            `${indented(reasons[kind])}${REMEDIES[kind]}`,
         );
       }
     }
@@ -58,13 +60,15 @@ export const rotate: Command = {
     const texts: Record<RotationStep, string> = {
       add: `Step 1 of 3: added secret ${changed.next?.id}.\n${copy} Then run this command again.`,
       switch:
-        `Step 2 of 3: switched to secret ${changed.current.id}; ${summary.current} is still accepted.\n` +
+        `Step 2 of 3: switched to secret ${changed.current.id}; ` +
+        `${summary.current} is still accepted.\n` +
         `${copy} Give every client new files from "holdfast pki client".\n` +
         `${RESTART_ADVICE} Then run this command again.`,
       drop:
         `Step 3 of 3: dropped secret ${summary.previous}.\n` +
         `${copy} Each then closes the connections that use the old secret.\n` +
-        'Check with "holdfast pki status". If the old secret has leaked, its holder can pose as a host to\n' +
+        'Check with "holdfast pki status". If the old secret has leaked, ' +
+        "its holder can pose as a host to\n" +
         "a client until that client is restarted with its new ca.pem.",
     };
     io.stdout(`${texts[step]}\n`);

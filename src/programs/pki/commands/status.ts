@@ -15,14 +15,14 @@ import { indented, SECRET_FILE_FLAG, secretPathOf, QUERY_FLAGS, responsesOf } fr
 export const status: Command = {
   usage: "--cluster-secret-file <file> [options]",
   description: [
-    "Shows whether every host has this secret file, which secret each client uses, and the next step",
-    "of a rotation. Exits with 1 unless every host has the file. It asks on the peer ports, which",
-    "answer only holders of the secret.",
+    "Shows whether every host has this secret file, which secret each client uses, and the next",
+    "step of a rotation. Exits with 1 unless every host has the file. It asks on the peer ports,",
+    "which answer only holders of the secret.",
   ].join("\n"),
   examples: [
     {
       line: "holdfast pki status --cluster-secret-file cluster.secret --hosts 10.0.0.1",
-      says: "asks that host, and all that it knows",
+      says: "query that host, and every host that it knows",
     },
   ],
   flags: [

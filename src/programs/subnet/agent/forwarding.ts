@@ -24,5 +24,8 @@ export async function forwardingFault(
   if (hasV6 && families.has(6) && (await isOff("ipv6/conf/all")))
     settings.push("net.ipv6.conf.all.forwarding=1");
   if (settings.length === 0) return undefined;
-  return `IP forwarding is off, so the containers on ${bridge} reach no other host; run "sysctl -w ${settings.join(" ")}", and set the same in /etc/sysctl.d`;
+  return (
+    `IP forwarding is off, so the containers on ${bridge} reach no other host; ` +
+    `run "sysctl -w ${settings.join(" ")}", and set the same in /etc/sysctl.d`
+  );
 }

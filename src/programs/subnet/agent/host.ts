@@ -308,7 +308,8 @@ export class Host {
       "container-mtu",
       count === 0
         ? undefined
-        : `${count} of the containers on ${bridge} have an MTU above ${mtu} and may lose large packets; restart them`,
+        : `${count} of the containers on ${bridge} have an MTU above ${mtu} ` +
+            "and may lose large packets; restart them",
     );
   }
 

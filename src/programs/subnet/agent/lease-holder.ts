@@ -211,14 +211,17 @@ export class LeaseHolder {
     const head = `out of subnets in ${config.v4.network.text}`;
     return names.length === 0
       ? `${head}; release one or enlarge the network`
-      : `${head} that do not overlap ${summarize(names)}; choose another Network, or see "holdfast subnet reserve"`;
+      : `${head} that do not overlap ${summarize(names)}; ` +
+          'choose another Network, or see "holdfast subnet reserve"';
   }
 
   #reportTwin(twin: SubnetLease | undefined): void {
     this.#parts.problems.set(
       "duplicate-address",
       twin &&
-        `another running host, which holds ${describeSubnets(twin)}, also has the public address ${twin.publicIp}; give each host an address of its own with --iface or --public-ip`,
+        `another running host, which holds ${describeSubnets(twin)}, also has the public ` +
+          `address ${twin.publicIp}; give each host an address of its own ` +
+          "with --iface or --public-ip",
     );
   }
 
@@ -330,14 +333,17 @@ export class LeaseHolder {
     if (rival !== undefined) {
       const isSameAddress = rival.publicIp === host.underlay.publicIp;
       const advice = isSameAddress
-        ? "that is another host with the same address: set --iface or --public-ip, and remove this host's containers"
+        ? "that is another host with the same address: " +
+          "set --iface or --public-ip, and remove this host's containers"
         : isTwin || this.#isInherited
-          ? "this host seems to be a clone: remove its containers, and leave --state-dir out of images"
+          ? "this host seems to be a clone: remove its containers, " +
+            "and leave --state-dir out of images"
           : "remove this host's containers, or release the other lease";
       problems.set("lease-missing", undefined);
       problems.set(
         "duplicate-owner",
-        `this host uses ${named}, but the store gives ${describeSubnets(rival)} to ${rival.publicIp}; ${advice}`,
+        `this host uses ${named}, but the store gives ${describeSubnets(rival)} ` +
+          `to ${rival.publicIp}; ${advice}`,
       );
     }
     if (this.#options.isObserver || host.isInUse(subnets)) return true;

@@ -187,7 +187,8 @@ function localStarterOf(options: SubnetAgentOptions): Daemon["start"] {
 export const watchdogCommand: SubnetCommand = {
   usage: "[options]",
   description:
-    "Exits with 1 when containers are outside the host's subnet, or another host has that subnet.\nWith --etcd-endpoints it also checks the lease and the routes, and repairs them.",
+    "Exits with 1 when containers are outside the host's subnet, or another host has that\n" +
+    "subnet. With --etcd-endpoints it also checks the lease and the routes, and repairs them.",
   arity: [0, 0],
   examples: [
     { line: "holdfast subnet watchdog", says: "compare subnet.env with the bridge" },

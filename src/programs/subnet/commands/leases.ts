@@ -41,7 +41,8 @@ function formatReport({
 }: NetworkReport): string {
   const summary =
     config &&
-    `Network ${config.network}, backend ${config.backend}: ${leases.length} of ${config.capacity} subnets leased`;
+    `Network ${config.network}, backend ${config.backend}: ` +
+      `${leases.length} of ${config.capacity} subnets leased`;
   const lines = [summary ?? `Warning: ${configError}`];
   if (graceSeconds !== null) lines.push(`Grace period: new hosts wait another ${graceSeconds}s`);
   for (const { key, error } of malformed) lines.push(`Malformed: ${JSON.stringify(key)}: ${error}`);
@@ -162,7 +163,8 @@ export const reserveCommand: SubnetCommand = {
 export const releaseCommand: SubnetCommand = {
   usage: "[options] <subnet>",
   description:
-    "Stop the host's agent first: a running agent publishes the subnet again, as an ordinary lease.\nA malformed lease is named by its key.",
+    "Stop the host's agent first: a running agent publishes the subnet again, as an ordinary\n" +
+    "lease. To release a malformed lease, give its key.",
   arity: [1, 1],
   examples: [{ line: "holdfast subnet release 10.244.7.0/24", says: "after retiring its host" }],
   flags: STORE_FLAGS,

@@ -59,7 +59,8 @@ function iptablesRule({ source, destination, isMarked, verdict }: Rule, isRandom
     text?.replace(/^(!?)(.*)/, `$1 ${flag} $2 `) ?? "";
   const mark = isMarked ? `-m mark --mark ${KUBE_PROXY_MARK}/${KUBE_PROXY_MARK} ` : "";
   const random = verdict === "masquerade" && isRandom ? " --random-fully" : "";
-  return `${match("-s", source)}${match("-d", destination)}${mark}-j ${verdict.toUpperCase()}${random}`;
+  const addresses = match("-s", source) + match("-d", destination);
+  return `${addresses}${mark}-j ${verdict.toUpperCase()}${random}`;
 }
 
 const iptablesOf = (family: Family): string => (family === 4 ? "iptables" : "ip6tables");
@@ -98,7 +99,8 @@ function nftablesRule(rule: Rule, { network, masquerade }: FirewallRules): strin
     text === undefined ? "" : `${protocolOf(network.family)} ${field} ${text.replace("!", "!= ")} `;
   const mark = rule.isMarked ? `meta mark & ${KUBE_PROXY_MARK} != 0 ` : "";
   const random = rule.verdict === "masquerade" && masquerade !== "plain" ? " fully-random" : "";
-  return `${match("saddr", rule.source)}${match("daddr", rule.destination)}${mark}${rule.verdict}${random}`;
+  const addresses = match("saddr", rule.source) + match("daddr", rule.destination);
+  return `${addresses}${mark}${rule.verdict}${random}`;
 }
 
 const NFTABLES: Tool = {

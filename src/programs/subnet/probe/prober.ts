@@ -220,12 +220,15 @@ export class Prober {
         : "packets with container addresses";
     const advice =
       local && [...outcomes.values()].includes("too-large")
-        ? `small packets pass, but not those of ${containerMtu(local)} bytes: lower the MTU of ${local.underlay.device}, or Backend.MTU`
-        : `check that firewalls pass ${traffic} between the hosts, and UDP port ${local?.self.probePort} inside the container network`;
+        ? `small packets pass, but not those of ${containerMtu(local)} bytes: ` +
+          `lower the MTU of ${local.underlay.device}, or Backend.MTU`
+        : `check that firewalls pass ${traffic} between the hosts, ` +
+          `and UDP port ${local?.self.probePort} inside the container network`;
     this.#problems.set(
       "overlay-unreachable",
       isAtFault
-        ? `this host reaches no other over the container network, although these are running: ${name(witnesses)}; ${advice}`
+        ? "this host reaches no other host over the container network, " +
+            `although these are running: ${name(witnesses)}; ${advice}`
         : undefined,
     );
     this.#problems.set(

@@ -22,9 +22,10 @@ export const diff: UtlCommand = {
   usage: "[options] <old> [<new>]",
   description:
     "Each side is a snapshot file or a stopped member's data, as for dump. Without <new>, it is\n" +
-    "the cluster at --endpoints. A key is marked lost if only <old> has changed it since the two\n" +
-    "parted, later if only <new> has, and otherwise both. It only reads.\n" +
-    `Exits with 0 if the keys are the same, ${EXIT.different} if they differ, and ${EXIT.error} on an error.`,
+    "the cluster at --endpoints. A key is marked lost if only <old> has changed it since the\n" +
+    "two forked, later if only <new> has, and otherwise both. Neither side is modified.\n" +
+    `Exits with 0 if the keys are the same, ${EXIT.different} if they differ, ` +
+    `and ${EXIT.error} on an error.`,
   examples: [
     {
       line: "etcdutl diff /var/lib/holdfast/member.quarantine-* --since 300450",
@@ -127,10 +128,12 @@ async function report(job: Job, state: LocalState, now: NewSide): Promise<number
   const counts = await printDifferences(differences, since, output);
   const { lost, both, later } = counts;
   const isEstimate = given === undefined && since < Math.min(revision, now.revision);
-  const doubt = " at least. If it is more, too many keys are marked lost or both; see --since";
+  const doubt =
+    " at least. If they forked later, too many keys are marked lost or both; see --since";
   output.line(
     `Old: ${old.path} at revision ${revision}. New: ${now.name} at revision ${now.revision}.\n` +
-      `They share the history up to revision ${since}${isEstimate && lost + both > 0 ? doubt : ""}.\n` +
+      "They share the history up to revision " +
+      `${since}${isEstimate && lost + both > 0 ? doubt : ""}.\n` +
       `${uncommittedNote(old.path, state)}${lost} lost, ${both} both, ${later} later.`,
     {
       type: "summary",

@@ -15,7 +15,7 @@ import { describeEntry, readEntries } from "./wal-entries.ts";
 export const dump: UtlCommand = {
   usage: "[options] <data-dir | file>",
   description:
-    "It only reads, and takes Holdfast's and etcd's data, also in member.quarantine-* and\n" +
+    "Reads Holdfast's or etcd's data without changing it, including member.quarantine-* and\n" +
     "before-disaster-*. To list keys, it needs space for a copy of the store in TMPDIR.",
   examples: [
     { line: "etcdutl dump snap.db --prefix /app/", says: "list some keys of a snapshot" },

@@ -172,7 +172,8 @@ function explained(error: unknown, { path, paths }: Source, copy: DataDirectory)
       ? `${error.path} is corrupt at offset ${error.offset}`
       : (text.split("; ")[0] as string);
   return new CliError(
-    `no verdict: ${fault.replaceAll(copy.wal, () => paths.wal).replaceAll(copy.root, () => path)}; ` +
+    "no verdict: " +
+      `${fault.replaceAll(copy.wal, () => paths.wal).replaceAll(copy.root, () => path)}; ` +
       "if the files were copied while etcd ran, rehearse on a stopped member or a snapshot; " +
       "otherwise they are damaged, so replace this member",
   );

@@ -104,7 +104,8 @@ function dataWarnings({ state, minorVersion }: Trial): string[] {
   }
   if (minorVersion === 4 && state?.newest.members.length !== 1) {
     warnings.push(
-      "etcd 3.4 cannot run beside Holdfast; stop all members before converting any, or upgrade to etcd 3.5 first",
+      "etcd 3.4 cannot run beside Holdfast; stop all members before converting any, " +
+        "or upgrade to etcd 3.5 first",
     );
   }
   return warnings;
@@ -124,12 +125,14 @@ function sizeWarnings({ migrated, state }: Trial, { path, options, freeBytes }: 
   }
   if (memory !== undefined && memory.limit < memoryBytes) {
     warnings.push(
-      `the memory limit is ${Math.floor(memory.limit / MIB)} MiB; raise it to ${memoryBytes / MIB} MiB`,
+      `the memory limit is ${Math.floor(memory.limit / MIB)} MiB; ` +
+        `raise it to ${memoryBytes / MIB} MiB`,
     );
   }
   if (state !== undefined && freeBytes < diskBytes) {
     warnings.push(
-      `${path} has ${humanBytes(freeBytes)} free, and a migration there needs ${humanBytes(diskBytes)}`,
+      `${path} has ${humanBytes(freeBytes)} free, ` +
+        `and a migration there needs ${humanBytes(diskBytes)}`,
     );
   }
   return warnings;
@@ -152,7 +155,8 @@ function nextOf(
   if (state === undefined) {
     const file = shellWord(path) + (lacksChecksum ? " --skip-hash-check" : "");
     return (
-      "rehearse on a stopped member's directory to check its WAL too, or start a new cluster with " +
+      "rehearse on a stopped member's directory to check its WAL too, " +
+      "or start a new cluster with " +
       `"holdfast utl snapshot restore ${file} --data-dir NEW-DIR" (${MANUAL})`
     );
   }
@@ -181,13 +185,17 @@ export function textOf(report: Report, { etcd, migrated }: Trial): string {
   const { needs, clusterVersion, comparedEntries } = report;
   const { lease, authUsers, authRoles } = etcd.rows;
   const facts = [
-    `Data:      etcd ${clusterVersion ?? "of unknown version"}, revision ${etcd.revision}, HashKV ${etcd.hash}`,
+    `Data:      etcd ${clusterVersion ?? "of unknown version"}, ` +
+      `revision ${etcd.revision}, HashKV ${etcd.hash}`,
   ];
   if (migrated !== undefined && needs !== null) {
     facts.push(
-      `Imported:  keys ${migrated.keys}, leases ${lease.length}, users ${authUsers.length}, roles ${authRoles.length}`,
-      `Replayed:  ${comparedEntries === 0 ? "no" : comparedEntries} WAL entries whose results etcd has stored`,
-      `Needs:     ${needs.memoryBytes / MIB} MiB of memory, ${humanBytes(needs.diskBytes)} of free disk, about ${needs.seconds} s to convert`,
+      `Imported:  keys ${migrated.keys}, leases ${lease.length}, ` +
+        `users ${authUsers.length}, roles ${authRoles.length}`,
+      `Replayed:  ${comparedEntries === 0 ? "no" : comparedEntries} ` +
+        "WAL entries whose results etcd has stored",
+      `Needs:     ${needs.memoryBytes / MIB} MiB of memory, ` +
+        `${humanBytes(needs.diskBytes)} of free disk, about ${needs.seconds} s to convert`,
     );
   }
   const list = (title: string, lines: readonly string[]): string[] =>

@@ -232,7 +232,8 @@ function longNames({ rows }: EtcdStore): string[] {
   ).length;
   if (count === 0) return [];
   return [
-    `${count} of the users and roles have a name of over ${KEY_BYTES_MAX} bytes; delete them in etcd`,
+    `${count} of the users and roles have a name of over ${KEY_BYTES_MAX} bytes; ` +
+      "delete them in etcd",
   ];
 }
 
