@@ -63,6 +63,8 @@ function entry({ name, type, help }: Definition): string[] {
 export function metrics(): string[] {
   const all = sources("src/**/*.ts")
     .filter((source) => source.includes('from "#prometheus"'))
+    // Join the string literals of a help text that spans several lines.
+    .map((source) => source.replaceAll(/" \+\s+"/g, ""))
     .flatMap((source) => Array.from(source.matchAll(NAME), parse))
     .flatMap(withAlias)
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
