@@ -45,8 +45,8 @@ export const CLUSTER_STATES = {
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,
   ) => {
-    const problem =
-      "there is no quorum without the voters of zone " + `${facts.zones.join(", or of zone ")}`;
+    const zones = facts.zones.join(", or of zone ");
+    const problem = `there is no quorum without the voters of zone ${zones}`;
     const risk = "the loss of that zone stops all writes";
     if (facts.isMoving === true) {
       const follow = "follow it with `holdfast ctl fleet plan`";

@@ -139,8 +139,8 @@ export const RESOURCE_STATES = {
     { kind: "index-use" },
     (facts: Facts<CompactionFacts & { percent: number }>) => {
       const { action, commands } = freeSpace(facts, `${RAISE_MEMORY} (${SIZING_PAGE})`);
-      const problem =
-        `keys, revisions and leases use ${facts.percent} % of their ` + "share of its memory limit";
+      const usage = `${facts.percent} % of their share`;
+      const problem = `keys, revisions and leases use ${usage} of its memory limit`;
       return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
     },
   ),

@@ -19,9 +19,8 @@ const COMPARE_CLOCKS = "compare its host's clock with this one (`date -u`)";
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_CA.test(code)) {
-    return (
-      "its certificate is not trusted; pass its --cluster-secret-file, " + "or its CA with --cacert"
-    );
+    const remedy = "pass its --cluster-secret-file, or its CA with --cacert";
+    return `its certificate is not trusted; ${remedy}`;
   }
   if (OUT_OF_DATE.test(code)) {
     return (

@@ -87,9 +87,9 @@ export function chooseRestorer(
     };
   }
   if (best.newest.refusal !== undefined) {
+    const cause = best.newest.refusal;
     return {
-      refusal:
-        `${best.name} has the newest backups, but cannot restore them: ` + `${best.newest.refusal}`,
+      refusal: `${best.name} has the newest backups, but cannot restore them: ${cause}`,
     };
   }
   // If hosts see different backups of one cluster, their locations are separate, even in buckets.

@@ -363,8 +363,8 @@ function removeVoter(voter: FleetMemberView, why: string, view: FleetView): Flee
     return blocked("no-link", `${name} stays: ${missingLinks(healthy[0]?.agent, healthy)}`);
   }
   if (successor === undefined) {
-    const text =
-      `${name} stays: without it, ${healthy.length} of ${rest.length} ` + "voters would be healthy";
+    const share = `${healthy.length} of ${rest.length}`;
+    const text = `${name} stays: without it, ${share} voters would be healthy`;
     return blocked("quorum", text);
   }
   if (voter.isLeader) {

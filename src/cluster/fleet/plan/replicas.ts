@@ -117,7 +117,7 @@ export function replicaNotes(replicas: readonly FleetMemberView[]): string {
   const behind = replicas.filter(({ isActive, isCaughtUp }) => isActive && !isCaughtUp);
   const down = replicas.filter(({ isActive }) => !isActive);
   const progress = `; ${namesOf(behind)} is catching up`;
-  const advice =
-    "; the fleet does not replace a replica that is down, so check or " + `drain ${namesOf(down)}`;
+  const remedy = `check or drain ${namesOf(down)}`;
+  const advice = `; the fleet does not replace a replica that is down, so ${remedy}`;
   return (behind.length > 0 ? progress : "") + (down.length > 0 ? advice : "");
 }
