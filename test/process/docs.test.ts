@@ -138,11 +138,11 @@ test("docs: source paths that pages name exist", () => {
 
 test("docs: pages that code and deployment files name exist", () => {
   const patterns = ["{src,test,tools,bench}/**/*.{ts,mjs}", "bin/*", "deploy/**/{*.*,Dockerfile}"];
-  const broken = globSync(patterns, { cwd: ROOT, exclude: ["test/process/docs.test.ts"] }).flatMap(
-    (path) =>
-      [...readFileSync(join(ROOT, path), "utf8").matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
-        .filter(([target]) => !resolves(target))
-        .map(([target]) => `${path}: ${target}`),
+  const exclude = ["test/process/docs.test.ts", "**/node_modules"];
+  const broken = globSync(patterns, { cwd: ROOT, exclude }).flatMap((path) =>
+    [...readFileSync(join(ROOT, path), "utf8").matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
+      .filter(([target]) => !resolves(target))
+      .map(([target]) => `${path}: ${target}`),
   );
   assert.deepEqual(broken, []);
 });
