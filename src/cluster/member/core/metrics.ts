@@ -187,8 +187,7 @@ function maintenanceMetrics({ state, recovered }: Core): MetricSource[] {
     ),
     gauge(
       "holdfast_maintenance_limit_bytes_per_second",
-      "Current rate limit of each backup, repair transfer, scrubber pass and compaction; 0 if " +
-        "none.",
+      "Rate limit of each backup, repair transfer, scrubber pass and compaction; 0 if none.",
       () => (bytesPerSecond === Infinity ? 0 : bytesPerSecond),
     ),
     counter(
