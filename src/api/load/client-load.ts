@@ -1,10 +1,10 @@
 /** One member's load by client and by prefix, and the reports of it. */
 import { bytesFromLatin1, type Key, LogBudget, quote } from "#base";
 import type { Clock, LogFields, Logger, Timer, Timers } from "#io";
-import { LoadWindows, MINUTE_MS, SLOTS } from "./history.ts";
+import { LoadWindows, MINUTE_MS, SLOTS } from "./windows.ts";
 import { type Counts, COUNTERS } from "./table.ts";
 
-export const HISTORY_SECONDS = (SLOTS * MINUTE_MS) / 1000;
+export const RETAINED_SECONDS = (SLOTS * MINUTE_MS) / 1000;
 
 export type Grouping = "client" | "prefix";
 

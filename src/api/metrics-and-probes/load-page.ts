@@ -2,7 +2,7 @@
  * GET /health/load: this member's load by client or by prefix. It reveals user names and key
  * prefixes.
  */
-import { type ClientLoad, HISTORY_SECONDS } from "#load";
+import { type ClientLoad, RETAINED_SECONDS } from "#load";
 import { type HttpResponse, plainResponse } from "#io";
 
 export function loadPage(load: ClientLoad, query: URLSearchParams): HttpResponse {
@@ -10,8 +10,8 @@ export function loadPage(load: ClientLoad, query: URLSearchParams): HttpResponse
   if (by !== "client" && by !== "prefix") return plainResponse(400, "by: use client or prefix\n");
   const seconds = secondsOf(query.get("seconds") ?? "5");
   const ago = secondsOf(query.get("ago") ?? "0");
-  if (!(seconds >= 1 && seconds + ago <= HISTORY_SECONDS)) {
-    const rule = `use whole numbers, with seconds at least 1 and a sum up to ${HISTORY_SECONDS}`;
+  if (!(seconds >= 1 && seconds + ago <= RETAINED_SECONDS)) {
+    const rule = `use whole numbers, with seconds at least 1 and a sum up to ${RETAINED_SECONDS}`;
     return plainResponse(400, `seconds and ago: ${rule}\n`);
   }
   const body = JSON.stringify(load.report(by, seconds, ago));

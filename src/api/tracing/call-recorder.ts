@@ -1,6 +1,6 @@
 /** Notes the times of one sampled call. Its spans are built from them when it ends. */
 import type { CallStage, CallTrace, Clock } from "#io";
-import type { LogTimeline } from "./log-timeline.ts";
+import type { LogTimes } from "./log-times.ts";
 
 /** The most stages recorded for one call. Later stages are omitted. */
 export const STAGES_MAX = 16;
@@ -28,7 +28,7 @@ export function spanCountOf({ stages }: RecordedCall): number {
 
 export interface RecorderOptions {
   readonly clock: Clock;
-  readonly timeline: LogTimeline;
+  readonly logTimes: LogTimes;
   readonly startMs: number;
   /** False for a stream, whose requests overlap and are not told apart. */
   readonly hasStages: boolean;
@@ -64,11 +64,11 @@ export class CallRecorder implements CallTrace {
   applying(index: number): void {
     const raft = this.#current;
     if (raft?.name !== "raft") return;
-    const { clock, timeline } = this.#options;
+    const { clock, logTimes } = this.#options;
     const nowMs = clock.monotonicMs();
-    const committedMs = timeline.committedAtMs(index) ?? nowMs;
+    const committedMs = logTimes.committedAtMs(index) ?? nowMs;
     raft.attributes = { "raft.index": index };
-    const write = timeline.writeOf(index);
+    const write = logTimes.writeOf(index);
     if (write !== undefined) {
       const { first, last, startMs, endMs } = write;
       // A majority can commit an entry before this member's own write of it has finished.

@@ -13,16 +13,16 @@ import {
 import { CallRecorder, type RecordedCall, STAGES_MAX, type Stage } from "./call-recorder.ts";
 import { CallSpans } from "./call-spans.ts";
 import { ExporterSettingError, openExporter } from "./exporter.ts";
-import { BATCHES_MAX, LogTimeline } from "./log-timeline.ts";
+import { BATCHES_MAX, LogTimes } from "./log-times.ts";
 import { sampledParentOf } from "./sampling.ts";
 
 function setUp() {
   const time = { nowMs: 0, originMs: 1_000_000 };
   const clock = { monotonicMs: () => time.nowMs, wallMs: () => time.originMs + time.nowMs };
-  const timeline = new LogTimeline(clock);
+  const logTimes = new LogTimes(clock);
   const calls: RecordedCall[] = [];
   const onEnded = (call: RecordedCall): void => void calls.push(call);
-  const recorder = new CallRecorder({ clock, timeline, startMs: 0, hasStages: true, onEnded });
+  const recorder = new CallRecorder({ clock, logTimes, startMs: 0, hasStages: true, onEnded });
   /** Runs the steps at 1 ms, 2 ms and so on, and describes the stages of the call. */
   const play = (...steps: (() => void)[]): string[] => {
     for (const step of steps) {
@@ -31,7 +31,7 @@ function setUp() {
     }
     return calls.flatMap(({ stages }) => stages.map(describe));
   };
-  return { time, clock, timeline, recorder, calls, play };
+  return { time, clock, logTimes, recorder, calls, play };
 }
 
 function describe({ name, startMs, endMs, child }: Stage): string {
@@ -39,20 +39,20 @@ function describe({ name, startMs, endMs, child }: Stage): string {
 }
 
 test("CallRecorder: a write → the times of its own WAL write and commit", () => {
-  const { timeline, recorder, play } = setUp();
+  const { logTimes, recorder, play } = setUp();
   const stages = play(
     () => recorder.enter("queue"),
     () => recorder.leave(),
     () => recorder.enter("queue"),
     () => recorder.enter("raft"),
-    () => timeline.writing(6, 9),
-    () => timeline.writing(7, 8),
-    () => timeline.writing(9, 9),
-    () => timeline.durable(8),
-    () => timeline.durable(9),
-    () => timeline.committed(6),
-    () => timeline.committed(7),
-    () => timeline.committed(9),
+    () => logTimes.writing(6, 9),
+    () => logTimes.writing(7, 8),
+    () => logTimes.writing(9, 9),
+    () => logTimes.durable(8),
+    () => logTimes.durable(9),
+    () => logTimes.committed(6),
+    () => logTimes.committed(7),
+    () => logTimes.committed(9),
     () => recorder.applying(7),
     () => recorder.ended(0),
   );
@@ -65,10 +65,10 @@ test("CallRecorder: a write → the times of its own WAL write and commit", () =
 });
 
 test("CallRecorder: applied before its own write is durable → the disk span says so", () => {
-  const { timeline, recorder, calls, play } = setUp();
+  const { logTimes, recorder, calls, play } = setUp();
   const stages = play(
     () => recorder.enter("raft"),
-    () => timeline.writing(1, 2),
+    () => logTimes.writing(1, 2),
     () => recorder.applying(1),
     () => recorder.ended(0),
   );
@@ -91,14 +91,14 @@ test("CallRecorder: a call that ends in a stage → reported once, and never cha
   assert.deepEqual(stages, ["raft 1-2"]);
 });
 
-test("CallRecorder and LogTimeline: what they keep is bounded", () => {
-  const { timeline, recorder, play } = setUp();
+test("CallRecorder and LogTimes: what they keep is bounded", () => {
+  const { logTimes, recorder, play } = setUp();
   for (let index = 0; index <= BATCHES_MAX; index += 1) {
     recorder.enter(index % 2 === 0 ? "read" : "queue");
-    timeline.writing(index, index);
+    logTimes.writing(index, index);
   }
   assert.equal(play(() => recorder.ended(0)).length, STAGES_MAX);
-  assert.deepEqual([timeline.writeOf(0), timeline.writeOf(1)?.first], [undefined, 1]);
+  assert.deepEqual([logTimes.writeOf(0), logTimes.writeOf(1)?.first], [undefined, 1]);
 });
 
 test("sampledParentOf: a valid traceparent decides, and otherwise the rate", () => {

@@ -10,7 +10,7 @@ import { SupervisedThread, type ThreadMonitor } from "#thread";
 import { CallQueue, type TracedCall } from "./call-queue.ts";
 import { CallRecorder } from "./call-recorder.ts";
 import type { ExporterMethods, ExporterNotice, ExporterThreadData } from "./exporter-thread.ts";
-import { LogTimeline } from "./log-timeline.ts";
+import { LogTimes } from "./log-times.ts";
 import { sampledParentOf } from "./sampling.ts";
 
 const HEAP_MB = 128;
@@ -37,7 +37,7 @@ export interface TracingEnvironment {
 
 export class Tracing {
   /** Pass this to the member's `observeLog`, which fills it in. */
-  readonly timeline: LogTimeline;
+  readonly logTimes: LogTimes;
   readonly #environment: TracingEnvironment;
   readonly #samplesPerMillion: number;
   readonly #queue: CallQueue;
@@ -49,7 +49,7 @@ export class Tracing {
     const { clock, timers, logger, threads, isDirect } = environment;
     this.#environment = environment;
     this.#samplesPerMillion = settings.samplesPerMillion;
-    this.timeline = new LogTimeline(clock);
+    this.logTimes = new LogTimes(clock);
     this.#queue = new CallQueue({ clock, timers, logger, send: (calls) => this.#send(calls) });
     const fields = { address: settings.address, "sampling-rate": settings.samplesPerMillion };
     this.#thread = new SupervisedThread({
@@ -95,7 +95,7 @@ export class Tracing {
     const { clock } = this.#environment;
     call.trace = new CallRecorder({
       clock,
-      timeline: this.timeline,
+      logTimes: this.logTimes,
       startMs: call.startMs ?? clock.monotonicMs(),
       hasStages,
       onEnded: (recorded) => this.#queue.add(call.path, parent, recorded),

@@ -6,7 +6,7 @@ import { LOAD_PATH } from "./fetch-pages.ts";
 import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
 
 /** How far back the members remember. */
-export const LOAD_HISTORY_SECONDS = 3_600;
+export const LOAD_RETAINED_SECONDS = 3_600;
 
 export interface LoadQuery {
   readonly by: "client" | "prefix";

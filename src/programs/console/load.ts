@@ -4,7 +4,7 @@ import {
   heaviest,
   isIdle,
   LOAD_COLUMNS,
-  LOAD_HISTORY_SECONDS,
+  LOAD_RETAINED_SECONDS,
   type LoadQuery,
   type LoadRates,
   loadCells,
@@ -23,8 +23,8 @@ export async function readLoad(
     throw new RequestRefused("invalid", '"by" must be client or prefix.');
   }
   const seconds = fields.count("seconds");
-  if (seconds < 1 || seconds > LOAD_HISTORY_SECONDS) {
-    throw new RequestRefused("invalid", `"seconds" must be from 1 to ${LOAD_HISTORY_SECONDS}.`);
+  if (seconds < 1 || seconds > LOAD_RETAINED_SECONDS) {
+    throw new RequestRefused("invalid", `"seconds" must be from 1 to ${LOAD_RETAINED_SECONDS}.`);
   }
   const sort = LOAD_COLUMNS.find(({ name }) => name === fields.text("sort"));
   if (sort === undefined) throw new RequestRefused("invalid", '"sort" must name a column.');

@@ -4,7 +4,7 @@ import { badArgs, CliError, countFlag, durationFlag, Exit, type Flags, textFlag 
 import {
   type ClusterLoad,
   LOAD_COLUMNS,
-  LOAD_HISTORY_SECONDS,
+  LOAD_RETAINED_SECONDS,
   type LoadColumn,
   pollLoad,
 } from "#health-report";
@@ -55,7 +55,7 @@ function viewOf(flags: Flags, by: LoadView["by"]): LoadView {
   const limit = flags.count("limit");
   if (seconds < 1) throw badArgs("--window must be at least 1s");
   if (agoSeconds < 0) throw badArgs("--ago must not be negative");
-  if (seconds + agoSeconds > LOAD_HISTORY_SECONDS) {
+  if (seconds + agoSeconds > LOAD_RETAINED_SECONDS) {
     throw badArgs("--window and --ago must add up to at most 1h: members keep no older data");
   }
   if (limit < 1) throw badArgs("--limit must be at least 1");

@@ -44,7 +44,7 @@ export async function prepareTracing(
     isDirect: isDirect(settings.address, process.env),
   });
   const start = ({ member }: Running): Feature<Tracing> => {
-    member.observeLog(tracing.timeline);
+    member.observeLog(tracing.logTimes);
     return {
       service: tracing,
       close: { stage: "calls", run: () => tracing.close() },

@@ -15,7 +15,7 @@ export interface LogWrite {
   endMs: number | undefined;
 }
 
-export class LogTimeline implements LogProgress {
+export class LogTimes implements LogProgress {
   readonly #clock: Clock;
   readonly #writes: LogWrite[] = [];
   readonly #commits: { readonly index: number; readonly atMs: number }[] = [];
