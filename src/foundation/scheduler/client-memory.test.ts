@@ -15,8 +15,8 @@ function setUp() {
   return { world, memory, open };
 }
 
-function leak(holding: Holding | undefined): void {
-  while (holding?.take(1) === true);
+function leak(client: Holding | undefined): void {
+  while (client?.take(1) === true);
 }
 
 test("ClientMemory: a connection leaks → it is refused, and its identity's others are not", () => {
@@ -36,12 +36,12 @@ test("ClientMemory: an identity leaks through many connections → other identit
 
 test("ClientMemory: many identities leak → the budget holds, and closing frees all of it", () => {
   const { memory, open } = setUp();
-  const holdings = Array.from({ length: 50 }, (_, at) => open(`user${at}`, `a:${at}`));
-  for (const holding of holdings) leak(holding);
+  const clients = Array.from({ length: 50 }, (_, at) => open(`user${at}`, `a:${at}`));
+  for (const client of clients) leak(client);
   assert.ok(memory.usedBytes > 990 && memory.usedBytes <= 1_000);
-  for (const holding of [...holdings, ...holdings]) {
-    holding?.give(1);
-    holding?.close();
+  for (const client of [...clients, ...clients]) {
+    client?.give(1);
+    client?.close();
   }
   assert.equal(memory.usedBytes, 0);
   assert.ok(open("user0", "a:0", 800));
