@@ -211,6 +211,8 @@ test("tidy: a long line and a long file → refused", () => {
   const found = messages(size, {
     "src/a/wide.ts": `${"f(); ".repeat(21)}\n// ${"word ".repeat(20)}.\n`,
     "src/a/literal.ts": `f("${"x".repeat(100)}");\n`,
+    "src/a/message.ts": `f("${"word ".repeat(20)}");\n`,
+    "src/a/title.test.ts": `f("${"word ".repeat(20)}");\n`,
     "src/a/long.ts": "a();\n".repeat(801),
     "src/protocol/raft/raft.ts": "a();\n".repeat(1500),
     "src/protocol/http2/connection.ts": "a();\n".repeat(1501),
@@ -218,6 +220,7 @@ test("tidy: a long line and a long file → refused", () => {
   assert.deepEqual(found, [
     "src/a/wide.ts:1 104 columns, 100 at most",
     "src/a/wide.ts:2 104 columns, 100 at most",
+    "src/a/message.ts:1 106 columns, 100 at most",
     "src/a/long.ts:801 801 lines, 800 at most",
     "src/protocol/http2/connection.ts:1501 1501 lines, 1500 at most",
   ]);

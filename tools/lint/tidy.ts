@@ -318,16 +318,21 @@ function withoutGaps(code: string, line: string): string {
   return indent + code.trim().replace(/(?<=\S) +(?=\S)/g, " ");
 }
 
-/** Limits lines to 100 columns (not counting literals, to keep them searchable), files to 800. */
+/**
+ * Limits lines to 100 columns, and files to 800 lines. Literals count only in the product's source,
+ * and only if they have a space to break at, so that test titles stay searchable.
+ */
 export const size: Rule = (tree) => {
   const findings: Finding[] = [];
   for (const file of tree.files.values()) {
     const lines = file.text.split("\n");
     const uncommented = file.uncommented.split("\n");
     const codeLines = file.code.split("\n");
+    const isProduct = file.path.startsWith("src/") && !file.path.endsWith(".test.ts");
     lines.forEach((line, i) => {
       const hasComment = uncommented[i]?.trimEnd() !== line.trimEnd();
-      const measured = hasComment ? line : withoutGaps(codeLines[i] ?? "", line);
+      const canWrap = isProduct && /["`].* .*["`]/.test(line);
+      const measured = hasComment || canWrap ? line : withoutGaps(codeLines[i] ?? "", line);
       if (measured.length <= LINE_COLUMNS_MAX) return;
       const message = `${measured.length} columns, ${LINE_COLUMNS_MAX} at most`;
       findings.push({ rule: "size", path: file.path, line: i + 1, message });
