@@ -233,7 +233,7 @@ export function Fleet() {
 function Hosts({ size, healthyVoters, standbys, plan, restart, hosts }: FleetView) {
   const tone = { converged: "good", blocked: "error" }[plan.state] ?? "warning";
   const voters = plural(size, "voter");
-const counts = `${healthyVoters} of ${voters} healthy · ${plural(standbys, "standby")}`;
+  const counts = `${healthyVoters} of ${voters} healthy · ${plural(standbys, "standby")}`;
   return (
     <>
       <p class={`notice ${tone}`} role="status">
