@@ -28,6 +28,16 @@ function describe(holders: readonly Holder[]): string {
     .join(", ");
 }
 
+/** The hosts whose backups continue those of every other host. */
+function ofLatestTimeline(sources: readonly Holder[]): Holder[] {
+  return sources.filter(({ newest }) => {
+    const earlier = sources.flatMap((one) =>
+      one.newest.incarnation === newest.incarnation ? one.newest.earlier : [],
+    );
+    return sources.every((other) => succeeds({ ...newest, earlier }, other.newest));
+  });
+}
+
 /**
  * `able` are the hosts that may create the cluster, in an order that all hosts agree on. The first
  * has backups to restore. `all` are the hosts that respond, and `silent` the other listed ones.
@@ -52,12 +62,7 @@ export function chooseRestorer(
     };
   }
 
-  const latest = sources.filter(({ newest }) => {
-    const earlier = sources.flatMap((one) =>
-      one.newest.incarnation === newest.incarnation ? one.newest.earlier : [],
-    );
-    return sources.every((other) => succeeds({ ...newest, earlier }, other.newest));
-  });
+  const latest = ofLatestTimeline(sources);
   if (latest.length === 0) {
     return {
       refusal:
