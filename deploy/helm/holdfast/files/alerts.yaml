@@ -1,3 +1,4 @@
+# Generated from deploy/monitoring/alerts.yaml by `npm run chart`.
 # Prometheus alert rules. Scrape /metrics of every host, with one job per cluster.
 # Unit tests: promtool test rules alerts.test.yaml
 groups:
