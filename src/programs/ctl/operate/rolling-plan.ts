@@ -33,10 +33,13 @@ const SAME_START_SECONDS = 1;
 /** Lag above this is more than the entries normally in flight under load. */
 const LAG_ENTRIES_MAX = 1_000;
 
-/** False if the member does not report its start time. */
+/** The start time that the state file records for a replica that did not respond. */
+export const UNKNOWN_START = 0;
+
+/** False if the member does not report its start time, or its earlier one is unknown. */
 export function isRestarted(notes: RollingNotes, { id, startSeconds }: PolledMember): boolean {
   const before = notes.startSeconds[id];
-  if (startSeconds === undefined) return false;
+  if (startSeconds === undefined || before === UNKNOWN_START) return false;
   // A member that is not in the state file joined later.
   return before === undefined || Math.abs(startSeconds - before) > SAME_START_SECONDS;
 }

@@ -13,6 +13,7 @@ import {
   notesOfTurn,
   type RollingNotes,
   problemOfOthers,
+  UNKNOWN_START,
 } from "./rolling-plan.ts";
 import { CatchUp, moveLeadership, type Operation, releaseLeadership, tell } from "./steps.ts";
 import { type ClusterView, type PolledMember, viewOf } from "./view.ts";
@@ -133,9 +134,8 @@ export class RollingRestart {
     const starts = view.members.map((one) => {
       const { id, name, startSeconds, member } = one;
       if (startSeconds !== undefined) return [id, startSeconds] as const;
-      // This replica is unreachable. If it comes back, its start time differs from 0, so
-      // `isRestarted` treats it as restarted.
-      if (isSkipped(view, one)) return [id, 0] as const;
+      // An unreachable replica is restarted if it comes back before the run ends.
+      if (isSkipped(view, one)) return [id, UNKNOWN_START] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(
         `${name}: ${url} does not report the process start time, so there is no way to ` +
