@@ -15,7 +15,10 @@ export class AssertionError extends Error {
   }
 }
 
-/** Plain data only. The bundled program would print the private members of a class instance. */
+/**
+ * Details to print with a failed assertion. Only plain data is allowed: for a class instance, the
+ * bundled program would also print its private members.
+ */
 type Context = string | number | boolean | undefined | null | readonly Context[] | ContextFields;
 type ContextFields = { readonly [name: string]: Context };
 

@@ -5,7 +5,7 @@ export class BackgroundSync {
   #running: Promise<void> | undefined;
   #isDirty = false;
 
-  /** The file must stay open until `settled` has resolved. */
+  /** `sync` syncs the file, which must stay open until `settled` has resolved. */
   constructor(sync: () => Promise<void>) {
     this.#sync = sync;
   }

@@ -185,8 +185,9 @@ export class ByteWriter {
   }
 
   /**
-   * Starts a message whose length is not known yet; `endMessage` with the returned mark writes it.
-   * One byte is reserved, so a body of 128 bytes or more is moved. Hot encoders precompute sizes.
+   * Starts a message whose length is not known yet. Pass the result to `endMessage`, which fills in
+   * the length. Only one byte is reserved for the length, so a body of 128 bytes or more has to be
+   * moved. Encoders on hot paths avoid that by computing sizes in advance.
    */
   beginMessage(): number {
     this.byte(0);

@@ -30,7 +30,10 @@ for (let slice = 1; slice < 8; slice += 1) {
   }
 }
 
-/** From now on, this thread passes long inputs to `compute`. Results do not change. */
+/**
+ * Makes `crc32c` use a native implementation for long inputs, on this thread only. The checksums
+ * are the same.
+ */
 export function useNativeCrc32c(compute: NativeCrc32c): void {
   native = compute;
 }

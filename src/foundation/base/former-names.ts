@@ -13,7 +13,10 @@ export function formerHealthFields(now: { failureTolerance: number; problems: un
   return { spare: now.failureTolerance, troubles: now.problems };
 }
 
-/** Two kinds of repair event are still stored, sent and logged under their former names. */
+/**
+ * Maps the former names of two kinds of repair event to their current names. The events are still
+ * stored, sent and logged under the former names.
+ */
 const DISPLAY_NAMES = new Map([
   ["room", "space recovered"],
   ["time travel", "disk rollback"],

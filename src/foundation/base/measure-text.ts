@@ -7,7 +7,10 @@ const LONG_UNITS = [
   ["min", 60],
 ] as const;
 
-/** Formats a duration. Number.MAX_VALUE is treated as Infinity, which JSON cannot represent. */
+/**
+ * Formats a duration. Number.MAX_VALUE stands for an infinite duration, because JSON cannot
+ * represent Infinity.
+ */
 export function secondsText(seconds: number | undefined): string {
   if (seconds === undefined) return "-";
   if (seconds >= Number.MAX_VALUE) return "very long";

@@ -25,7 +25,7 @@ function problemOf(text: string): string | undefined {
   return isUrl.test(text) ? "it looks like a URL or a path on another host" : undefined;
 }
 
-/** A peer URL without its scheme, which changes when a cluster moves to TLS. */
+/** Strips the scheme from a peer URL, so that the result stays the same after a move to TLS. */
 export function peerAddressOf(url: string): string {
   return url.replace(/^\w+:\/\/|\/$/g, "");
 }

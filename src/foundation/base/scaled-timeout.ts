@@ -2,8 +2,8 @@
 const ELECTION_TIMEOUT_MS_DEFAULT = 1_000;
 
 /**
- * The timeout of a request to a peer whose round-trip time is not known yet. It is `baseMs` up to
- * the default election timeout, and grows in proportion to a longer one.
+ * The timeout of a request to a peer whose round-trip time is not known yet. It is `baseMs`, scaled
+ * up in proportion if the election timeout is longer than the default.
  */
 export function scaledTimeoutMs(baseMs: number, electionTimeoutMs: number): number {
   return Math.ceil(baseMs * Math.max(1, electionTimeoutMs / ELECTION_TIMEOUT_MS_DEFAULT));

@@ -6,14 +6,15 @@
  */
 
 /**
- * Background work that will make the caller's next step quick, such as a disk read; undefined
- * if none is needed. It never rejects, and going on without it is slow but correct.
+ * A promise for background work, such as a disk read, that will make the caller's next step quick.
+ * Undefined if no such work is needed. The promise never rejects. A caller that does not wait for
+ * it is slower, but still correct.
  */
 export type Wait = Promise<void> | undefined;
 
 /**
- * A computation that yields to the event loop after each slice (a bounded amount of work). It may
- * yield what the next slice should wait for.
+ * A computation that yields to the event loop after each slice (a bounded amount of work). If it
+ * yields a promise, the next slice should start after that promise has resolved.
  */
 export type Sliced<T> = Generator<Wait, T, void>;
 

@@ -8,7 +8,10 @@
  */
 
 const LINK_BYTES = 1024 * 1024;
-/** How many MiB a checksum can rewind: more than can be in flight. Older offsets rewind to 0. */
+/**
+ * How many MiB a checksum can be rewound, which is more than a connection can have in flight. A
+ * rewind to an older offset restarts the checksum at offset 0.
+ */
 const LINKS_MAX = 256;
 
 /** The part of io/Digests that the checksum needs. */

@@ -1,6 +1,6 @@
 /**
- * 64-bit integers as bigints in buffers: Buffer's own methods put them together from shifted
- * bigints, which takes some fifty times as long.
+ * Reads and writes 64-bit integers in buffers, as bigints. Buffer's own methods take about fifty
+ * times as long, because they shift and combine several bigints.
  */
 const scratch64 = new BigUint64Array(1);
 const scratch8 = new Uint8Array(scratch64.buffer);

@@ -109,11 +109,12 @@ export async function* userLines(
 }
 
 /**
- * Certificates, keys or revocation lists as OpenSSL reads them: PEM as plain UTF-8, anything else
- * (DER) unchanged. Throws EncodingError.
+ * Prepares a file of certificates, keys or revocation lists for OpenSSL. PEM is converted to plain
+ * UTF-8, and anything else (DER) is returned unchanged. Throws EncodingError.
  */
 export function userPem(bytes: Buffer, source: string): Buffer {
   const text = userText(bytes, source, { replacesInvalid: true });
-  // PEM files joined with `cat` keep their byte order marks. OpenSSL skips a block after a mark.
+  // Remove the byte order marks that remain inside PEM files joined with `cat`. OpenSSL would skip
+  // a block that follows such a mark.
   return text.includes("-----BEGIN ") ? Buffer.from(text.replaceAll("\ufeff", "")) : bytes;
 }

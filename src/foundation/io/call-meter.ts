@@ -3,7 +3,7 @@ import type { Key } from "#base";
 /** Identifies a watch among those of one call. */
 type WatchId = number | bigint;
 
-/** Charges what one call costs to its client and to the prefix of its keys. */
+/** Records the resources that one call uses, by client and by key prefix. */
 export interface CallMeter {
   /** Records the key range of the current request. Further calls for that request are ignored. */
   keys(key: Key, rangeEnd: Key): void;

@@ -12,7 +12,10 @@ export interface CallTrace {
   ended(code: number): void;
 }
 
-/** Receives the progress of the Raft log, so that a trace can show the progress of its entry. */
+/**
+ * Is told how far the Raft log has been written, synced and committed, so that a call's trace can
+ * show when its log entry reached each stage.
+ */
 export interface LogProgress {
   /** These entries were handed to the WAL. They replace any earlier ones from `first` on. */
   writing(first: number, last: number): void;

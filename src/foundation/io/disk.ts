@@ -31,9 +31,9 @@ export interface OpenFile extends ReadableFile {
 }
 
 export interface Disk {
-  /** "create" fails with EEXIST; "write" needs the file to exist, as does "read". */
+  /** Opens a file. With "create" it must not exist yet (EEXIST); with "read" or "write" it must. */
   open(path: string, mode: "read" | "write" | "create"): Promise<OpenFile>;
-  /** Names in a directory, sorted; ENOENT rejects. */
+  /** The sorted names in a directory. Rejects with ENOENT if the directory is missing. */
   list(directory: string): Promise<string[]>;
   /** Like `list`, but slower, and does not block the event loop on a very large directory. */
   listInSlices?(directory: string): Promise<string[]>;

@@ -2,8 +2,9 @@
 import type { HttpBody, HttpBodyEvents } from "./http-stream.ts";
 
 /**
- * Rejects if the body exceeds `bytesMax`, fails, or is idle for `silenceMs`. An oversized body is
- * paused, not destroyed, so that a response can still be sent; the idle timeout then ends it.
+ * Reads the whole body. Rejects if the body exceeds `bytesMax`, fails, or is idle for `silenceMs`.
+ * An oversized body is paused, not destroyed, so that a response can still be sent. The idle
+ * timeout destroys it later.
  */
 export function readAll(body: HttpBody, bytesMax: number, silenceMs: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {

@@ -7,7 +7,7 @@ import type { Connection, PeerInfo } from "./net.ts";
 /** HTTP headers by lower-case name, with repeated ones joined by ", ". */
 export type HttpHeaders = Readonly<Record<string, string>>;
 
-/** The `Upgrade` token with which members turn a request's connection into one for gRPC. */
+/** The value of the `Upgrade` header with which a member switches an HTTP connection to gRPC. */
 export const UPGRADE_PROTOCOL = "holdfast-grpc";
 
 /** Callbacks of a body's reader. Exactly one of `onEnd` and `onError` is the last call. */
@@ -21,7 +21,7 @@ export interface HttpBodyEvents {
 
 /** An incoming body. Nothing is read before `start`. */
 export interface HttpBody {
-  /** Fails with ETIMEDOUT after `silenceMs` without data. There is no timeout by default. */
+  /** Starts reading. If `silenceMs` is given, fails with ETIMEDOUT after that long without data. */
   start(events: HttpBodyEvents, silenceMs?: number): void;
   pause(): void;
   resume(): void;
@@ -51,7 +51,7 @@ export interface HttpStreamEvents {
 export interface HttpStreamResponse {
   /** Event callbacks. A handler that needs them sets them before it returns. */
   events: HttpStreamEvents | undefined;
-  /** Sends a complete response. An unread request body closes the connection. */
+  /** Sends a complete response. If the request body is still unread, closes the connection too. */
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
   /** Begins a body that lasts until `end`: sends the head at once. */
   writeHead(status: number, headers: HttpHeaders): void;

@@ -1,6 +1,9 @@
 export type LogLevel = "debug" | "info" | "warn" | "error" | "panic" | "fatal";
 
-/** Values are what JSON can hold; bigint ids are logged as lowercase hex by the caller. */
+/**
+ * The fields of a log line. Values must be valid in JSON, so callers format bigint IDs as lowercase
+ * hex.
+ */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /** Logs one JSON line per call: level, ts, caller, msg and fields. Each module gets a `child`. */

@@ -49,7 +49,7 @@ export interface Connection {
 }
 
 export interface Listener {
-  /** Contains the assigned port if port 0 was requested. */
+  /** The URL that is listened on. If port 0 was requested, it contains the assigned port. */
   readonly url: string;
   /** Stops accepting; open connections go on. */
   close(): Promise<void>;

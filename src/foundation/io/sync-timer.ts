@@ -3,12 +3,15 @@ import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";
 
 /**
- * The measurement of CPU waits is restarted when it is this old. Restarting is slow, so the more
- * precise `alert` age applies only for ALERT_MS after a slow sync.
+ * How long one measurement of CPU waits is reused before a new one is started. A recent start is
+ * more precise, but starting is slow. The short `alert` limit therefore applies only for ALERT_MS
+ * after a slow sync.
  */
 const AGE_MS_MAX = { usual: 10_000, alert: 50 };
 const ALERT_MS = 30_000;
-/** A CPU wait below this share of a slow sync is ignored, and the disk is charged for all of it. */
+/**
+ * If less than this share of a slow sync was a wait for a CPU, all of it is treated as disk time.
+ */
 const CPU_SHARE_MIN = 0.25;
 const BOUNDS = exponentialBounds(0.001, 2, 14);
 
@@ -31,7 +34,7 @@ export class SyncTimer {
     this.#slowMs = slowMs;
   }
 
-  /** Returns the time to pass to `end`. */
+  /** Records the start of a sync. Pass the returned time to `end`. */
   start(clock: Clock): number {
     const nowMs = clock.monotonicMs();
     const ageMsMax = nowMs < this.#alertUntilMs ? AGE_MS_MAX.alert : AGE_MS_MAX.usual;

@@ -1,6 +1,6 @@
 /**
- * The ways to wait, and the delay between retries. `timers` decides whether a wait keeps the
- * process alive.
+ * Helpers for sleeping, timeouts and retry backoff. Whether a wait keeps the process alive depends
+ * on the `timers` that are passed in.
  */
 import { withResolvers } from "#base";
 import type { Timers } from "./time.ts";

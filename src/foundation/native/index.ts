@@ -12,8 +12,8 @@ export interface NativeLibrary<Name extends string> {
 }
 
 /**
- * Whether /proc, O_DIRECT and Linux's own system calls may be used. Elsewhere, and with
- * HOLDFAST_PORTABLE=1, the portable fallbacks run. That variable is how they are tested.
+ * Whether /proc, O_DIRECT and Linux's own system calls may be used. If false, portable fallbacks
+ * are used. HOLDFAST_PORTABLE=1 forces the fallbacks, so that they can be tested on Linux.
  */
 export const IS_LINUX: boolean =
   process.platform === "linux" && process.env["HOLDFAST_PORTABLE"] !== "1";
@@ -21,7 +21,10 @@ export const IS_LINUX: boolean =
 /** The addon is loaded on first use. */
 const loadKoffi = () => createRequire(import.meta.url)("koffi") as typeof Koffi;
 
-/** Undefined if this platform or this build of Node.js lacks one of the functions. */
+/**
+ * Binds the C functions with the given signatures. Returns undefined if this platform or this build
+ * of Node.js lacks one of them.
+ */
 export function bindNative<Name extends string>(
   signatures: Readonly<Record<Name, string>>,
 ): NativeLibrary<Name> | undefined {

@@ -11,7 +11,10 @@ import { assert } from "#base";
 import type { Clock, Logger } from "#io";
 import type { Requester } from "./requester.ts";
 
-/** With no other clients, these factors give a connection 80 % of the budget, an identity 94 %. */
+/**
+ * A connection or identity may hold up to this multiple of the free memory. With no other clients,
+ * that gives a connection 80 % of the budget, and an identity 94 %.
+ */
 const CONNECTION_FACTOR = 4;
 const IDENTITY_FACTOR = 16;
 const LOG_INTERVAL_MS = 10_000;
@@ -28,7 +31,7 @@ export interface ClientMemoryOptions {
 
 /** The memory of one call or connection. */
 export interface Holding {
-  /** Returns false, and takes nothing, if the client has used up its share. */
+  /** Reserves `bytes`. Returns false and reserves nothing if the client has used up its share. */
   take(bytes: number): boolean;
   give(bytes: number): void;
   /** Gives back everything. Later calls of any method have no effect. */

@@ -1,14 +1,17 @@
 /**
- * Detects when a light client competes with heavy clients. Short turns and small batches keep the
- * light client's latency low, but cost throughput. So they are used only during contention, and a
- * uniform load runs at full speed.
+ * Detects contention: a client with little load competing with clients with heavy load. During
+ * contention the member uses short scheduler turns and small batches, to keep the light client's
+ * latency low. They cost throughput, so they are not used under a uniform load.
  */
 import { Lane } from "./requester.ts";
 
 const PERIOD_MS = 250;
-/** How long the member counts as contended after a period that had a light flow. */
+/** How long contention is assumed to last after a light client was seen among heavy clients. */
 const HOLD_MS = 2_000;
-/** A flow is light if the average flow costs this many times as much. */
+/**
+ * A flow (the small requests, or the other requests, of one connection) is light if the average
+ * flow costs this many times as much.
+ */
 const LIGHT_RATIO = 8;
 
 export class Contention {
@@ -27,7 +30,7 @@ export class Contention {
     else flow.cost += cost;
   }
 
-  /** Ends the period if it is over. */
+  /** If the measurement period is over, checks it for contention and starts the next period. */
   tick(nowMs: number): void {
     if (nowMs < this.#periodEndMs) return;
     const count = this.#small.size + this.#bulk.size;

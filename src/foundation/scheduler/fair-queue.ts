@@ -13,7 +13,10 @@ import { assert } from "#base";
 import { Deque } from "./deque.ts";
 import type { Lane, Requester } from "./requester.ts";
 
-/** The quanta that new flows may use before a backlogged flow is served. Prevents starvation. */
+/**
+ * How many quanta (per-turn cost allowances) newly active flows may use before a backlogged flow is
+ * served. This keeps backlogged flows from starving.
+ */
 const NEW_FLOW_QUANTA = 8;
 /** The most quanta charged for one item, since its measured time may include a GC pause. */
 const CHARGE_QUANTA_MAX = 64;
@@ -119,7 +122,7 @@ export class FairQueue<T extends object> {
   readonly #quantum: number;
   readonly #weightOf: (item: T) => number;
   readonly #root: Group<IdentityFlow<T>>;
-  /** The flows of the item that `shift` returned last. */
+  /** The identity, connection and lane of the item that `shift` returned last. */
   #served: Path<T> | undefined;
 
   /**
@@ -140,7 +143,7 @@ export class FairQueue<T extends object> {
     return this.#root.weight;
   }
 
-  /** Whether the next item overtakes a backlog, because its flow has asked for little. */
+  /** Whether the next item comes from a flow with little load, and is served ahead of a backlog. */
   get isNextLight(): boolean {
     if (this.size === 0) return false;
     const [identity, connection, lane] = this.#next();
@@ -184,7 +187,10 @@ export class FairQueue<T extends object> {
     connection.charge(lane, cost);
   }
 
-  /** Removes the newest item of the heaviest lane, connection and identity among the candidates. */
+  /**
+   * Finds the heaviest identity that passes `isCandidate`, then its heaviest connection, then that
+   * connection's heaviest lane. Removes and returns the lane's newest item.
+   */
   popHeaviest(isCandidate?: (identity: string) => boolean): T | undefined {
     const identity = this.#root.heaviest(isCandidate);
     if (identity === undefined) return undefined;

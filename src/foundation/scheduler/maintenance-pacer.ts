@@ -17,7 +17,7 @@ const RATE_MAX = 1024 * MIB;
 /** The rate grows by this much after each window in which clients were not affected. */
 const RATE_STEP = 4 * MIB;
 const WINDOW_MS = 100;
-/** After this long without a step, or without a client, the limit is lifted. */
+/** The rate limit is lifted after this long without maintenance work or without client activity. */
 const IDLE_MS = 2_000;
 /**
  * Clients are affected if the mean WAL sync time exceeds its baseline by this factor and margin.
@@ -28,7 +28,7 @@ const SYNC_MARGIN_MS = 0.25;
 const LOOP_DELAY_MS_MAX = 5;
 /** The weight of one window in `#quietSyncMs`, the moving average that is the sync baseline. */
 const QUIET_WEIGHT = 1 / 16;
-/** A task that fell behind the rate may catch up by at most this long. */
+/** A task that ran slower than the rate limit may make up at most this much time in a burst. */
 const LATE_MS_MAX = 20;
 
 export interface ClientActivity {
@@ -50,7 +50,10 @@ export interface PacerMetrics {
 export interface MaintenanceStep {
   /** The bytes processed, or an equivalent for other work. */
   readonly bytes: number;
-  /** How long the step blocked the main thread. With active clients, the task pauses as long. */
+  /**
+   * How long the step blocked the main thread. If clients are active, the task then pauses for at
+   * least the same time.
+   */
   readonly blockedMs?: number;
   readonly pauseMsMin?: number;
 }
@@ -161,7 +164,8 @@ export class MaintenancePacer {
   #adjust(isAffected: boolean, nowMs: number): void {
     const { bytes, startMs } = this.#window;
     if (isAffected) {
-      // Start from the rate that was reached: halving a higher limit would change nothing.
+      // Halve the rate that was actually reached if it is below the limit. Halving a much higher
+      // limit would not slow the task down.
       const reached = (1_000 * bytes) / (nowMs - startMs);
       this.#rate = Math.max(RATE_MIN, Math.min(this.#rate, reached) / 2);
       this.#slowdowns += 1;
@@ -171,8 +175,9 @@ export class MaintenancePacer {
   }
 
   /**
-   * Updates the baseline sync time. It may rise only at the lowest rate, because syncs that are
-   * still slow then have another cause than maintenance, such as more writes.
+   * Updates the baseline sync time. The baseline may rise only while maintenance runs at its lowest
+   * rate. If syncs are still slow then, the cause is not maintenance but, for example, more client
+   * writes.
    */
   #learn(syncMs: number): void {
     const quietMs = this.#quietSyncMs ?? syncMs;

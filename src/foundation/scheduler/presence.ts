@@ -4,7 +4,9 @@ export interface Presence {
   readonly isOver?: boolean;
   /** Monotonic time at which the client gives up. The call may end somewhat later. */
   readonly deadlineMs?: number;
-  /** Whether the client has disconnected. Set by transports that do not end the call then. */
+  /**
+   * Whether the client has disconnected. Set by transports where a disconnect does not end a call.
+   */
   readonly hasLeft?: (() => boolean) | undefined;
 }
 

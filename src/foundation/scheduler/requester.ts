@@ -14,7 +14,7 @@ export interface Requester extends Presence {
   readonly trace?: CallTrace | undefined;
 }
 
-/** `user`: the authenticated user; empty if there is none. */
+/** The requester for a connection. `user` is the authenticated user, or empty if there is none. */
 export function requesterOf(peer: PeerInfo, user = ""): Requester {
   return { identity: user === "" ? identityOfPeer(peer) : user, peer };
 }

@@ -1,9 +1,10 @@
 /**
  * Shares the main thread among clients by the time that their work takes.
  *
- * Client work gets a budget in each iteration of the event loop. Within the budget, and while
- * nothing waits, a request runs at once. The rest waits in a `FairQueue`. Whatever does not come
- * through here, such as Raft messages, lease renewals and probes, waits for one budget at most.
+ * Client work gets a time budget in each iteration of the event loop (a turn). A request runs at
+ * once if budget is left and no other request is waiting. Otherwise it waits in a `FairQueue`. Work
+ * that bypasses the scheduler, such as Raft messages, lease renewals and probes, is delayed by at
+ * most one turn's budget.
  *
  * Invariant: a turn is scheduled whenever a job waits.
  */
@@ -13,7 +14,7 @@ import { Contention } from "./contention.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { Lane, laneOf, type Requester } from "./requester.ts";
 
-/** The budget of one iteration of the event loop. */
+/** The time that client work may take in one iteration of the event loop. */
 const TURN_MS = 4;
 /**
  * During contention, the budget is this share of the time that the rest of the event-loop iteration
@@ -26,7 +27,10 @@ const CONTENDED_TURN_MS_MIN = 0.5;
 const QUANTUM_MS = 0.1;
 /** The minimum charge for a job, so that a turn ends even if the clock does not advance. */
 const JOB_MS_MIN = 0.001;
-/** For `Contention`, jobs shorter than this are estimated by size: their timing is mostly noise. */
+/**
+ * If a job is shorter than this, the cost reported to `Contention` is estimated from the request's
+ * size, because the measured time is mostly noise.
+ */
 const TIMED_MS_MIN = 0.25;
 const ESTIMATED_MS_PER_BYTE = 0.01 / 1_024;
 /** The memory charged for a waiting request in addition to its own bytes. */
@@ -37,7 +41,7 @@ export const WAITING_BYTES_MAX = 128 * 1024 * 1024;
 /** A unit of client work. Exactly one of its methods is called, once. Neither may throw. */
 export interface Job {
   run(): void;
-  /** The queue was full, and this job belonged to the heaviest client. */
+  /** Called instead of `run` if the queue is full and this job belongs to the heaviest client. */
   refuse(): void;
 }
 
@@ -45,7 +49,10 @@ interface Waiting {
   readonly requester: Requester;
   readonly lane: Lane;
   readonly job: Job;
-  /** The bytes charged against the queue limit. A slice has weight 0, so it is never refused. */
+  /**
+   * The bytes charged against the queue limit. It is 0 for a continuation of long work (see
+   * `later`), which is therefore never refused.
+   */
   readonly weight: number;
   readonly sinceMs: number;
 }
@@ -60,7 +67,10 @@ export class Scheduler {
   readonly #waitingBytesMax: number;
   readonly #queue = new FairQueue<Waiting>(QUANTUM_MS, ({ weight }) => weight);
   readonly #contention = new Contention();
-  /** Slices for the next turn. Sockets are flushed between turns, so also between slices. */
+  /**
+   * Continuations of long work, held back until the next turn so that sockets are flushed between
+   * two slices of the work.
+   */
   #slices: Waiting[] = [];
   #spentMs = 0;
   #contendedTurnMs = CONTENDED_TURN_MS_MIN;
@@ -91,7 +101,7 @@ export class Scheduler {
 
   /** Runs the job for a request of size `bytes` at once if the budget allows, or else queues it. */
   submit(requester: Requester, bytes: number, job: Job): void {
-    // A job that starts another is charged for both.
+    // Run a job submitted by another job at once. Its time is charged to the outer job.
     if (this.#isInJob) return job.run();
     const lane = laneOf(bytes);
     const weight = bytes + REQUEST_OVERHEAD_BYTES;
@@ -122,7 +132,7 @@ export class Scheduler {
     this.#contention.add(peer.address, laneOf(bytes), cost, this.#clock.monotonicMs());
   }
 
-  /** Lets contention end on a member that has become idle. */
+  /** Call periodically, so that `isContended` is cleared even if no more requests arrive. */
   tick(nowMs: number): void {
     this.#contention.tick(nowMs);
   }
@@ -140,7 +150,8 @@ export class Scheduler {
     const estimateMs = Math.max(weight, REQUEST_OVERHEAD_BYTES) * ESTIMATED_MS_PER_BYTE;
     this.#contention.add(peer.address, lane, tookMs < TIMED_MS_MIN ? estimateMs : tookMs, endMs);
     this.#spentMs += Math.max(tookMs, JOB_MS_MIN);
-    // Schedule a turn to renew the budget only once it is used up, to save turns under light load.
+    // Schedule a turn, which renews the budget, only when the budget is used up. That avoids
+    // needless turns under light load.
     if (this.#spentMs >= this.turnMs) this.#schedule();
     return endMs;
   }

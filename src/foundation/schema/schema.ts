@@ -28,7 +28,7 @@ export function matches<T>(schema: v.Type<T>, value: unknown): value is T {
   return schema.try(value, { mode: "passthrough" }).ok;
 }
 
-/** Undefined if `json` is not JSON or does not match the schema. */
+/** Parses and validates `json`. Undefined if it is not JSON or does not match the schema. */
 export function parseAs<T>(schema: v.Type<T>, json: string): T | undefined {
   const value = parseJson(json);
   return matches(schema, value) ? value : undefined;

@@ -5,7 +5,10 @@
 import type { Transferable } from "node:worker_threads";
 import { errorText, toError } from "#base";
 
-/** Items in flight, so that the sender prepares one while the receiver works on another. */
+/**
+ * How many items may be in flight. With two, the sender can prepare an item while the receiver
+ * works on the previous item.
+ */
 const ITEMS_AHEAD = 2;
 
 export type CallFrame =
@@ -14,7 +17,10 @@ export type CallFrame =
   /** An error is sent as plain properties, because cloning it would drop `name` and `code`. */
   | { readonly kind: "error"; readonly properties: object };
 
-/** The thread answers a ping with "alive", and also sends that during long synchronous work. */
+/**
+ * A message from the parent to the worker thread. The worker answers "ping" with "alive", and also
+ * sends "alive" unprompted during long synchronous work.
+ */
 export type ParentMessage =
   | { readonly kind: "ping" | "stop" }
   | {
@@ -49,7 +55,7 @@ export class ThreadCall {
     this.#id = id;
   }
 
-  /** Resolves when another item may be sent. Rejects if the call is over. */
+  /** Sends an item, and resolves when the next may be sent. Rejects if the call is over. */
   async send(value: unknown, moved?: readonly Transferable[]): Promise<void> {
     this.#post({ kind: "item", value }, moved);
     this.#inFlight += 1;
@@ -85,7 +91,7 @@ export class ThreadCall {
     this.#post({ kind: "end", value }, moved);
   }
 
-  /** The other end gets the error's message, and those of its properties that are plain data. */
+  /** Fails the call. The other end receives the error's message and its plain-data properties. */
   fail(error: unknown): void {
     const plain = Object.entries(toError(error)).filter(
       ([, value]) => value instanceof Uint8Array || !["object", "function"].includes(typeof value),

@@ -13,7 +13,10 @@ const HANG_MS = 30_000;
 const BACKOFF_MS = 1_000;
 /** A failure is forgotten when the thread has not failed again for this long. */
 const STABLE_MS = 60_000;
-/** Hangs are detected by counting missed checks, so a suspended process does not look hung. */
+/**
+ * A thread is hung after missing this many checks. Counting checks instead of measuring time avoids
+ * a false alarm after the whole process was suspended.
+ */
 const CHECKS_PER_HANG = 6;
 
 /** One promise for each running thread of this process, which resolves when the thread exits. */
@@ -34,8 +37,9 @@ export interface ThreadOptions<Notice> {
   /** What the thread does, for errors, the log and `health`. */
   readonly feature: string;
   /**
-   * A module that calls `serveCalls`: its name without a suffix, and the URL of a module beside it.
-   * tools/build/bundle.mjs must list it.
+   * The thread's entry module, which must call `serveCalls` and be listed in
+   * tools/build/bundle.mjs. `name` is its file name without the extension, and `beside` is the URL
+   * of any module in the same directory.
    */
   readonly entry: readonly [name: string, beside: string];
   /** Returns the worker's `workerData`. Called each time the thread starts. */
@@ -80,7 +84,10 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   /** Set from a failure until the restart. */
   #failure: ThreadLost | undefined;
   #failures = 0;
-  /** Restarts the thread, or later forgets its failure. */
+  /**
+   * After a failure, the timer that restarts the thread. After the restart, the timer that clears
+   * the failure once the thread is stable.
+   */
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -95,7 +102,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     try {
       this.#worker = this.#spawn();
     } catch (error) {
-      // At the limit of threads or memory, Node.js throws instead of emitting an error.
+      // When out of threads or memory, Node.js throws instead of emitting an "error" event.
       this.fail(error);
     }
     return this.#worker !== undefined;
@@ -230,7 +237,8 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     const { entry, workerData, heapMb, youngMb = 4 } = this.#options;
     const [name, beside] = entry;
     const file = new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside);
-    // A single executable has no files. Its start script runs the thread that `argv` names.
+    // A single executable has no module files, so the worker evaluates the embedded start script,
+    // which selects the thread's code by the name in `argv`.
     const worker = new Worker(isSea() ? getAsset("start.js", "utf8") : file, {
       eval: isSea(),
       argv: [name],

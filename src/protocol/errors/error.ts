@@ -2,8 +2,8 @@ import type { Code } from "./code.ts";
 
 /**
  * An error returned to clients: a gRPC code and etcd's exact text. It has no stack trace, and the
- * table's errors are shared constants, so using one is free. Only code off the hot path throws
- * them.
+ * errors in table.ts are shared constants, so using one costs nothing. Throw one only outside hot
+ * paths.
  */
 export class EtcdError extends Error {
   readonly id: string;

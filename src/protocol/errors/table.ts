@@ -166,7 +166,7 @@ const rows = {
   Corrupt: [Code.DATA_LOSS, "etcdserver: corrupt cluster"],
   /** The member is being repaired from a peer. Retry on another member. */
   MemberQuarantined: [Code.UNAVAILABLE, "etcdserver: member is quarantined, its data is in doubt"],
-  // After this text, etcd's Go client repeats even a write. See api/rpc/failover/.
+  // On this exact error text, etcd's Go client retries even a write. See api/rpc/failover/.
   /**
    * The member cannot serve requests, and this request had no effect. Retry on another member.
    * etcd's Go client and the Holdfast client do so automatically.

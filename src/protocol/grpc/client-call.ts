@@ -40,7 +40,7 @@ export interface ClientHost {
 export class ClientCall {
   /** The response headers have arrived. */
   onHeaders: (() => void) | undefined = undefined;
-  /** `message` belongs to the receiver. */
+  /** Called for each response message. The handler owns the buffer. */
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   /** Gets the response's bytes as they come, with their framing, in place of `onMessage`. */
   onData: ((chunk: Buffer) => void) | undefined = undefined;
@@ -55,8 +55,8 @@ export class ClientCall {
   trailers: HeaderBlock | undefined = undefined;
   isDone = false;
   /**
-   * The server has certainly not acted on the request: it was never sent, or refused unread
-   * (RFC 9113 8.7).
+   * True if the server has certainly not acted on the request, because the request was never sent
+   * or the server refused it unread (RFC 9113 8.7).
    */
   isUnprocessed = false;
   /** Set this if the call can be retried on another server, so that `endMovableCalls` ends it. */

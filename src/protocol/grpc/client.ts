@@ -39,7 +39,10 @@ export interface ClientOptions {
   };
   /** Enables probes for an unresponsive server (silence.ts). If absent, `isLate` stays false. */
   readonly silence?: {
-    /** What the open calls wait for. Undefined if the server need not be probed. */
+    /**
+     * Returns whether the client is waiting for a call's response or on a stream, or undefined if
+     * the server need not be probed.
+     */
     readonly awaited: () => "call" | "stream" | undefined;
     /** Called at each tick while the server is silent and calls are open. */
     readonly onSilent: () => void;
@@ -121,7 +124,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   readonly #prepared = new Map<string, PreparedHeaders>();
   readonly #keepalive: Keepalive | undefined;
   readonly #silence = new Silence();
-  /** Calls that wait for the server's stream limit, oldest first from `#waitingHead`. */
+  /** Calls queued because the server's stream limit is reached. The oldest is at `#waitingHead`. */
   #waiting: ClientCall[] = [];
   #waitingHead = 0;
   #isReady = false;

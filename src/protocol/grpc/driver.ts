@@ -17,7 +17,7 @@ export interface DriverOptions {
   readonly clock: Clock;
   readonly flushQueue: FlushQueue;
   readonly counts: ByteCounts;
-  /** Bytes waiting at the socket at which reading stops; Infinity = never. */
+  /** Stop reading while this many bytes of output are unsent. Infinity disables the limit. */
   readonly pauseBytes: number;
   /** Set on a server, where a connection yields to other connections after a quota of bytes. */
   readonly timers?: Timers;
@@ -136,7 +136,10 @@ export class Driver implements ConnectionEvents, Flushable {
     }
   }
 
-  /** Reuses output buffers once written: at once on a plain socket, by the next flush with TLS. */
+  /**
+   * Releases the output buffers for reuse if the socket has written them. A plain socket does so at
+   * once, a TLS socket by the next flush.
+   */
   #recycleOutput(): void {
     const connection = this.#connection;
     if (connection.releasesWrittenBytes === true && connection.bufferedBytes === 0) {

@@ -24,7 +24,10 @@ export const KEEPALIVE_DEFAULT: KeepaliveOptions = {
 
 /** How many too-frequent PINGs in a row are tolerated, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
-/** Accepts a ping at 90% of the minimum interval, since jitter makes punctual ones look early. */
+/**
+ * A ping is accepted after this share of the minimum interval, because network jitter can make a
+ * punctual ping look early.
+ */
 const PING_TOLERANCE = 0.9;
 /** Minimum ping interval of a client without streams, unless `permitWithoutStream` is set. */
 const IDLE_PING_MS = 2 * 60 * 60 * 1000;
@@ -41,8 +44,9 @@ export class Keepalive {
   }
 
   /**
-   * Records a client PING, and returns false if the client pings too often. `hasSent`: headers or
-   * data were sent since the previous PING, so this one may be a bandwidth probe and is allowed.
+   * Records a client PING, and returns false if the client pings too often. `hasSent` is true if we
+   * have sent headers or data since the previous PING. The PING may then be a bandwidth probe, and
+   * is always allowed.
    */
   allowsPing(nowMs: number, streamCount: number, hasSent: boolean): boolean {
     const sinceMs = nowMs - this.#lastPingMs;

@@ -8,9 +8,9 @@ export interface GrpcLimits {
   /** Largest message sent (FR-02). If exceeded: RESOURCE_EXHAUSTED. */
   readonly sendMessageBytesMax: number;
   /**
-   * Per-connection memory for partial messages, undelivered messages and HTTP request bodies. Above
-   * BUDGET_LOW_SHARE of it, partly received messages get flow-control window one at a time. If
-   * exceeded: RESOURCE_EXHAUSTED.
+   * Per-connection memory for partial messages, undelivered messages and HTTP request bodies. Once
+   * BUDGET_LOW_SHARE of it is used, flow control lets only one partly received message continue at
+   * a time. If exceeded: RESOURCE_EXHAUSTED.
    */
   readonly bufferedBytesMax: number;
   /** Body of a plain HTTP request. If exceeded: status 413. */
@@ -31,7 +31,10 @@ export const GRPC_LIMITS_DEFAULT: GrpcLimits = {
   http2: HTTP2_LIMITS_DEFAULT,
 };
 
-/** Share of `bufferedBytesMax` at which throttling starts. The rest absorbs initial windows. */
+/**
+ * The share of `bufferedBytesMax` at which throttling starts. The rest is headroom for the data
+ * that each stream may still send within its initial flow-control window.
+ */
 export const BUDGET_LOW_SHARE = 1 / 8;
 /** Compression flag and length before each message. */
 export const MESSAGE_PREFIX_BYTES = 5;
@@ -64,7 +67,10 @@ export const SERVER_TICK_MS = 100;
 export const IDLE_TICK_MS = 500;
 /** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;
-/** Calls of a client that wait for the server's stream limit. If exceeded: RESOURCE_EXHAUSTED. */
+/**
+ * How many calls a client may queue while the server's stream limit is reached. If exceeded:
+ * RESOURCE_EXHAUSTED.
+ */
 export const CLIENT_WAITING_CALLS_MAX = 100_000;
 /** A client that reconnects after a GOAWAY is expected to do so within this time. */
 export const RECONNECT_MS = 500;

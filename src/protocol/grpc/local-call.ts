@@ -22,15 +22,23 @@ export interface CallOrigin {
   readonly hasLeft?: (() => boolean) | undefined;
 }
 
-/** Receives what the handler sends. Its methods run inside the handler's own calls. */
+/**
+ * Receives the response of a local call. Its methods are called synchronously as the handler sends.
+ */
 export interface LocalReceiver {
   /** Response metadata. etcd's services send none. */
   onHeader?(name: string, value: string): void;
-  /** Whether a large response may begin. After false, `drained` must be called. */
+  /**
+   * Whether a large response may begin. After returning false, the receiver must call the call's
+   * `drained` once it has capacity again.
+   */
   hasCapacity?(): boolean;
   /** A message starts. At least one chunk follows, and their lengths sum to `lengthBytes`. */
   onMessageStart(lengthBytes: number): void;
-  /** `chunk` is borrowed. False asks the handler to wait until `drained` is called. */
+  /**
+   * Receives part of a message. `chunk` is valid only during this callback. Return false to make
+   * the handler wait until `drained` is called.
+   */
   onChunk(chunk: Buffer): boolean;
   /** Called once, at the end. An error may come in the middle of a message. */
   onStatus(code: Code, message: string): void;

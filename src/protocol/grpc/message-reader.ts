@@ -49,7 +49,10 @@ export interface MessageFault {
   readonly message: string;
 }
 
-/** Returns undefined if the result would exceed `bytesMax`. Throws if the data is not gzip. */
+/**
+ * Decompresses gzip data. Returns undefined if the result would exceed `bytesMax`, and throws if
+ * the data is not gzip.
+ */
 export type Gunzip = (compressed: Buffer, bytesMax: number) => Buffer | undefined;
 
 export class MessageReader {
@@ -213,7 +216,10 @@ export function noDecompressor(encoding: string): MessageFault {
   };
 }
 
-/** Copies a message that is a small part of a large chunk, so that keeping it frees the chunk. */
+/**
+ * Copies `message` if it is a small view of a large buffer, so that keeping the message does not
+ * keep that whole buffer in memory.
+ */
 export function compact(message: Buffer): Buffer {
   const isSmallPart = message.buffer.byteLength > message.length * KEPT_CHUNK_RATIO;
   return isSmallPart ? Buffer.from(message) : message;

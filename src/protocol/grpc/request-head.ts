@@ -68,14 +68,14 @@ export class RequestHead {
   }
 }
 
-/** "application/grpc", with a "+codec" or parameters. */
+/** Whether the content type is "application/grpc", optionally with a "+codec" or parameters. */
 function isGrpcType(contentType: string): boolean {
   if (!contentType.startsWith("application/grpc")) return false;
   const next = contentType[16];
   return next === undefined || next === "+" || next === ";";
 }
 
-/** Uses grpc-go's error messages. */
+/** The error for a path that matches no method, worded as in grpc-go. */
 function unknownMethod(path: string, registry: MethodRegistry): MessageFault {
   const slash = path.lastIndexOf("/");
   let message: string;

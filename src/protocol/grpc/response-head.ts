@@ -37,7 +37,9 @@ export class ResponseHead {
   }
 }
 
-/** A code that is not known is UNKNOWN, as the gRPC specification asks. */
+/**
+ * Parses grpc-status. An unrecognized value becomes UNKNOWN, as the gRPC specification requires.
+ */
 function codeOf(status: string): Code {
   const code = /^[0-9]{1,2}$/.test(status) ? Number(status) : Code.UNKNOWN;
   return code <= Code.UNAUTHENTICATED ? (code as Code) : Code.UNKNOWN;

@@ -66,7 +66,10 @@ export class Call implements Exchange, ServerStream {
   #reader: MessageReader | undefined = undefined;
   /** The request of a unary call, until the client has half-closed. */
   #request: Buffer | undefined = undefined;
-  /** A server_stream call has received its request, which is dispatched before the half-close. */
+  /**
+   * Whether a server-streaming call has received its request. The handler gets that request at
+   * once, without waiting for the client to half-close.
+   */
   #hasRequest = false;
   /** Messages that came while paused, in order. */
   #inbox: Buffer[] | undefined = undefined;
@@ -148,7 +151,10 @@ export class Call implements Exchange, ServerStream {
     return !this.#stream.wantsDrain;
   }
 
-  /** Writes one DATA frame directly if possible, else queues. False: the message is too large. */
+  /**
+   * Sends a message: directly as one DATA frame if possible, or else through the stream's queue.
+   * Returns false if the message is too large.
+   */
   #write(message: Uint8Array): boolean {
     const length = message.length;
     if (!this.canSend(length)) return false;

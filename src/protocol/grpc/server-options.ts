@@ -35,6 +35,6 @@ export interface ServerShared {
   readonly keepalive: KeepaliveOptions;
   readonly flushQueue: FlushQueue;
   readonly stats: ServerStats;
-  /** Connections that arrive before `untilMs` get no response for `ms`. */
+  /** The handshake of a connection that arrives before `untilMs` is delayed by `ms`. */
   readonly handshakeDelay: { ms: number; untilMs: number };
 }

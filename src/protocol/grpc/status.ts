@@ -22,7 +22,7 @@ export function encodeStatusMessage(message: string): string {
   return out;
 }
 
-/** Leaves invalid %XX sequences unchanged. */
+/** Decodes a percent-encoded `grpc-message`. Invalid %XX sequences are left unchanged. */
 export function decodeStatusMessage(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];

@@ -1,9 +1,9 @@
 /**
- * gRPC as the services see it. Nothing here knows a service, a socket or a clock.
+ * The gRPC interfaces that services use. They depend on no particular service, socket or clock.
  *
- * The unary path makes no promise, timer or closure: a handler gets the call and the request bytes
- * and answers, now or later, with `respond` or `fail`. A `ServerCall` is valid until `isOver`;
- * answering one that is over is allowed and does nothing.
+ * A unary call allocates no promise, timer or closure: a handler gets the call and the request
+ * bytes and answers, now or later, with `respond` or `fail`. A `ServerCall` is valid until `isOver`
+ * is set. Answering after that is allowed and does nothing.
  */
 import type { Code } from "#errors";
 import type { CallMeter, CallTrace, PeerInfo } from "#io";
@@ -90,11 +90,16 @@ export interface ServerCall {
 
 /** Events of a streaming call, each optional; set by the handler before it returns. */
 export interface ServerStream extends ServerCall {
-  /** The receiver owns `message`. After `pauseMessages`, the client gets no flow-control window. */
+  /**
+   * Called for each request message; the handler owns the buffer. `pauseMessages` stops these
+   * calls, and withholds flow-control window so that the client stops sending.
+   */
   onMessage: ((message: Buffer) => void) | undefined;
   onHalfClose: (() => void) | undefined;
   onDrain: (() => void) | undefined;
-  /** Observes how the call ended, once. The message is empty if the handler did not end it. */
+  /**
+   * Called once with the call's final status. `message` is empty unless the handler ended the call.
+   */
   onStatus?: ((code: Code, message: string) => void) | undefined;
   /**
    * Runs `release` once when the call ends for any reason, or immediately if it has ended. Release

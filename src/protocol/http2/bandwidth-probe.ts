@@ -25,14 +25,17 @@ export class BandwidthProbe {
     this.#acknowledge = acknowledge;
   }
 
-  /** A probe arrived. `isBacklogged`: data waits for the peer's window or for the socket. */
+  /**
+   * Handles an incoming probe. `isBacklogged` is true if outgoing data is waiting for the peer's
+   * flow-control window or for the socket.
+   */
   received(nowMs: number, isBacklogged: boolean): void {
     this.release();
     this.#dueMs = nowMs + PROBE_HELD_MS;
     if (isBacklogged || this.#sentBytes >= PROBE_HELD_BYTES_MAX) this.release();
   }
 
-  /** Call it before a DATA frame is written. */
+  /** Counts the bytes of a DATA frame. Call it before the frame is written. */
   sending(bytes: number): void {
     // Cap the counter, so that it stays a small integer for V8 on connections that never probe.
     if (this.#sentBytes < PROBE_HELD_BYTES_MAX) this.#sentBytes += bytes;

@@ -50,7 +50,10 @@ import { Stream } from "./stream.ts";
 export interface Http2Events<C> {
   /** A request, a response other than 1xx, or trailers. `block` is shared and immutable. */
   onHeaders(stream: Stream<C>, block: HeaderBlock, endStream: boolean): void;
-  /** `chunk[lo, hi)` may be kept and is never written to again; it may be empty at the end. */
+  /**
+   * Body data arrived in `chunk[lo, hi)`. The bytes are never overwritten, so they may be kept. The
+   * range may be empty at the end of the stream.
+   */
   onData(stream: Stream<C>, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   /** The stream was closed by a peer reset, a stream error or the connection's end. Called once. */
   onReset(stream: Stream<C>, code: number): void;
@@ -85,9 +88,9 @@ const STREAM_ID_MAX = 0x7fff_ffff;
 const DRAIN_PING_MS = 1_000;
 
 export class Http2Connection<C> {
-  /** Read `output.buffer` only right after `reserveData`. */
+  /** The frames waiting to be sent. Access `output.buffer` only right after `reserveData`. */
   readonly output: OutputBuffer;
-  /** The driver's clock, monotonic; moved by `receive` and `tick`. */
+  /** The current monotonic time, as last passed to `receive` or `tick`. */
   nowMs = 0;
   /** Streams that the peer lets us open at once. */
   peerStreamsMax = Number.POSITIVE_INFINITY;
@@ -118,7 +121,7 @@ export class Http2Connection<C> {
   /** Bytes received since the connection's last WINDOW_UPDATE. */
   #receivedBytes = 0;
 
-  /** Streams of the peer above this are refused, because a GOAWAY said so. */
+  /** The last stream ID announced in our GOAWAY. Peer streams with a higher ID are refused. */
   #peerStreamIdMax = STREAM_ID_MAX;
   #drainStartedMs = -1;
   #isDrained = false;
@@ -276,7 +279,10 @@ export class Http2Connection<C> {
     else if (!stream.isClosed && !stream.isPaused) this.#returnStreamWindow(stream);
   }
 
-  /** Handles END_STREAM. Runs before the callback, so that a client can open a stream there. */
+  /**
+   * Handles the peer's END_STREAM, and removes the stream if both sides have ended. This runs
+   * before the owner's callback, so that a client can reuse the stream's slot in that callback.
+   */
   #endRemote(stream: Stream<C>): void {
     stream.remoteEnded = true;
     if (!stream.localEnded) return;
@@ -418,7 +424,7 @@ export class Http2Connection<C> {
     const error = length === 5 ? selfDependency() : sizeError("PRIORITY is not 5 bytes long");
     const stream = this.#streams.get(id);
     if (stream !== undefined) this.#streamError(stream, error.code);
-    // RFC 9113 6.4: an idle stream cannot be reset.
+    // An idle stream cannot be reset (RFC 9113 6.4), so fail the whole connection instead.
     else if (this.#isIdle(id)) throw error;
   }
 
@@ -481,7 +487,7 @@ export class Http2Connection<C> {
     const isMore = bytes > this.#sender.initialWindow;
     this.#sender.initialWindow = bytes;
     if (!isMore) return;
-    // The loop visits every stream, so count it as more frames against the flood limit.
+    // The loop below visits every stream, so charge the flood guard one frame per 64 streams.
     this.#guard.overhead(this.#streams.size >>> 6);
     for (const stream of this.#streams.select()) {
       if (!this.#sender.addWindow(stream, 0)) throw flowControlError("a stream's window overflows");

@@ -28,7 +28,9 @@ export class FloodGuard {
     }
   }
 
-  /** Credits a request or DATA frame, in either direction, against the overhead count. */
+  /**
+   * Records a request or DATA frame, sent or received, which lowers the count of overhead frames.
+   */
   useful(): void {
     if (this.#overheadFrames <= 0) return;
     this.#overheadFrames = Math.max(0, this.#overheadFrames - OVERHEAD_FRAMES_PER_USEFUL);

@@ -14,7 +14,10 @@ import {
 import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE, readUint31 } from "./frame.ts";
 import { FRAME_BYTES_MAX, type Http2Limits } from "./limits.ts";
 
-/** `S` is the handler's object for a stream. Only the bytes of `onData` may be kept. */
+/**
+ * Receives the parsed frames. `S` is the handler's object for a stream. Bytes passed to `onData`
+ * may be kept; bytes passed to other callbacks are valid only during the callback.
+ */
 export interface FrameHandler<S> {
   /** A DATA frame of `length` bytes (with padding) begins. Return undefined to discard it. */
   onDataBegin(id: number, length: number): S | undefined;

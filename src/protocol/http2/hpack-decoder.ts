@@ -24,7 +24,9 @@ const INTEGER_MAX = 0x0fff_ffff;
 
 export class HpackDecoder {
   readonly #headerListBytesMax: number;
-  /** Ring: the newest entry at `#newest`, older ones behind it. */
+  /**
+   * The dynamic table as a ring buffer: the newest entry is at `#newest`, and older ones follow.
+   */
   readonly #table: (HeaderField | undefined)[] = new Array(TABLE_ENTRIES_MAX).fill(undefined);
   #newest = 0;
   #count = 0;
@@ -33,7 +35,10 @@ export class HpackDecoder {
   /** Incremented on every change to the table. */
   #generation = 0;
   readonly #cache: (CachedBlock | undefined)[] = new Array(CACHED_BLOCKS).fill(undefined);
-  /** Per cache slot, hash of the last uncached header block. A block is cached if it repeats. */
+  /**
+   * For each cache slot, the hash of the last header block that missed the cache. A block is cached
+   * only when it is seen again.
+   */
   readonly #missed = new Int32Array(CACHED_BLOCKS);
   /** Read position of the block being decoded. */
   #at = 0;

@@ -36,7 +36,7 @@ export class HpackEncoder {
   readonly #entries = new Map<string, number>();
   #tableBytes = 0;
   #tableBytesMax = HEADER_TABLE_BYTES;
-  /** A size update owed to the peer at the start of the next block. */
+  /** Whether the next header block must start with a dynamic table size update. */
   #resizePending = false;
   /** Incremented on every table change. PreparedHeaders of an older epoch are re-encoded. */
   #epoch = 0;

@@ -6,8 +6,9 @@ export interface Http2Limits {
   /** Streams that the peer may have open at once. If exceeded: REFUSED_STREAM. */
   readonly concurrentStreamsMax: number;
   /**
-   * Streams that a client opens on one connection. If exceeded: the next `tick` acts as if a GOAWAY
-   * had arrived. The rest of the 2^30 IDs, which cannot be reused, is headroom until that tick.
+   * How many streams a client may open over the life of one connection. If exceeded: the next
+   * `tick` acts as if a GOAWAY had arrived. Stream IDs cannot be reused, so the limit must leave
+   * enough of the 2^30 IDs for streams opened before that tick.
    */
   readonly openedStreamsMax: number;
   /** Receive window of a stream. If exceeded: FLOW_CONTROL_ERROR on the stream. */
@@ -29,7 +30,7 @@ export interface Http2Limits {
    * connection. A single message may exceed it.
    */
   readonly queuedBytesMax: number;
-  /** Bytes waiting on all streams at which new streams of the peer get REFUSED_STREAM. */
+  /** With this many bytes queued over all streams, the peer's new streams get REFUSED_STREAM. */
   readonly queuedBytesRefuse: number;
   /**
    * Frames with neither a request nor data (PING, SETTINGS, empty DATA ...), after credit for
@@ -65,9 +66,10 @@ export const HTTP2_LIMITS_DEFAULT: Http2Limits = {
 };
 
 /**
- * A stream that the peer resets within this time, before any response, counts as a rapid reset. It
- * is shorter than call timeouts, after which clients reset all calls to a stalled member. The
- * call's declared timeout is ignored, because an attacker could declare any.
+ * A stream that the peer resets within this time, before any response, counts as a rapid reset. The
+ * time is shorter than usual call timeouts, so that a client whose calls to a stalled member all
+ * time out is not mistaken for an attacker. The call's declared timeout is ignored, because an
+ * attacker could declare any value.
  */
 export const RAPID_RESET_MS = 50;
 /**
@@ -109,5 +111,5 @@ export const OUTPUT_CHUNK_BYTES_MIN = 1024;
 export const OUTPUT_CHUNK_BYTES_MAX = 65 * 1024;
 /** DATA frames sent are at most this long, even when the peer would take longer ones. */
 export const SENT_FRAME_BYTES_MAX = 32 * 1024;
-/** Ids of streams that were reset here, remembered so that late frames on them are ignored. */
+/** How many IDs of streams that this side reset are remembered, to ignore late frames on them. */
 export const RESET_STREAMS_REMEMBERED = 256;

@@ -26,7 +26,10 @@ function freeChunk(chunk: Buffer): void {
   if (freeChunks.length < FREE_CHUNKS_MAX) freeChunks.push(chunk);
 }
 
-/** Appends a copy of `bytes` to `queue`, in chunks of the pool that are at least half full. */
+/**
+ * Appends a copy of `bytes` to `queue`, using pooled chunks. A remainder of less than half a chunk
+ * gets a buffer of its own.
+ */
 export function queueCopy(queue: Buffer[], bytes: Buffer): void {
   let at = 0;
   while (2 * (bytes.length - at) >= OUTPUT_CHUNK_BYTES_MAX) {

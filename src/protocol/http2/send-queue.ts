@@ -59,13 +59,13 @@ export class SendQueue<C> {
     return this.#waiting.length > this.#waitingHead;
   }
 
-  /** Returns false if the window overflows. Otherwise `pump` may now send more. */
+  /** Enlarges the connection's send window, so that `pump` can send more. False if it overflows. */
   addConnectionWindow(bytes: number): boolean {
     this.#connectionWindow += bytes;
     return this.#connectionWindow <= WINDOW_BYTES_MAX;
   }
 
-  /** Returns false if the stream's window overflows. Otherwise `pump` may now send more. */
+  /** Enlarges the stream's send window, so that `pump` can send more. False if it overflows. */
   addWindow(stream: Stream<C>, bytes: number): boolean {
     stream.sendWindowDelta += bytes;
     if (this.initialWindow + stream.sendWindowDelta > WINDOW_BYTES_MAX) return false;
@@ -110,7 +110,7 @@ export class SendQueue<C> {
     return sent;
   }
 
-  /** Takes ownership of `bytes`, unless `isBorrowed`: then they are copied. */
+  /** Queues `bytes` on the stream. Copies them if `isBorrowed`, and otherwise takes ownership. */
   enqueue(stream: Stream<C>, bytes: Buffer, isBorrowed: boolean): void {
     stream.queue ??= [];
     if (isBorrowed) queueCopy(stream.queue, bytes);
@@ -180,7 +180,7 @@ export class SendQueue<C> {
     this.notifyCapacity();
   }
 
-  /** Gives the stream a turn, if it has queued data and window. */
+  /** Adds the stream to the round-robin queue, if it has queued data and an open send window. */
   #schedule(stream: Stream<C>): void {
     if (stream.isWaiting || stream.queuedBytes === 0) return;
     if (this.initialWindow + stream.sendWindowDelta <= 0) return;

@@ -23,9 +23,9 @@ export interface SnapshotSource {
   readonly hasCompressedValues?: boolean;
   readonly sizeBytes: number;
   /**
-   * Yields the bytes from `offset` on. "bbolt": every read is identical, and the consumer owns the
-   * chunks. "store": reads may differ in unused pages, and a chunk is valid only until the next one
-   * is requested.
+   * Yields the snapshot's bytes from `offset` on. In "bbolt" format, every read yields the same
+   * bytes, and the consumer owns the chunks. In "store" format, reads may differ in unused pages,
+   * and a chunk is valid only until the next chunk is requested.
    */
   read(offset: number): AsyncIterable<Buffer>;
   /** The owner calls this once, when the transfer has finished or been abandoned. */
@@ -91,13 +91,19 @@ export interface PeerReport {
   /** The leader's ID; 0n if unknown. etcd and Holdfast 0.1 only reveal whether they are leader. */
   readonly leader: bigint;
   readonly isLeader: boolean;
-  /** Random ID of the cluster's bootstrap. Undefined for etcd, Holdfast 0.1 and without data. */
+  /**
+   * The random ID of the cluster's bootstrap. Undefined for etcd, for Holdfast 0.1, and for a
+   * member that has no data.
+   */
   readonly incarnation: string | undefined;
   /** The store's key count and revision. Undefined for etcd and Holdfast 0.1. */
   readonly data: { readonly keys: number; readonly revision: number } | undefined;
   /** Former ids of members whose automatic replacement has not finished. */
   readonly replacing: readonly bigint[];
-  /** Whether the cluster started empty or restored. Fields from here on need Holdfast 0.3. */
+  /**
+   * Whether the cluster started empty or from a snapshot. Releases before 0.3 report neither this
+   * field nor the fields below.
+   */
   readonly origin?: ClusterOrigin | undefined;
   /** Whether the member has ever stored a key, lease, user or role. */
   readonly holdsData?: boolean | undefined;
@@ -158,8 +164,9 @@ export const RUNS_ELSEWHERE = new EtcdError(
 );
 
 /**
- * No method blocks or throws because of a peer's failure. Requests reject with an EtcdError if the
- * peer returned a known error, and with a plain Error if it could not be reached.
+ * A member's interface for reaching its peers. No method blocks or throws because of a peer's
+ * failure. Requests reject with an EtcdError if the peer returned a known error, and with a plain
+ * Error if it could not be reached.
  */
 export interface PeerNetwork {
   /** Sets who gets the peers' messages and requests. Call it once, before any other method. */
@@ -212,8 +219,8 @@ export interface PeerNetwork {
   /** Asks member `id` to finish its writes, because it is about to be removed. */
   prepareRemoval(id: bigint): Promise<void>;
   /**
-   * Opens a connection on which member `id` serves clients' calls, and gives it to `accept`.
-   * Resolves to false if the member is etcd or a release before 0.7.0.
+   * Opens a connection for forwarding client calls to member `id`, and passes it to `accept`.
+   * Resolves to false if that member runs etcd or a release before 0.7.0.
    */
   connectForCalls(id: bigint, accept: (connection: Connection) => void): Promise<boolean>;
   /** Waits briefly for queued messages to be sent, then closes all connections. */
@@ -233,7 +240,9 @@ export interface SnapshotArrival {
   readonly offset: number;
   /** A chunk is valid only until the next one is requested. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** base/TransferChecksum of the whole file, known after the last chunk; none from etcd. */
+  /**
+   * The whole file's TransferChecksum, available after the last chunk. Undefined if etcd sent it.
+   */
   checksum(): Buffer | undefined;
 }
 
@@ -272,9 +281,9 @@ export interface PeerHandler {
   promoteForPeer(learnerId: bigint): Promise<readonly PeerMember[]>;
   hashKvForPeer(revision: number): Promise<PeerHash>;
   /**
-   * Replaces `lost` and returns all members. A follower forwards the request to the leader if it
-   * comes from `lost` itself, which may not know the leader, and otherwise rejects with
-   * `NotLeader`.
+   * Replaces `lost` and returns all members. A follower rejects with `NotLeader`, unless the
+   * request comes from `lost` itself. That member may not know the leader, so the follower forwards
+   * its request.
    */
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
   /** The members to remove before `id` to keep a quorum. Rejects with `NotLeader` on a follower. */

@@ -2,7 +2,7 @@ import { quorumSize } from "./quorum-size.ts";
 
 export interface ZonedVoter {
   readonly name: string;
-  /** Empty if the voter has no zone, or it is not known. */
+  /** The voter's zone; empty if it has none or the zone is unknown. */
   readonly zone: string;
   /** Whether the voter counts toward a quorum at present. */
   readonly isAvailable: boolean;

@@ -14,7 +14,7 @@ export const ConfChangeTransition = {
   AUTO: 0,
   /** Always uses a joint configuration, and leaves it automatically. */
   JOINT_IMPLICIT: 1,
-  /** Always uses a joint configuration, which a further, empty change must leave. */
+  /** Always uses a joint configuration, and stays in it until an empty change is applied. */
   JOINT_EXPLICIT: 2,
 } as const;
 
@@ -46,7 +46,10 @@ export const EMPTY_CONFIG: Config = {
   autoLeave: false,
 };
 
-/** `joined`: members that were added, or removed and added again. Their progress is reset. */
+/**
+ * The new configuration, or why the change was refused. `joined` lists the members that were added,
+ * or removed and added again. Their replication progress is reset.
+ */
 export type ConfChangeOutcome =
   | { readonly kind: "changed"; readonly config: Config; readonly joined: ReadonlySet<bigint> }
   | { readonly kind: "refused"; readonly reason: string };
@@ -84,7 +87,7 @@ export function asConfChangeV2(change: ConfChange): ConfChangeV2 {
   };
 }
 
-/** Whether the change is the one that leaves a joint configuration: it changes nothing else. */
+/** Whether `change` is the empty change that ends a joint configuration. */
 export function leavesJoint(change: ConfChangeV2): boolean {
   return change.transition === ConfChangeTransition.AUTO && change.changes.length === 0;
 }
@@ -112,7 +115,10 @@ export function changeSimply(config: Config, changes: readonly SingleChange[]): 
   return draft.finish(false);
 }
 
-/** The current voters become the outgoing half; `changes` apply to the incoming half. */
+/**
+ * Enters a joint configuration. The current voters become the outgoing voter set, and `changes` are
+ * applied to the incoming set.
+ */
 export function enterJoint(
   config: Config,
   changes: readonly SingleChange[],
@@ -127,7 +133,7 @@ export function enterJoint(
   return draft.finish(options.autoLeave);
 }
 
-/** Drops the outgoing half, and turns `learnersNext` into learners. */
+/** Leaves a joint configuration: drops the outgoing voters, and makes `learnersNext` learners. */
 export function leaveJoint(config: Config): ConfChangeOutcome {
   if (!isJoint(config)) return refused("can't leave a non-joint config");
   const draft = new Draft(config);
@@ -158,7 +164,7 @@ class Draft {
 
   apply(change: SingleChange): void {
     const id = change.nodeId;
-    // The application cancels a change at apply time by setting its ID to NONE.
+    // Skip a change whose member ID is NONE, which is how the application cancels a change.
     if (id === NONE) return;
     switch (change.type) {
       case ConfChangeType.ADD_NODE:

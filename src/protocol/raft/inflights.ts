@@ -38,7 +38,10 @@ export class Inflights {
     this.#messagesMax = messagesMax;
   }
 
-  /** One message may exceed the byte limit; otherwise a large one could never be sent. */
+  /**
+   * Whether no more messages may be sent. The last message sent may overshoot the byte limit;
+   * otherwise a large message could never be sent.
+   */
   get isFull(): boolean {
     if (this.#count >= this.#messagesMax) return true;
     return this.#bytesMax > 0 && this.#bytes >= this.#bytesMax;

@@ -17,7 +17,8 @@ export function encodedBytes(entries: readonly Entry[]): number {
 }
 
 /**
- * Payload size, which limits the uncommitted tail. Empty entries count as 0, so they always fit.
+ * The total size of the entries' data, which counts against the limit on uncommitted entries. Empty
+ * entries count as 0, so they always fit.
  */
 export function payloadBytes(entries: readonly Entry[]): number {
   let bytes = 0;
@@ -67,7 +68,7 @@ export class RaftLog {
     return term;
   }
 
-  /** Undefined outside [firstIndex - 1, lastIndex]. */
+  /** The term of the entry at `index`; undefined outside [firstIndex - 1, lastIndex]. */
   term(index: number): number | undefined {
     const term = this.unstable.term(index);
     if (term !== undefined) return term;
@@ -170,8 +171,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries of [lo, hi), at least one if the range is not empty, and beyond the first no more than
-   * `bytesMax` encoded bytes. The caller owns the returned array.
+   * Returns the entries in [lo, hi), up to `bytesMax` encoded bytes. The first entry is included
+   * whatever its size. The caller owns the returned array.
    */
   slice(lo: number, hi: number, bytesMax: number): LogEntries {
     if (lo < this.firstIndex()) return "compacted";
@@ -189,7 +190,10 @@ export class RaftLog {
     return rest.length === 0 ? durable : durable.concat(rest);
   }
 
-  /** `taken`: bytes already in the result. If 0, the first entry is included whatever its size. */
+  /**
+   * Like `slice`, for entries that are not yet durable. `taken` is the bytes that the caller has
+   * already collected. If it is 0, the first entry is included whatever its size.
+   */
   #unstableSlice(lo: number, hi: number, bytesMax: number, taken: number): Entry[] {
     const { entries, offset } = this.unstable;
     const from = lo - offset;

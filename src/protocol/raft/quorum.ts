@@ -45,7 +45,10 @@ export function jointCommitted(voters: JointVoters, by: Acknowledged): number {
   return Math.min(incoming, majorityCommitted(voters.outgoing, by));
 }
 
-/** An empty voter set always wins, so an empty outgoing half never blocks a vote. */
+/**
+ * Tallies the votes of one voter set. An empty set yields "won", so that the empty `outgoing` set
+ * of a non-joint configuration never blocks an election.
+ */
 export function majorityVote(
   voters: ReadonlySet<bigint>,
   votes: ReadonlyMap<bigint, boolean>,

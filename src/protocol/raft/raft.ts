@@ -134,7 +134,8 @@ export class Raft {
     this.vote = hardState.vote;
     const lastIndex = this.log.lastIndex();
     if (hardState.commit > lastIndex) {
-      // The log was truncated externally. Serving the rest would lose acknowledged entries.
+      // The log ends before the saved commit index, so something outside Raft truncated it. Report
+      // that, because running on the shorter log would lose acknowledged entries.
       const commit = hardState.commit;
       this.#report({ kind: "commitBeyondLog", from: this.id, commit, lastIndex });
     }
@@ -188,7 +189,10 @@ export class Raft {
 
   /* Time */
 
-  /** With `mayCampaign` false, an election timeout forgets the leader instead of campaigning. */
+  /**
+   * Advances time by one tick. If `mayCampaign` is false, an election timeout only makes this
+   * member forget its leader, instead of starting an election.
+   */
   tick(mayCampaign = true): void {
     if (this.role === "leader") this.#tickLeader();
     else this.#tickElection(mayCampaign);
@@ -300,7 +304,8 @@ export class Raft {
   }
 
   /**
-   * Discards a member's vote and acknowledgements, which it may have lost, until it resends them.
+   * Discards the vote and acknowledgements received from member `id`, which may have lost them in a
+   * restart. They count again once the member resends them.
    */
   forgetPromises(id: bigint): void {
     if (id === this.id) return;
@@ -310,7 +315,7 @@ export class Raft {
 
   /* Messages in */
 
-  /** Takes a message, of a peer or of this node itself. Never throws on what a peer can send. */
+  /** Processes a message from a peer or from this node itself. No peer's message makes it throw. */
   step(message: Message): StepResult {
     if (message.commit > this.log.committed && isVoteMessage(message.type))
       this.#learnCommit(message);
@@ -340,8 +345,8 @@ export class Raft {
   }
 
   /**
-   * Adopts the commit index of a vote message. If this log holds the entry that the message refers
-   * to, the two logs are equal up to that entry.
+   * Adopts the commit index carried by a vote message, if our log has the entry that the message
+   * refers to. That is safe, because the two logs are then equal up to that entry.
    */
   #learnCommit({ commit, index, logTerm }: Message): void {
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
@@ -397,8 +402,9 @@ export class Raft {
     const { type } = message;
     const fromLeader = type === MessageType.HEARTBEAT || type === MessageType.APP;
     if (fromLeader && (this.#checkQuorum || this.#options.preVote === true)) {
-      // A member whose term ran ahead during a partition can neither follow nor win, because its
-      // vote requests are ignored. This response makes the leader step down and adopt the term.
+      // Tell the stale leader our higher term, which makes it step down and adopt that term.
+      // Otherwise a member whose term ran ahead during a partition would be stuck: it cannot follow
+      // that leader, and its own vote requests are ignored.
       this.#send(this.#message(MessageType.APP_RESP, message.from));
     } else if (type === MessageType.PRE_VOTE) {
       // Reject the stale pre-vote with our term, which its sender would otherwise never learn.
@@ -407,8 +413,9 @@ export class Raft {
       response.reject = true;
       this.#send(response);
     } else if (type === MessageType.STORAGE_APPEND_RESP && message.snapshot !== undefined) {
-      // Entries written in an earlier term may have been replaced since, so ignore them: a later
-      // write reports them again. A snapshot is committed state and stays valid.
+      // A write from an earlier term has finished. Accept its snapshot, which is committed state
+      // and stays valid. Ignore its entries, which may have been replaced since; a later write
+      // reports them again.
       this.#snapshotApplied(message.snapshot);
     }
   }
@@ -538,7 +545,7 @@ export class Raft {
 
   #hup(campaign: Campaign): void {
     if (this.role === "leader" || !this.isPromotable) return;
-    // With a committed but unapplied configuration change, the voter set is out of date.
+    // Do not campaign before a committed configuration change is applied: the voter set is stale.
     if (this.#hasUnappliedConfChange()) return;
     this.#campaign(campaign);
   }
@@ -548,7 +555,8 @@ export class Raft {
     const hi = this.log.committed + 1;
     while (lo < hi) {
       const page = this.log.slice(lo, hi, SCAN_PAGE_BYTES);
-      // These entries were evicted before being reported as applied. Assume one is a conf change.
+      // The entries cannot be read, because they were evicted before being reported as applied. To
+      // be safe, assume that they include a configuration change.
       if (typeof page === "string") return true;
       for (const entry of page) if (isConfChange(entry)) return true;
       lo += page.length;
@@ -661,7 +669,10 @@ export class Raft {
     return "ok";
   }
 
-  /** One change at a time, and a joint configuration must be left first (thesis 4.1, 4.3). */
+  /**
+   * Checks whether a proposed configuration change may enter the log. Only one change may be in
+   * progress, and a joint configuration must be left before the next change (thesis 4.1, 4.3).
+   */
   #checkConfChange(entry: Entry, isOneUnderWay: boolean): "fits" | "refused" | "malformed" {
     const change = decodeChange(entry);
     if (change === undefined) return "malformed";
@@ -670,7 +681,10 @@ export class Raft {
     return isJoint(this.tracker.config) === leavesJoint(change) ? "fits" : "refused";
   }
 
-  /** Numbers the entries and puts them in the log. Refuses beyond the uncommitted limit. */
+  /**
+   * Assigns indexes to the entries and appends them to the log. Returns false instead if they would
+   * exceed the limit on uncommitted bytes.
+   */
   #appendEntries(entries: readonly Entry[], bytes: number): boolean {
     const uncommitted = this.#uncommittedBytes;
     // Always accept empty entries, and a proposal of any size if nothing is uncommitted.
@@ -710,7 +724,10 @@ export class Raft {
     }
   }
 
-  /** Resends the commit index after the driver held it below `index` in messages to followers. */
+  /**
+   * Resends the commit index to followers. The driver calls this when it stops capping the commit
+   * index in outgoing messages. `index` is the first index that the cap withheld.
+   */
   tellCommitAgain(index: number): void {
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
@@ -724,7 +741,7 @@ export class Raft {
     this.#trySendAppend(to, progress, true);
   }
 
-  /** Returns whether a message was sent. */
+  /** Sends a member its next entries, if possible. Returns whether a message was sent. */
   #trySendAppend(to: bigint, progress: Progress, sendIfEmpty: boolean): boolean {
     if (progress.isPaused) return false;
     const previous = progress.next - 1;
@@ -787,8 +804,9 @@ export class Raft {
       return "ok";
     }
     const hasAdvanced = progress.acknowledge(index);
-    // Acknowledging the probed index ends probing even if `match` did not move. The response to a
-    // message from an earlier term (index 0, sent only to report the new term) must not.
+    // An acknowledgement of the probed index ends probing, even if `match` did not move. Check
+    // `next` too, because a member answers a message from an earlier term with index 0, only to
+    // report its new term, and that response must not end probing.
     const endsProbe =
       progress.state === "probe" && progress.match === index && progress.next === index + 1;
     if (!hasAdvanced && !endsProbe) return "ok";
@@ -818,7 +836,8 @@ export class Raft {
         progress.becomeReplicate();
         return;
       case "snapshot":
-        // Whichever snapshot the member applied, resume replication if our log continues from it.
+        // Resume replication if our log still has the entries after the member's position, even if
+        // the member applied a different snapshot from the one that we sent.
         if (progress.match + 1 >= this.log.firstIndex()) {
           progress.becomeProbe();
           progress.becomeReplicate();
@@ -878,8 +897,9 @@ export class Raft {
 
   #readIndex(message: Message): StepResult {
     if (message.entries.length !== 1) return "malformed";
-    // Before an entry of its own term is committed a leader does not know what is committed. That
-    // holds for a single voter too, whose commit index on disk may be behind (RA-04).
+    // Defer the read until this leader has committed an entry of its own term. Before that, its
+    // commit index may be stale. That holds for a single voter too, whose commit index on disk may
+    // be behind (RA-04).
     if (!this.log.matchesTerm(this.log.committed, this.term)) {
       if (this.#earlyReads.length >= this.#pendingReadsMax) return "proposalDropped";
       this.#earlyReads.push(message);
@@ -1201,7 +1221,10 @@ function isFromLeader(type: number): boolean {
   return type === MessageType.APP || type === MessageType.HEARTBEAT || type === MessageType.SNAP;
 }
 
-/** Indexes are consecutive after `index`, and terms neither decrease nor exceed the leader's. */
+/**
+ * Whether the entries of an append have consecutive indexes after `message.index`, and terms that
+ * neither decrease nor exceed the leader's term.
+ */
 function isWellFormedAppend(message: Message): boolean {
   let term = message.logTerm;
   let index = message.index;

@@ -144,7 +144,8 @@ export class RawNode {
     message.type = MessageType.PROP;
     message.from = this.raft.id;
     message.entries = entries;
-    // Only a follower binds the proposal to its term. A leader appends it at once, in that term.
+    // On a follower, mark the proposal as valid only in the current term. A leader needs no mark,
+    // because it appends the proposal at once.
     if (isBound && this.raft.role === "follower") {
       message.type = MessageType.BOUND_PROP;
       message.logTerm = this.raft.term;
@@ -152,7 +153,10 @@ export class RawNode {
     return this.raft.step(message);
   }
 
-  /** Call for each committed change, in order. The driver may have modified or canceled it. */
+  /**
+   * Applies a configuration change. Call it for each committed change, in order. The driver may
+   * modify or cancel the change first.
+   */
   applyConfChange(change: ConfChange | ConfChangeV2): {
     confState: ConfState;
     refusal: string | undefined;
@@ -201,7 +205,10 @@ export class RawNode {
     this.raft.shareCommit(index);
   }
 
-  /** Resends the commit index after the driver held it below `index` in messages to followers. */
+  /**
+   * Resends the commit index to followers. The driver calls this when it stops capping the commit
+   * index in outgoing messages. `index` is the first index that the cap withheld.
+   */
   tellCommitAgain(index: number): void {
     this.raft.tellCommitAgain(index);
   }
@@ -377,9 +384,10 @@ export class RawNode {
   }
 
   /**
-   * The response that marks all currently unstable entries as durable. It carries the current term
-   * and is ignored after a term change, since the entries may have been replaced. So every write
-   * repeats it while any entry is unstable, even a write that adds none.
+   * Builds the response that marks all currently unstable entries as durable. If the term changes
+   * before it is delivered, the response is ignored, since the entries may have been replaced. To
+   * make up for an ignored response, every write gets one while any entry is unstable, even a write
+   * that adds no entries.
    */
   #appendDone(ready: Ready): Message | undefined {
     const { raft } = this;
@@ -464,7 +472,7 @@ function hasPlausibleNumbers(message: Message): boolean {
   return metadata === undefined || metadata.index <= PLAUSIBLE_MAX;
 }
 
-/** Requests that followers forward to the leader are valid in any term. */
+/** Whether this message type may have term 0, as requests forwarded to the leader do. */
 function mayLackTerm(type: number): boolean {
   return (
     type === MessageType.PROP ||

@@ -3,7 +3,10 @@ import { readUint64Be, writeUint64Be } from "#base";
 import type { Message } from "#wire";
 import { type Acknowledged, jointCommitted, type JointVoters } from "./quorum.ts";
 
-/** `request` is the ReadIndex message, and `index` must be applied before it is served. */
+/**
+ * A read confirmed by a quorum. `request` is its ReadIndex message. The read may be served once the
+ * log is applied up to `index`.
+ */
 export interface ConfirmedRead {
   readonly request: Message;
   readonly index: number;
@@ -70,7 +73,10 @@ export class ReadOnly implements Acknowledged {
     this.#context = Buffer.alloc(0);
   }
 
-  /** Opens a round for `request` at commit index `index`. Returns false when full. */
+  /**
+   * Queues a read at commit index `index`, and starts a new heartbeat round to confirm it. Returns
+   * false if too many reads are pending.
+   */
   add(index: number, request: Message): boolean {
     if (this.isFull) return false;
     this.#round += 1;
@@ -83,7 +89,9 @@ export class ReadOnly implements Acknowledged {
     return true;
   }
 
-  /** What heartbeats carry: the newest round's context, empty when nothing waits. */
+  /**
+   * The context to send with heartbeats, which identifies the newest round. Empty if no read waits.
+   */
   heartbeatContext(): Buffer {
     return this.#context;
   }

@@ -16,7 +16,7 @@ export interface TrackerOptions {
  */
 export class Tracker implements Acknowledged {
   config: Config = EMPTY_CONFIG;
-  /** Ascending, so that messages go out in the same order in every run. */
+  /** The member IDs in ascending order, so that messages go out in the same order in every run. */
   ids: readonly bigint[] = [];
   readonly #options: TrackerOptions;
   /** Each member's progress, in the order of `ids`. A linear search beats hashing a bigint. */
@@ -39,9 +39,9 @@ export class Tracker implements Acknowledged {
   }
 
   /**
-   * Switches to `config`. Remaining members keep their progress; new ones and those in `joined`
-   * start at `next`. They count as active, so that a quorum check does not depose the leader before
-   * they have had time to respond.
+   * Switches to `config`. Existing members keep their progress. New members, and members in
+   * `joined`, start at log index `next` and are marked active, so that a quorum check does not
+   * depose the leader before they have had time to respond.
    */
   switchTo(config: Config, joined: ReadonlySet<bigint>, next: number): void {
     const ids = memberIds(config);

@@ -45,8 +45,9 @@ export type StepResult = "ok" | "proposalDropped" | "peerNotFound" | "localMessa
  */
 export type Evidence =
   /**
-   * The leader `from` says that `commit` is committed on this node, or its own hard state says so
-   * (`from` is this node), but its log ends at `lastIndex`: this node lost what it acknowledged.
+   * This node has lost entries that it acknowledged: its log ends at `lastIndex`, before the commit
+   * index `commit`. `from` is the leader that sent that commit index, or this node if it came from
+   * the saved hard state.
    */
   | {
       readonly kind: "commitBeyondLog";
@@ -54,7 +55,10 @@ export type Evidence =
       readonly commit: number;
       readonly lastIndex: number;
     }
-  /** The leader `from` sent an entry of `term` where one of `ownTerm` is committed here. */
+  /**
+   * The leader `from` sent an entry of `term` for an index at which this node has already committed
+   * an entry of `ownTerm`.
+   */
   | {
       readonly kind: "conflictBelowCommit";
       readonly from: bigint;
@@ -123,9 +127,9 @@ export interface RaftOptions {
   /** Durable writes and applying are reported by messages instead of `advance()`. */
   readonly asyncStorageWrites?: boolean;
   /**
-   * Send a new commit index with the next entries or heartbeat, and on its own only on
-   * `shareCommit`. This halves the messages under load. A follower does not respond to an append
-   * that only raises its commit index.
+   * Do not send a message just for a new commit index, unless `shareCommit` is called. The index
+   * goes out with the next entries or heartbeat instead, which halves the messages under load.
+   * Also, a follower does not respond to an append that only raises its commit index.
    */
   readonly gatherCommits?: boolean;
   /**

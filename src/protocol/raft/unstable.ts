@@ -73,7 +73,7 @@ export class Unstable {
     this.isSnapshotInProgress = false;
   }
 
-  /** The log is now `snapshot` and nothing else. */
+  /** Replaces the whole log with `snapshot`. */
   restore(snapshot: Snapshot): void {
     this.snapshot = snapshot;
     this.isSnapshotInProgress = false;

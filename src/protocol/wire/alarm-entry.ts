@@ -1,4 +1,4 @@
-/** The log entry of an alarm, in the forms that etcd and older releases apply or skip. */
+/** Encodes alarm log entries, and controls whether etcd and older releases apply or skip them. */
 import { ByteReader, type ByteWriter, unlessMalformed } from "#base";
 import {
   decodeAlarmRequest,
@@ -57,7 +57,8 @@ export function entryForEtcd(entry: Entry): Entry {
   const { memberId, alarm } = seen;
   const rewrite = (writer: ByteWriter): void => {
     if (alarm === AlarmType.NOSPACE) {
-      // A single-member NOSPACE alarm replaces that member's cluster-wide one: etcd must clear it.
+      // A member-scoped NOSPACE alarm replaces any cluster-wide alarm that the same member raised.
+      // Write a DEACTIVATE request for etcd, so that it clears the cluster-wide alarm too.
       const cleared = { action: AlarmAction.DEACTIVATE, memberId, alarm };
       writer.uint(ALARM_FIELD * 8 + 2);
       const mark = writer.beginMessage();

@@ -70,7 +70,7 @@ export function encodeAuthRequest(request: AuthRequest): Buffer {
   return encodeMessage(schema, request as object);
 }
 
-/** Byte fields are views into `bytes`. Throws MalformedError. */
+/** Decodes an auth request. Byte fields are views into `bytes`. Throws MalformedError. */
 export function decodeAuthRequest<T extends AuthRequestType>(
   type: T,
   bytes: Buffer,

@@ -8,7 +8,7 @@ import type { Field, Fields, MessageInit, MessageShape, Scalar, Schema } from ".
 
 const BYTES_TYPICAL = 256;
 
-/** The caller owns the returned buffer. */
+/** Encodes a message into a new buffer, which the caller owns. */
 export function encodeMessage<F extends Fields>(schema: Schema<F>, init: MessageInit<F>): Buffer {
   const writer = new ByteWriter(BYTES_TYPICAL);
   writeFields(writer, schema, init as Values);
@@ -24,7 +24,7 @@ export function writeMessage<F extends Fields>(
   writeFields(writer, schema, init as Values);
 }
 
-/** Fields of type bytes are views into `bytes`. Throws MalformedError and nothing else. */
+/** Decodes a message. Its byte fields are views into `bytes`. Throws only MalformedError. */
 export function decodeMessage<F extends Fields>(schema: Schema<F>, bytes: Buffer): MessageShape<F> {
   const values = zeroOf(schema);
   readFields(new ByteReader(bytes), schema, values);
@@ -129,7 +129,7 @@ function readField(reader: ByteReader, name: string, field: Field, values: Value
   const [, kind, many] = field;
   if (many === "list") (values[name] as unknown[]).push(readOne(reader, kind, undefined));
   else if (many === "map") readEntry(reader, kind, values[name] as Values);
-  // A message that is sent twice is merged.
+  // If a nested message field occurs twice, the two messages are merged.
   else values[name] = readOne(reader, kind, values[name]);
 }
 

@@ -6,7 +6,10 @@ export interface EntryCodec<Operation> {
   readonly fields: readonly number[];
   fieldOf(operation: Operation): number;
   write(writer: ByteWriter, operation: Operation): void;
-  /** `before` is an earlier operation of this kind in the same entry. Throws MalformedError. */
+  /**
+   * Decodes the operation. `before` is an earlier operation of this kind in the same entry, if
+   * there is one. Throws MalformedError.
+   */
   read(reader: ByteReader, field: number, before: Operation | undefined): Operation;
 }
 

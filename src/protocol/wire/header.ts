@@ -82,7 +82,10 @@ export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   }
 }
 
-/** Reads only the revision of the header whose tag was just read. Defaults to `revision`. */
+/**
+ * Reads only the revision of the header whose tag was just read. Returns the `revision` argument if
+ * the header has none.
+ */
 export function readHeaderRevision(reader: ByteReader, revision: number): number {
   const outer = reader.enter();
   let found = revision;

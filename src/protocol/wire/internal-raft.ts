@@ -49,7 +49,7 @@ const KIND_OF_FIELD = new Map(
   ),
 );
 
-/** The bytes of an entry's data; owned by the caller. */
+/** Encodes a request as the data of a log entry. The caller owns the result. */
 export function marshalRaftRequest(request: RaftRequest): Buffer {
   return marshal(encodeRaftRequest, request);
 }
@@ -129,8 +129,8 @@ function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void 
 }
 
 /**
- * Values are views into `bytes`. Throws only MalformedError, and does so on every member alike,
- * since all have the same bytes.
+ * Decodes the data of a log entry. Values are views into `bytes`. Throws only MalformedError, and
+ * does so on every member alike, since all members have the same bytes.
  */
 export function decodeRaftRequest(bytes: Buffer, lo = 0, hi = bytes.length): RaftRequest {
   if (!isV2Request(bytes, lo, hi)) return readRaftRequest(bytes, lo, hi);

@@ -24,7 +24,7 @@ export function encodeKeyValue(writer: ByteWriter, kv: KeyValue): void {
   fieldBig(writer, 48, kv.lease); // Field 6
 }
 
-/** The bytes to store; owned by the caller. */
+/** Encodes a key-value as it is stored. The caller owns the result. */
 export function marshalKeyValue(kv: KeyValue): EncodedKeyValue {
   return marshal(encodeKeyValue, kv);
 }
@@ -34,7 +34,10 @@ export function borrowKeyValue(kv: KeyValue): EncodedKeyValue {
   return marshalBorrowed(encodeKeyValue, kv);
 }
 
-/** The length of the value in an encoded pair of `recordBytes`, given the pair's other fields. */
+/**
+ * Computes the length of the value in an encoded key-value, from the total encoded size
+ * (`recordBytes`) and the other fields.
+ */
 export function valueBytesOf(recordBytes: number, kv: Omit<KeyValue, "value">): number {
   const numbers =
     sizeFieldInt(kv.createRevision) + sizeFieldInt(kv.modRevision) + sizeFieldInt(kv.version);

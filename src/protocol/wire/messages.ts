@@ -55,7 +55,10 @@ export interface RangeRequest {
 }
 
 export interface RangeResponse {
-  /** Missing header fields are filled by rpc/; inside a txn only `revision` is sent. */
+  /**
+   * The revision for the response header. rpc/ fills in the other header fields, except inside a
+   * transaction, where only the revision is sent.
+   */
   revision: number;
   kvs: EncodedKeyValue[];
   more: boolean;
@@ -128,7 +131,7 @@ export type ResponseOp =
   | { kind: "txn"; txn: TxnResponse };
 
 export interface TxnResponse {
-  /** 0 in a nested transaction, for which etcd sends an empty header. */
+  /** The header's revision; 0 in a nested transaction, for which etcd sends an empty header. */
   revision: number;
   succeeded: boolean;
   responses: ResponseOp[];
@@ -181,8 +184,9 @@ export interface AlarmRequest {
   /** The alarm affects only the named member, not the whole cluster. */
   isScoped?: boolean;
   /**
-   * Raises a single-member alarm that etcd and Holdfast before 0.3.0 skip. It affects neither
-   * writes nor the hash that members compare, so they may disagree on it. Set only in log entries.
+   * Marks a member-scoped alarm that etcd and Holdfast before 0.3.0 skip. Members may safely differ
+   * in whether they have it, because it affects neither writes nor the hash that members compare.
+   * Set only in log entries.
    */
   isOptional?: boolean;
 }
@@ -212,7 +216,10 @@ export interface RaftRequestHeader {
   authRevision: number;
 }
 
-/** "count" adds the next batch of a prefix's existing keys to the usage of a new quota. */
+/**
+ * What a quota log entry does. "count" adds the next batch of keys that already exist under a new
+ * quota's prefix to that quota's usage.
+ */
 export type QuotaAction = "set" | "delete" | "count";
 
 /** A quota for `user`, or for `prefix` if `user` is empty. A limit of 0 means unlimited. */
@@ -230,7 +237,7 @@ export interface QuotaSpec {
 export interface V2Request {
   /** POST creates an in-order key. SYNC expires the keys that are due at `timeMs`. */
   method: "PUT" | "POST" | "DELETE" | "SYNC";
-  /** The path that the client sees, without etcd's "/1". */
+  /** The key's path as the client sees it, without the "/1" prefix that etcd adds internally. */
   key: Key;
   /** The value as a latin1 string, one character per byte. `prevValue` uses the same encoding. */
   value: Key;
@@ -333,8 +340,9 @@ export const MessageType = {
   HELLO: 2002,
   HELLO_RESP: 2003,
   /**
-   * Holdfast only: a proposal that may enter the log only in the term `logTerm`. It has a type of
-   * its own, and term 0, so that a member that would ignore the binding ignores the whole message.
+   * Holdfast only: a proposal that may enter the log only in the term `logTerm`. It has its own
+   * type, and term 0, so that a member that does not know this restriction ignores the whole
+   * message instead of appending it in another term.
    */
   BOUND_PROP: 2004,
   /** Holdfast only, with term 0: lease renewals of a member that cannot dial its leader. */

@@ -14,7 +14,7 @@ import { readUint64Le, writeUint64Le } from "#base";
 export interface BootEpoch {
   /** The member's boot epoch: 1 at its first start, and higher at each restart; 0 = unknown. */
   readonly epoch: number;
-  /** Random. Tells apart two starts with the same counter, as after a disk was rolled back. */
+  /** A random number that tells apart two starts with the same epoch, as after a disk rollback. */
   readonly nonce: number;
   /** Log positions from boot epochs below `base` are ignored: an operator accepted their loss. */
   readonly base: number;
@@ -53,7 +53,7 @@ const EPOCH_BYTES = 12;
 /** The number of watermarks is encoded in one byte, which is ample for any cluster. */
 const WATERMARKS_MAX = 255;
 
-/** Writes at most 255 watermarks. */
+/** Encodes a note. Only the first 255 watermarks are included. */
 export function encodePeerNote({ bootEpoch, watermarks, epochs }: PeerNote): Buffer {
   const count = Math.min(WATERMARKS_MAX, watermarks.length);
   const bytes = Buffer.alloc(HEAD_BYTES + count * WATERMARK_BYTES + epochs.length * EPOCH_BYTES);

@@ -29,7 +29,10 @@ export function quotaMessageOf(quota: QuotaSpec): QuotaMessage {
   };
 }
 
-/** Also decodes QuotaDeleteRequest, which has the first two fields. Throws MalformedError. */
+/**
+ * Decodes a QuotaSetRequest, or a QuotaDeleteRequest, which shares its first two fields. Throws
+ * MalformedError.
+ */
 export function decodeQuota(bytes: Buffer): QuotaSpec {
   const message = decodeMessage(QuotaSetRequestSchema, bytes);
   return {

@@ -251,7 +251,7 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /* Message */
 
-// Field 2004 of raftpb.Message is reserved: releases up to 0.5.0 send it.
+// Do not reuse field 2004 of raftpb.Message: releases up to 0.5.0 send it.
 /** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;
 /** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */

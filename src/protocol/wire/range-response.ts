@@ -44,8 +44,7 @@ export function readRangeResponse(reader: ByteReader, response: RangeResponse): 
   }
 }
 
-/** Encoding a response in chunks */
-
+/** Starts a response that is encoded in chunks, by writing its header. */
 export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): void {
   encodeHeaderField(writer, header); // Field 1
 }
@@ -70,7 +69,9 @@ export function sizeRangeTail(more: boolean, count: number): number {
   return sizeFieldBool(more) + sizeFieldInt(count);
 }
 
-/** `framedPairsBytes` is the sum of `sizeFramedPair` over all pairs. */
+/**
+ * The response's encoded size. `framedPairsBytes` is the sum of `sizeFramedPair` over its pairs.
+ */
 export function sizeRangeResponse(
   header: ResponseHeader,
   framedPairsBytes: number,

@@ -1,8 +1,8 @@
 /**
- * Replicated records: small texts that travel in extra fields of a member attributes entry, and
- * are stored as one row each of the table `cluster`. etcd and the releases that are older than a
- * record skip its field. So a record needs no negotiation, and the state digest must leave it out,
- * or a mixed cluster would appear to diverge.
+ * Replicated records: small texts that travel in extra fields of a member attributes entry, and are
+ * stored as one row each of the table `cluster`. etcd, and releases that predate a record, skip its
+ * field, so adding a record needs no feature negotiation. Because those members do not store the
+ * row, the state digest must leave records out, or a mixed cluster would appear to diverge.
  */
 import { parseJsonObject } from "#base";
 
@@ -28,7 +28,8 @@ export const RECORDS = {
   /** The JSON record of leader priorities. */
   priorities: { field: 103, key: Buffer.from("priorities"), write: keepNewer, isRestored: false },
   /**
-   * Each entry carries the ID of one --initial-cluster-token. The row is a comma-separated list.
+   * The IDs of the members' --initial-cluster-token values. Each log entry carries one ID, and the
+   * stored row is a comma-separated list of them.
    */
   tokenId: { field: 110, key: Buffer.from("tokens"), write: addToken, isRestored: false },
 } satisfies Record<string, ReplicatedRecord>;

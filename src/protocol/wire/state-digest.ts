@@ -22,7 +22,7 @@ export function encodeStateDigest(digest: StateDigest): Buffer {
   return bytes;
 }
 
-/** Returns the offset after the digest. */
+/** Writes the digest at `at`, and returns the offset after it. */
 function writeDigest(bytes: Buffer, at: number, { index, a, b }: StateDigest): number {
   bytes.writeDoubleLE(index, at);
   bytes.writeInt32LE(a, at + 8);

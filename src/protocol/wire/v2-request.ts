@@ -34,8 +34,9 @@ export function emptyV2Request(method: V2Request["method"]): V2Request {
 }
 
 /**
- * Writes all fields after the ID. Like etcd it writes default values too, because readers tell a v2
- * request from an InternalRaftRequest by field 5 not being a message.
+ * Writes all fields after the ID. Like etcd, it writes default values too. Field 5 must be present,
+ * because readers use it to recognize a v2 request: in an InternalRaftRequest that field is a
+ * message, and here it is not.
  */
 export function encodeV2Request(writer: ByteWriter, request: V2Request): void {
   const text = (field: number, value: Key): void => {

@@ -194,8 +194,9 @@ function sizeEvent(event: WatchEvent): number {
 }
 
 /**
- * Writes one watcher's prefix of the shared events. `headerField` is field 1 as written by
- * `encodeHeaderField`, and is the same for all watchers of a revision.
+ * Writes the part of a watch response that precedes the events, and differs for each watcher.
+ * `headerField` is field 1 as written by `encodeHeaderField`, and is the same for all watchers of a
+ * revision.
  */
 export function encodeWatchResponseHead(
   writer: ByteWriter,

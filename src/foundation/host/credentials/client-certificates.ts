@@ -4,7 +4,10 @@ import { warningPeriodMs } from "./certificate-expiry.ts";
 import { commonNameOf } from "./certificate-names.ts";
 
 const DAY_MS = 86_400_000;
-/** Matches the alert rule's period, so that `health` can always show which client set it off. */
+/**
+ * Warn at least this long before expiry. The alert rule uses the same period, so `health` can
+ * always show which client triggered the alert.
+ */
 const WARNING_PERIOD_MS_MIN = 7 * DAY_MS;
 
 export interface ClientCertificate {

@@ -46,7 +46,8 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
       throw error;
     }
   };
-  // A key of the wrong type or size fails here, at startup, instead of at the first login.
+  // Verify a dummy token, so that a key of the wrong type or size fails at startup instead of at
+  // the first login.
   const header = Buffer.from(JSON.stringify({ alg: method })).toString("base64url");
   await verify(`${header}.e30.AA`).catch((error: unknown) => {
     throw keyError(`the key does not fit sign-method=${method}: ${errorText(error)}`);

@@ -44,7 +44,10 @@ export interface LockOptions {
   readonly ownerModel?: string;
 }
 
-/** Rejects with DirectoryInUse, or with HostError when the lock file cannot be used. */
+/**
+ * Locks the directory for this process. Rejects with DirectoryInUse if it is already locked, or
+ * with HostError if the lock file cannot be used.
+ */
 export async function lockDirectory(
   directory: string,
   options: LockOptions = {},
@@ -114,7 +117,8 @@ function holderOf(descriptor: number): string {
 
 function recordHolder(descriptor: number): void {
   const holder = `${process.pid} ${hostname()}\n`;
-  // The lock works without the holder's PID in the file, and a full disk must not block a start.
+  // Record the holder in the file, but ignore a full disk, which must not prevent a start. The lock
+  // works without the record.
   unlessCode(["ENOSPC", "EDQUOT"], () =>
     ftruncateSync(descriptor, writeSync(descriptor, holder, 0)),
   );

@@ -124,7 +124,10 @@ class HostFile implements OpenFile {
     });
   }
 
-  /** EINVAL means that O_DIRECT is unsupported or misaligned: use the page cache from now on. */
+  /**
+   * Handles a failed O_DIRECT write. After EINVAL (O_DIRECT is unsupported, or the write is
+   * misaligned), this write and all later ones go through the page cache.
+   */
   #writeRefused(error: NodeJS.ErrnoException, bytes: Uint8Array, offset: number): Promise<void> {
     if (error.code !== "EINVAL") return Promise.reject(withPath(error, this.path));
     this.#isUncachedRefused = true;
@@ -187,7 +190,10 @@ class HostFile implements OpenFile {
   }
 }
 
-/** Node's recursive mkdir loops forever where the kernel always returns ENOENT (/proc). */
+/**
+ * Creates a directory and its missing parents. Node's recursive mkdir is not used, because it loops
+ * forever where the kernel always returns ENOENT, as under /proc.
+ */
 async function makeDirectories(path: string, mode: number): Promise<void> {
   try {
     await fs.promises.mkdir(path, mode);

@@ -1,4 +1,7 @@
-/** etcd marks its data as in use with open file description locks on its WAL segments. */
+/**
+ * Takes the lock by which etcd marks its data as in use: an open file description lock on a WAL
+ * segment.
+ */
 import { closeSync, existsSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { DirectoryInUse, type DirectoryLock, tryLockFile } from "./directory-lock.ts";

@@ -5,7 +5,10 @@ import { humanBytes } from "#base";
 import { HostError } from "../system/host-error.ts";
 import { mountPointOf } from "./mounts.ts";
 
-/** `existing` is the path itself, or its nearest ancestor that this user can see. */
+/**
+ * Explains one error code. `existing` is the path that failed or, if this user cannot see that
+ * path, its nearest visible ancestor.
+ */
 type Explain = (existing: string) => string;
 
 const EXPLANATIONS: Readonly<Record<string, Explain>> = {

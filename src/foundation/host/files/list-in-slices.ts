@@ -1,4 +1,7 @@
-/** Lists a large directory. `readdir` would create all its names in one step of the event loop. */
+/**
+ * Lists a large directory without blocking the event loop. `readdir` would block it while creating
+ * the strings for all names.
+ */
 import { opendir } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 

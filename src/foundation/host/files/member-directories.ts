@@ -41,7 +41,7 @@ export async function lockMemberDirectories(
   try {
     const wal = separateWal(directories);
     if (wal !== undefined && existsSync(wal)) {
-      // A WAL inside another member's files is covered by the lock of that member's data directory.
+      // If the WAL directory is inside another member's data directory, lock that data directory.
       const other = enclosingDataDirectory(realpathSync(wal));
       const ownerModel = join(dataDirectory, DATA_NAMES.member);
       locks.push(

@@ -1,4 +1,7 @@
-/** Finds mount points: on Linux in the mount table, elsewhere by device number (no bind mounts). */
+/**
+ * Finds mount points. On Linux it reads the mount table. Elsewhere it compares device numbers,
+ * which does not detect bind mounts.
+ */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { IS_LINUX } from "#native";

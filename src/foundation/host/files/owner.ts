@@ -13,7 +13,7 @@ export function giveOwner(model: string, target: string): void {
   giveTo(target, uid, gid);
 }
 
-/** Symbolic links are neither changed nor followed. */
+/** Changes the owner recursively. Symbolic links are neither changed nor followed. */
 function giveTo(path: string, uid: number, gid: number): void {
   const found = lstatSync(path);
   if (found.isDirectory()) {

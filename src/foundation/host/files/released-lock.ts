@@ -18,8 +18,9 @@ export async function hasSocketHolder(lockDirectory: string): Promise<boolean> {
 }
 
 /**
- * The kernel accepts the connection even for a suspended process. An unexpected error counts as a
- * listener, so that a directory is never opened twice.
+ * Whether a process listens on the unix socket. This also detects a suspended process, since the
+ * kernel accepts the connection. An unexpected error yields true, so that two processes never open
+ * the same directory.
  */
 function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {

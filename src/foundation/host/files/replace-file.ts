@@ -18,9 +18,9 @@ const SHARED_DIRECTORY = 0o1002;
 export interface DraftOptions {
   /** The mode if there is no file yet, before the umask. */
   readonly mode: number;
-  /** Added to the file's name to name the draft. By default ".tmp". */
+  /** Appended to the target's name to name the temporary file. The default is ".tmp". */
   readonly suffix?: string;
-  /** The draft locks out other writers: if one exists already, fail with EEXIST. */
+  /** Use the temporary file as a lock against other writers: fail with EEXIST if it exists. */
   readonly isLock?: boolean;
   /** False if the contents need not survive a power loss. */
   readonly isSynced?: boolean;
@@ -44,7 +44,8 @@ export class FileDraft implements Disposable {
     this.#path = this.#target + suffix;
     this.#isSynced = isSynced;
     const model = modelAt(this.#target);
-    // Exclusive creation does not follow a link that someone left in a shared directory.
+    // Remove any leftover temporary file and create it exclusively ("wx"), so as not to follow a
+    // symbolic link that someone planted in a shared directory.
     if (isLock !== true) rmSync(this.#path, { force: true });
     this.descriptor = openSync(this.#path, "wx", model === undefined ? mode : 0o600);
     try {

@@ -38,7 +38,8 @@ export class AcceptedServer {
     // This property is missing from Node's type declarations.
     Object.assign(this.#server, { httpAllowHalfOpen: allowsHalfOpen });
     this.#server.on("request", onRequest);
-    // node:http starts its header timeouts only on "listening", and this server never listens.
+    // Emit "listening" by hand. node:http starts its header timeouts only on that event, and this
+    // server never listens itself.
     this.#server.emit("listening");
   }
 

@@ -31,7 +31,7 @@ export interface HttpClientOptions {
   readonly isUnverified?: boolean;
   /** The name that a server's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
-  /** Use `tls` for http URLs too. Peers advertise those until their move to TLS is complete. */
+  /** Use `tls` for http URLs too. Peers advertise http URLs until their move to TLS is complete. */
   readonly isAlwaysTls?: boolean;
   /**
    * Set during a transition to the cluster secret. Each connection tries the secret first, and
@@ -49,7 +49,10 @@ export interface HttpClientOptions {
     | undefined;
 }
 
-/** Node reports a host mismatch only after verifying the chain, so it implies a valid chain. */
+/**
+ * The error code for a certificate that does not match the host name. Node checks the name after
+ * the chain, so this error implies that the chain is valid.
+ */
 const HOST_MISMATCH = "ERR_TLS_CERT_ALTNAME_INVALID";
 const KEEP_ALIVE_DELAY_MS = 10_000;
 /**
@@ -74,7 +77,8 @@ export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
   const alone = new PeerAgent(options, names, false);
   return {
     request: async (request) => {
-      // The response to a streamed body may come early, which leaves the connection unusable.
+      // Do not use a pooled connection for a streamed body. The response may arrive before the body
+      // is fully sent, and the connection then cannot be reused.
       const agent = request.isAlone === true || !isWhole(request.body) ? alone : kept;
       try {
         return await exchange(agent, request);
@@ -94,9 +98,9 @@ export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
 class StaleConnection extends Error {}
 
 /**
- * The secret or clock mismatch that each server's certificate showed. A server may still reject our
- * certificate after we have accepted its own. The first request then fails, and the mismatch is
- * attached to the error.
+ * Records for each socket whether the server's certificate showed that its cluster secret or clock
+ * differs from ours. The server may reject our certificate after we have accepted the server's. The
+ * first request then fails, and the recorded mismatch is attached to the error to explain it.
  */
 const mismatches = new WeakMap<Socket, PeerMismatch>();
 
@@ -181,7 +185,8 @@ class PeerAgent extends Agent {
       ...where,
       ...serverNameOf(address),
       ...(tls?.secret && { ALPNProtocols: [SECRET_PROTOCOL, "http/1.1"] }),
-      // With a cluster secret, `refusalOfServer` rejects the certificate, with a clearer reason.
+      // With a cluster secret, leave the rejection of a bad certificate to `refusalOfServer`, which
+      // gives a clearer reason than Node.
       rejectUnauthorized: isUnverified !== true && tls?.secret === undefined,
       // Node's name check accepts a common name and partial wildcards, so turn it off.
       // `refusalOfServer` applies Go's stricter rules.
@@ -194,8 +199,9 @@ class PeerAgent extends Agent {
     const [leaf] = chain;
     const mismatch = leaf && tls.secret?.peerMismatchOf(leaf);
     if (mismatch !== undefined) mismatches.set(socket, mismatch);
-    // Apply only this host's revocation list. A revocation learned from a peer is lifted only by
-    // querying that peer again, so it must not block outgoing connections.
+    // Apply only this host's own revocation list, not revocations learned from peers. We find out
+    // that a peer has withdrawn a revocation only by connecting to it again, so a learned
+    // revocation must not block outgoing connections.
     const refusal =
       refusalOfServer(socket, leaf, tls, host) ?? revocationBy(tls.revokedSerials, chain);
     if (refusal === undefined) return socket;

@@ -19,8 +19,9 @@ export interface HttpStreamServerOptions {
   readonly headersTimeoutMs: number;
   readonly logger: Logger;
   /**
-   * While true, connections are closed after each response. An etcd peer keeps up to 1 024 idle
-   * connections, which would use up the connection limit and lock out Raft streams.
+   * Whether the port is short of connections. If so, each connection is closed after its response.
+   * An etcd peer keeps up to 1 024 idle connections, which would otherwise use up the connection
+   * limit and lock out Raft streams.
    */
   readonly isCrowded: () => boolean;
 }
@@ -36,7 +37,8 @@ export class HttpStreamServer {
     this.#handler = handler;
     this.#logger = options.logger;
     this.#isCrowded = options.isCrowded;
-    // A body may last for hours. Its reader applies an idle timeout instead.
+    // Disable the request timeout, because a streamed body may last for hours. The body's reader
+    // applies an idle timeout instead.
     const requestTimeoutMs = 0;
     const { headersTimeoutMs } = options;
     this.server = new AcceptedServer(

@@ -18,8 +18,9 @@ import type { Upgrade } from "./websocket.ts";
 /** Leaves space for the largest request as JSON, which base64 makes about 4/3 as large. */
 const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
 /**
- * A client that has disconnected looks the same as one that has only half-closed, as `printf ... |
- * nc` does. Either is assumed to be waiting until its request is this old.
+ * A client that has sent a FIN is assumed to be waiting for its response until the request is this
+ * old. It may have only half-closed, as `printf ... | nc` does, which looks the same as a
+ * disconnect.
  */
 const HALF_CLOSED_MS_MAX = 500;
 const EMPTY = Buffer.alloc(0);
@@ -100,7 +101,10 @@ export class Http1Server {
     }
   }
 
-  /** Undefined if the request target is malformed. `response` is undefined for a WebSocket. */
+  /**
+   * Builds the request object for the handler, or returns undefined if the request target is
+   * malformed. `response` is undefined for a WebSocket.
+   */
   #requestOf(
     message: IncomingMessage,
     body: Buffer,
@@ -132,7 +136,10 @@ export class Http1Server {
   }
 }
 
-/** Calls `done` with undefined for a body that is too large, and never if the client leaves. */
+/**
+ * Reads the whole body and passes it to `done`, or passes undefined if it exceeds `bytesMax`.
+ * `done` is not called if the client disconnects first.
+ */
 function readBody(
   message: IncomingMessage,
   bytesMax: number,

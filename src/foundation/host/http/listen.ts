@@ -31,11 +31,14 @@ export interface ListenOptions {
   readonly urls: readonly string[];
   /** The certificate, key and trusted CAs. Required for https and unixs URLs. */
   readonly tls?: TlsMaterial;
-  /** Also accept the cluster secret, on http URLs too. */
+  /**
+   * Set during a transition to the cluster secret. The port then also accepts TLS connections that
+   * use the secret, even on http URLs.
+   */
   readonly transition?: PortTransition | undefined;
   /** Records each connection's verified client certificate, for expiry warnings. */
   readonly certificates?: ClientCertificates;
-  /** TLS clients wait for this before their certificates are checked. */
+  /** Resolves when the revocations are known. Client certificates are not checked until then. */
   readonly revocationsKnown?: Promise<void> | undefined;
   /** Takes HTTP/2 connections and sets their `events`; without it they are closed. */
   readonly onConnection?: (connection: Connection) => void;

@@ -26,7 +26,8 @@ export function acceptWebSocket(
     maxPayload: messageBytesMax,
     // We send pongs ourselves: `ws` would queue them without limit for a client that never reads.
     autoPong: false,
-    // "Bearer, <token>" carries an auth token; the token must not be echoed.
+    // A client may send its auth token as the subprotocols "Bearer, <token>". Select only "Bearer",
+    // so that the token is not echoed.
     handleProtocols: (offered) => (offered.has("Bearer") ? "Bearer" : false),
   });
   server.handleUpgrade(request, socket, head, (webSocket) => open(new SocketChannel(webSocket)));

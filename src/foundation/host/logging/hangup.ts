@@ -11,7 +11,7 @@ import { systemTimers } from "../system/timers.ts";
 import { reopenLogs } from "./line-writer.ts";
 
 const CHECK_MS = 250;
-/** How far apart the signal and the loss of the terminal may be. */
+/** SIGHUP is treated as a request to exit if the terminal closes within this time of the signal. */
 const TOGETHER_MS = 2_000;
 
 /**
@@ -21,7 +21,8 @@ const TOGETHER_MS = 2_000;
 export function handleHangup(): () => void {
   // The standard streams that are attached to a terminal. Under nohup there are none.
   const descriptors = [0, 1, 2].filter((descriptor) => isatty(descriptor));
-  // When a shell exits, its terminal may stay open, but controls no process any more.
+  // Also watch for the loss of the controlling terminal. When a shell exits, its terminal may stay
+  // open, so `isatty` alone would not notice.
   const isControlled = (): boolean => IS_LINUX && foregroundGroup() !== undefined;
   const wasControlled = descriptors.length > 0 && isControlled();
   let signalMs = Number.NEGATIVE_INFINITY;

@@ -21,7 +21,9 @@ export class LogFile {
   readonly path: string;
   readonly #rotation: LogRotation | undefined;
   readonly #onError: (error: Error) => void;
-  /** The initial open. It is reset after a failure, so that the next write tries again. */
+  /**
+   * The promise of the file's first open. Cleared after a failure, so that the next write retries.
+   */
   #opening: Promise<void> | undefined;
   /** The open file. For a named pipe, this stays undefined until the pipe has a reader. */
   #opened: { readonly descriptor: number; readonly stats: Stats } | undefined;

@@ -26,8 +26,9 @@ const STAMP = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/;
 const INTO_EXISTING = { flags: "r+", flush: true };
 
 /**
- * Moves the lines of the file at `path`, which `found` describes, to a backup, and leaves an empty
- * file. Nobody may write meanwhile. Resolves to the file's path without symbolic links.
+ * Moves the contents of the log at `path` to a backup, and leaves an empty log. `found` holds the
+ * log's current stats. Nothing may write to the log meanwhile. Resolves to the log's path with
+ * symbolic links resolved.
  */
 export async function rotate(path: string, found: Stats, rotation: LogRotation): Promise<string> {
   const target = await realpath(path);
@@ -75,7 +76,7 @@ export async function createLike(path: string, model: Stats, flags: "a" | "wx"):
   }
 }
 
-/** "etcd.log" becomes "etcd-2026-01-02T15-04-05.000.log". */
+/** Finds an unused backup name: "etcd.log" becomes "etcd-2026-01-02T15-04-05.000.log". */
 async function freeBackupPath(target: string, { isLocalTime }: LogRotation): Promise<string> {
   const { dir, name, ext } = parse(target);
   for (let atMs = Date.now(); ; atMs += 1) {
@@ -86,7 +87,9 @@ async function freeBackupPath(target: string, { isLocalTime }: LogRotation): Pro
   }
 }
 
-/** Deletes and compresses the backups of `target`, which `rotate` returned. */
+/**
+ * Deletes old backups and compresses the rest, as configured. `target` is the result of `rotate`.
+ */
 export async function tidyBackups(target: string, rotation: LogRotation): Promise<void> {
   const { ageMsMax, backupsMax, isCompressed } = rotation;
   const { dir, name, ext } = parse(target);
@@ -94,7 +97,8 @@ export async function tidyBackups(target: string, rotation: LogRotation): Promis
     file.startsWith(`${name}-`) &&
     file.endsWith(ext) &&
     STAMP.test(file.slice(name.length + 1, file.length - ext.length));
-  // A clock that has jumped ahead since the process started must not expire anything.
+  // Ignore any forward jump of the wall clock since the process started, so that such a jump does
+  // not delete backups early.
   const nowMs = Math.min(Date.now(), performance.timeOrigin + performance.now());
   const files = await readdir(dir);
   const backups = [...new Set(files.map((file) => file.replace(/\.gz$/, "")))].filter(isBackup);

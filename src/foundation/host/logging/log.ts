@@ -107,7 +107,8 @@ interface Outputs {
 }
 
 /**
- * Loads pino on demand. Command-line tools do not log, and it would be a third of their startup.
+ * Loads pino on demand. Command-line tools do not log, and loading it would take a third of their
+ * startup time.
  */
 function loadPino(): typeof pino {
   return (createRequire(import.meta.url)("pino") as { readonly pino: typeof pino }).pino;

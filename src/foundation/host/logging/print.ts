@@ -19,7 +19,7 @@ export function print(descriptor: number, text: string): void {
     unblockOutput(descriptor);
     writeSync(descriptor, text);
   } catch {
-    // The pipe is full, or its reader is gone.
+    // Drop the text: the pipe is full, or its reader is gone.
   }
 }
 
@@ -30,7 +30,7 @@ export function printAll(descriptor: number, text: string): void {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {
-      // Any other error means that the reader is gone.
+      // Retry after EAGAIN (a full pipe). Any other error means that the reader is gone.
       if ((error as NodeJS.ErrnoException).code !== "EAGAIN") return;
       Atomics.wait(NEVER, 0, 0, 1);
     }

@@ -45,7 +45,10 @@ function shareOf(open: number): ConnectionShare {
   return { open, waiting: Math.floor(open / 4) };
 }
 
-/** Returns the function to call when the connection has closed, or undefined to reject it. */
+/**
+ * Decides whether to accept a connection. Returns undefined to reject it, and otherwise a function
+ * to call when the connection has closed.
+ */
 export type ConnectionAdmission = (
   socket: Pick<Socket, "remoteAddress" | "remotePort">,
 ) => (() => void) | undefined;
@@ -53,9 +56,9 @@ export type ConnectionAdmission = (
 /**
  * Limits the number of open connections across all listeners of one kind (FR-07).
  *
- * Sockets arrive paused. Node cannot stop accepting without closing the listener, so the next few
- * are held unread, which a client cannot tell from waiting in the kernel's queue; the rest are
- * closed.
+ * Node cannot stop accepting without closing the listener. At the limit, a few more sockets are
+ * therefore kept paused and unread, which to a client looks like waiting in the kernel's accept
+ * queue. Any further sockets are closed.
  */
 export class ConnectionGate {
   readonly connectionsMax: number;

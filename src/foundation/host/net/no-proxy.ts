@@ -6,9 +6,10 @@ export function isLoopback({ hostname }: URL): boolean {
 }
 
 /**
- * Whether `url` is on this host, or in `noProxy`, the value of NO_PROXY. An entry is "*", a domain
- * with its subdomains, or an address. As in curl it may be a CIDR block, as in the AWS CLI it may
- * have a port, and as in Node.js it may be "*.DOMAIN" or "FIRST-LAST". Names are not resolved.
+ * Whether to reach `url` without the proxy, because it is a loopback URL or matches `noProxy`, the
+ * value of NO_PROXY. An entry is "*", a domain with its subdomains, or an address. Also supported
+ * are CIDR blocks (as in curl), ports (as in the AWS CLI), and "*.DOMAIN" and "FIRST-LAST" ranges
+ * (as in Node.js). Names are not resolved.
  */
 export function bypassesProxy(url: URL, noProxy: string): boolean {
   if (isLoopback(url)) return true;

@@ -10,7 +10,10 @@ const TLS_HEADER_BYTES = 5;
 const NO_REQUEST_LINE = /^[\r\n]*[^\r\n/]+\r?\n/;
 const FIRST_LINE_BYTES = 256;
 
-/** "unknown" is an invalid HTTP/2 preface, which must get no HTTP/1.1 response (RFC 9113 3.4). */
+/**
+ * The protocol detected on a connection. "unknown" is treated as an invalid HTTP/2 preface, which
+ * must not get an HTTP/1.1 response (RFC 9113 3.4).
+ */
 export type Protocol = "tls" | "h2" | "http1" | "unknown";
 
 export interface SniffOptions {

@@ -55,7 +55,10 @@ export class SocketConnection implements Connection {
   #error: Error | undefined;
   #isPausedByOwner = false;
 
-  /** `isDialled`: we are the client, so no responses are outstanding when we call `end`. */
+  /**
+   * `isDialled` is true if this side opened the connection. A client has no responses outstanding
+   * when it calls `end`.
+   */
   constructor(socket: Socket, isDialled = false) {
     this.#socket = socket;
     this.#isDialled = isDialled;
@@ -119,7 +122,9 @@ export class SocketConnection implements Connection {
     this.#socket.destroy();
   }
 
-  /** A peer that stops reading must not keep a closing connection alive. */
+  /**
+   * Destroys a closing connection once it is idle for LINGER_MS, in case the peer stops reading.
+   */
   #linger(): void {
     this.#socket.setTimeout(LINGER_MS, () => this.#socket.destroy());
   }

@@ -17,7 +17,10 @@ export interface ResolverConfig {
   readonly hostname: string;
 }
 
-/** DNS errors after which the next search name is tried. Not timeouts, which would only repeat. */
+/**
+ * DNS errors after which the next name of the search list is tried. A timeout is not among them,
+ * because the next query would time out too.
+ */
 const NEGATIVE = new Set<unknown>(["ENOTFOUND", "ENODATA", "ESERVFAIL", "EREFUSED", "EBADNAME"]);
 
 /** The names to ask for, in order, as resolv.conf(5) describes. */
@@ -64,7 +67,10 @@ function resolverFor(file: string): { resolveSrv(name: string): Promise<SrvTarge
   return file === initial.file || servers !== initial.servers ? dns : new dns.Resolver();
 }
 
-/** If no name of the search list has records, rejects with the error for `name` itself. */
+/**
+ * Looks up the SRV records of `name`, trying each name of the search list. If none has records,
+ * rejects with the error for `name` itself.
+ */
 export async function lookupSrv(name: string, config = systemConfig()): Promise<SrvTarget[]> {
   const resolver = resolverFor(config.file);
   let failure: unknown;

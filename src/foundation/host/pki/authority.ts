@@ -16,9 +16,12 @@ import {
 const DAY_MS = 86_400_000;
 /** Certificates are backdated by this much, so that hosts with slow clocks accept them. */
 export const CLOCK_SKEW_MS_MAX = 7 * DAY_MS;
-/** A certificate in memory is replaced at this age. */
+/** A process renews its in-memory certificate when the certificate reaches this age. */
 export const RENEWAL_PERIOD_MS = 3_600_000;
-/** A client keeps working through this many secret rotations without rereading its ca.pem. */
+/**
+ * How many cross-signed CA certificates are kept. A client keeps working through this many secret
+ * rotations without rereading its ca.pem.
+ */
 const CROSS_SIGNED_MAX = 3;
 /** CA certificates are always valid. RFC 5280 reserves this `notAfter` date for "no expiry". */
 const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
@@ -133,8 +136,8 @@ export class Authority {
   }
 
   /**
-   * The file's cross-signed certificates, if the newest of them certifies the given CA. It does not
-   * if the secret was replaced by hand, and the result is then empty.
+   * Returns the cross-signed certificates in the secret file, provided that the newest of them
+   * certifies the given CA. Otherwise, as after the secret was replaced by hand, returns none.
    */
   #crossSignedOf({ publicKey }: Ca): X509Certificate[] {
     const stored = (this.file.crossSigned ?? []).map(

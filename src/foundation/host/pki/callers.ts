@@ -2,7 +2,10 @@
 import type { Socket } from "node:net";
 import type { Holder } from "./authority.ts";
 
-/** How many issued certificates are remembered after disconnecting. The oldest is dropped first. */
+/**
+ * How many issued certificates are remembered after their clients have disconnected. The oldest is
+ * dropped first.
+ */
 export const RECENT_MAX = 1_000;
 
 /** A certificate's holder, with statistics about its connections. */
@@ -39,7 +42,10 @@ export class Callers {
     }
   }
 
-  /** Disconnects and forgets refused holders. Returns the count of closed connections by reason. */
+  /**
+   * Disconnects and forgets each certificate holder for which `refusalOf` returns a reason. Returns
+   * the number of closed connections for each reason.
+   */
   end(refusalOf: (holder: Holder) => string | undefined): Map<string, number> {
     const ended = new Map<string, number>();
     for (const [socket, { holder }] of this.#open) {

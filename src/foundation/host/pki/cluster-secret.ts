@@ -6,7 +6,9 @@ import { Callers } from "./callers.ts";
 import { readSecretFile, secretFileStamp } from "./secret-file.ts";
 import { formatSecretFile, type LearnedRevocations, type SecretFile } from "./secret-format.ts";
 
-/** The most names, and the most serial numbers, that a warning of lost revocations lists. */
+/**
+ * The warning about lost revocations lists at most this many names and this many serial numbers.
+ */
 const LOST_LOGGED_MAX = 20;
 
 type SecretLogger = Pick<Logger, "info" | "warn" | "error">;

@@ -1,6 +1,7 @@
 /**
- * What one port of a host gets from the cluster secret: a certificate that is renewed in memory,
- * the trusted CAs, and the check of the other side for as long as a connection is open.
+ * The TLS credentials that one port derives from the cluster secret: a certificate that is renewed
+ * in memory, and the trusted CAs. Also checks the remote side's certificate, for as long as its
+ * connection is open.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -13,7 +14,10 @@ import type { KeyPair } from "./x509.ts";
 
 /** How often the secret file is checked for changes. It is also checked before each handshake. */
 const CHECK_PERIOD_MS = 1_000;
-/** Listing the interfaces is slow on a host that has many, so handshakes share the result. */
+/**
+ * How long this host's names and addresses are cached. Listing the network interfaces for every
+ * handshake would be slow on a host that has many.
+ */
 const HOSTS_AGE_MS_MAX = 5_000;
 /** How many refusals are remembered to avoid duplicate log lines. The oldest is dropped first. */
 const LOGGED_REFUSALS_MAX = 1_000;
@@ -103,8 +107,9 @@ export class PortCredentials {
   }
 
   /**
-   * Call it after TLS has verified the other side's certificate. Returns the reason for a refusal.
-   * Otherwise the socket is destroyed as soon as the secret file no longer allows the certificate.
+   * Checks the remote side's certificate against the secret file, after TLS has verified it.
+   * Returns the reason for a refusal, or undefined if it is accepted. An accepted socket is
+   * tracked, and is destroyed if the secret file later stops allowing the certificate.
    */
   admit(socket: Socket, leaf: X509Certificate): string | undefined {
     const holder = this.#authority.holderOf(leaf);
@@ -114,7 +119,10 @@ export class PortCredentials {
     return refusal;
   }
 
-  /** As `admit`, for a certificate that was presented to another host. */
+  /**
+   * Checks a certificate as `admit` does, but without tracking a socket. Use it for a certificate
+   * that was presented to another host.
+   */
   refusalOf(leaf: X509Certificate): string | undefined {
     const holder = this.#authority.holderOf(leaf);
     if (holder === undefined) {
@@ -137,7 +145,7 @@ export class PortCredentials {
     return this.#authority.peerMismatchOf(leaf, this.#options.clock.wallMs());
   }
 
-  /** True only once for each address and reason, since a refused host keeps trying. */
+  /** Whether to log a refusal. True only once per address and reason, since refused hosts retry. */
   isNewRefusal(address: string, reason: string): boolean {
     const logged = this.#loggedRefusals;
     const key = `${address} ${reason}`;

@@ -16,8 +16,9 @@ export interface SecretFile {
   /** Serial numbers of revoked client certificates, in lower-case hex. */
   readonly revokedSerials: ReadonlySet<string>;
   /**
-   * How often each name has been revoked. A client certificate records the count at its issue, and
-   * is revoked once the count is higher. So a name can be issued again, and no clock is involved.
+   * How many times each name has been revoked. A client certificate records the count at the time
+   * it is issued, and is revoked once the count here is higher. A revoked name can therefore get a
+   * new certificate, and no clock is involved.
    */
   readonly revokedNames: ReadonlyMap<string, number>;
   /**
@@ -37,7 +38,8 @@ const SECRET_DIGITS = 2 * SECRET_BYTES;
 const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;
 const SERIAL = /^[\da-f]{32}$/;
 /**
- * This prefix looks like a comment because release 0.3.0 rejects any line that it does not know.
+ * The prefix of a line that holds a cross-signed CA. It looks like a comment so that release 0.3.0,
+ * which rejects unknown lines, ignores it.
  */
 const CROSS_SIGNED = "#cross-signed-ca ";
 const HEADER = `# Holdfast cluster secret. Whoever has this file has the cluster.

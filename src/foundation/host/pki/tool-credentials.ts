@@ -23,7 +23,7 @@ export async function followSecret(
 ): Promise<() => Promise<Credentials>> {
   const secret = await ClusterSecret.open(path, {
     info: () => undefined,
-    // The warnings are about revocations, which only hosts enforce.
+    // Drop warnings. They are about revocations, which hosts enforce and tools do not.
     warn: () => undefined,
     error: (message) => warn(`${message}: ${secret.failure}`),
   });

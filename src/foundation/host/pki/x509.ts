@@ -108,7 +108,7 @@ export function makeSelfSigned({ hosts, validYears, now }: SelfSignedOptions): K
   return { cert, key: keyPem(self.key) };
 }
 
-/** RFC 5280 forbids fractions of a second. */
+/** Rounds down to whole seconds, because RFC 5280 forbids fractions of a second. */
 function inSeconds(time: Date): Date {
   return new Date(Math.floor(time.getTime() / 1000) * 1000);
 }

@@ -29,7 +29,8 @@ export function cgroupMemoryLimit(
 /** The unparsed memory limits of the group in one line of /proc/self/cgroup, and its ancestors. */
 function limitsOf(line: string, read: Read): (string | undefined)[] {
   const [, controllers, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
-  // A group outside the cgroup namespace is not below the mount point.
+  // Skip a path that starts with "/..". That group is outside our cgroup namespace, so its files
+  // are not under the mount point.
   if (controllers === undefined || group === undefined || group.startsWith("/..")) return [];
   if (controllers === "") {
     return directoriesOf(MOUNT, group, read).flatMap((directory) => [

@@ -73,9 +73,10 @@ export function setInherited(descriptor: number, isInherited: boolean): void {
 }
 
 /**
- * Keeps stdout and stderr blocking. Node sets O_NONBLOCK on such a pipe at its first use, which
- * even closing a socket triggers. Other processes share that flag, and their writes would fail with
- * EAGAIN. So this triggers the first use, and then clears the flag.
+ * Keeps stdout and stderr in blocking mode. If they are pipes, Node sets O_NONBLOCK on them at
+ * their first use, which even closing a socket can trigger. Other processes that write to the same
+ * pipe share the flag, and would get EAGAIN. This function therefore triggers the first use now,
+ * and then clears the flag.
  */
 export function keepOutputBlocking(): void {
   for (const { fd } of [process.stdout, process.stderr]) {

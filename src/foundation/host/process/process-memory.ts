@@ -12,7 +12,10 @@ const STATUS = "/proc/self/status";
 /** Matches anonymous memory and page tables. A mapped store needs 2 MB of tables per GB read. */
 const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
 
-/** Kept open for the life of the process, so that measuring needs no free descriptor. */
+/**
+ * The process's status file in /proc. It stays open, so that memory can be measured even when the
+ * process has run out of file descriptors.
+ */
 let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined;
 type Collector = (options?: typeof SHRINKING) => void;
 /** Options for a much slower garbage collection that also frees V8's empty heap pages. */
@@ -64,7 +67,7 @@ function usedBytes(): number {
 }
 
 function exposeCollector(): Collector {
-  // Buffers must be freed when the collection returns, not later on another thread.
+  // Make V8 free dead buffers before a collection returns, instead of later on another thread.
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   setFlagsFromString("--expose-gc");
   return runInNewContext("gc") as Collector;

@@ -9,9 +9,9 @@ import { IS_LINUX } from "#native";
 export function nameProcess(serverArguments?: readonly string[]): void {
   const name = process.env["HOLDFAST_PROCESS_NAME"] || "holdfast";
   delete process.env["HOLDFAST_PROCESS_NAME"];
-  // Scripts find etcd by the start of its command line, which the launcher, a POSIX shell script,
-  // cannot set. Setting the title merges all arguments into one, so it is done only for a server
-  // that was started as etcd.
+  // Scripts find etcd by the start of its command line, so set the title here; the launcher is a
+  // POSIX shell script and cannot. Setting the title merges all arguments into one, so do it only
+  // for a server that was started as etcd.
   if (name === "etcd" && serverArguments !== undefined && !isSea()) {
     process.title = [name, ...serverArguments].join(" ");
   }

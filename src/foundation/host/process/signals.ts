@@ -14,7 +14,7 @@ const SYS_RT_SIGACTION = process.arch === "x64" ? 13 : 134;
 const UV_SIGNAL = 16;
 const PR_SET_DUMPABLE = 4;
 
-/** Bit n - 1 stands for signal n, as in /proc/PID/status. */
+/** Builds a signal mask in which bit n - 1 stands for signal n, as in /proc/PID/status. */
 export function signalSet(...signals: readonly number[]): bigint {
   return signals.reduce((set, signal) => set | (1n << BigInt(signal - 1)), 0n);
 }
@@ -75,8 +75,9 @@ export function raiseWithDefaultAction(target: number, signal: number): void {
 }
 
 /**
- * Ends this process with an exit code, or by signal `-status` without a core dump. Node's own exit
- * would undo the changes that other processes have made to the terminal's settings.
+ * Ends this process with exit code `status` or, if `status` is negative, by signal `-status`
+ * without a core dump. It bypasses Node's own exit, which would undo the changes that other
+ * processes have made to the terminal's settings.
  */
 export function exitWithStatus(status: number): void {
   if (status < 0) {

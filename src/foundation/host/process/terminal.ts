@@ -21,7 +21,10 @@ export function foregroundGroup(): number | undefined {
   return withTerminal((terminal) => call("tcgetpgrp", terminal));
 }
 
-/** Does nothing without a controlling terminal, or if the group is gone. */
+/**
+ * Makes `group` the terminal's foreground process group. Does nothing without a controlling
+ * terminal, or if the group is gone.
+ */
 export function setForegroundGroup(group: number): void {
   // Block SIGTTOU, with which the kernel would stop a background process that calls tcsetpgrp.
   const mask = maskSignals("block", signalSet(constants.signals.SIGTTOU));

@@ -5,7 +5,10 @@
 import type { Timer, Timers } from "#io";
 
 const CHECK_MS = 5_000;
-/** Trim at least once in this many checks, because the measured use does not show freed memory. */
+/**
+ * Trim at least once in this many checks, even without growth. The measured memory use does not
+ * reveal how much has been freed and could be returned.
+ */
 const CHECKS_PER_TRIM_MAX = 12;
 /** Trim early if memory use has grown by this much since the last trim. */
 const GROWTH_BYTES_MIN = 2 * 1024 * 1024;

@@ -15,7 +15,8 @@ function zstd(): Compressor {
     compress: (bytes) => compress(bytes, { chunkSize: OUTPUT_BYTES, params: { [level]: 1 } }),
     decompress: (frame, bytesMax) =>
       decompress(frame, {
-        // With a byte to spare, the result needs one buffer and one trip to the thread pool.
+        // Make the chunk one byte larger than the largest result, so that zlib needs only one
+        // buffer and one trip to the thread pool.
         chunkSize: Math.max(OUTPUT_BYTES, bytesMax + 1),
         maxOutputLength: bytesMax,
         params: { [windowLog]: WINDOW_LOG_MAX },
@@ -23,5 +24,5 @@ function zstd(): Compressor {
   };
 }
 
-/** Undefined on Node.js 20, which can embed a member but has no zstd. */
+/** The zstd compressor. Undefined on Node.js 20, which can embed a member but has no zstd. */
 export const systemCompressor: Compressor | undefined = "zstdCompress" in zlib ? zstd() : undefined;

@@ -5,7 +5,7 @@ import type { Digest, Digests } from "#io";
 const GMAC_KEY = Buffer.alloc(16);
 const GMAC_NONCE = Buffer.alloc(12);
 
-/** GCM with nothing to encrypt: all bytes are additional data. */
+/** Computes a GMAC: AES-GCM that encrypts nothing and takes all input as authenticated data. */
 function gmac(): Digest {
   const cipher = createCipheriv("aes-128-gcm", GMAC_KEY, GMAC_NONCE);
   return {

@@ -1,10 +1,13 @@
 /** The versions of etcd that the server and the tools can respond as. */
 import { getAsset, isSea } from "node:sea";
 
-/** Newest patch release of each minor version whose behaviour was compared. */
+/** For each minor version of etcd, the newest patch release that Holdfast was compared with. */
 const PATCH_OF: Readonly<Record<number, number>> = { 4: 23, 5: 26, 6: 11, 7: 1, 8: 0 };
 
-/** A single executable is built for one version, because installers check for the exact one. */
+/**
+ * The etcd version that a single executable was built for; undefined in other builds. It is fixed
+ * at build time, because installers check for an exact version.
+ */
 const PACKAGED = isSea() ? getAsset("etcd-version", "utf8") : undefined;
 
 export const MINOR_VERSIONS: readonly number[] = Object.keys(PATCH_OF).map(Number);

@@ -43,7 +43,10 @@ type Name = keyof typeof SIGNATURES;
 
 const bound = new Map<Name, NativeLibrary<"run">>();
 
-/** If the result is -1, throws an Error with the `code` of errno, as Node's own calls do. */
+/**
+ * Calls a C function. If it returns -1, throws an Error whose `code` is the name of errno, as
+ * Node's own calls do.
+ */
 export function call(name: Name, ...args: NativeArgument[]): number {
   const library = bound.get(name) ?? bindNative({ run: SIGNATURES[name] });
   if (library === undefined) throw new Error(`${name}: not available on this system`);

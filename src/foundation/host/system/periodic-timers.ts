@@ -1,13 +1,16 @@
 /**
- * Periodic timers that share wake-ups. A member has about ten. With independent phases they woke an
- * idle member over 50 times a second, and a wake-up costs more than their work. A periodic check
- * should return early when nothing is wrong.
+ * Periodic timers that fire together, so that the process wakes up less often. A member has about
+ * ten such timers. Unaligned, they woke an idle member over 50 times a second, and a wake-up costs
+ * more than their work. A periodic check should return early when nothing is wrong.
  */
 import type { Timer } from "#io";
 
 /** Timers fire only at multiples of this interval, so that they share wake-ups. */
 export const GRID_MS = 50;
-/** Timers whose period is a multiple of this use a coarser grid. A member's default timers do. */
+/**
+ * A timer whose period is a multiple of this interval fires only at multiples of it. That is the
+ * case for a member's timers with default settings.
+ */
 const COARSE_GRID_MS = 2 * GRID_MS;
 
 interface Periodic {
@@ -47,7 +50,8 @@ export class PeriodicTimers {
   }
 
   readonly #fire = (): void => {
-    // Node's timers count whole milliseconds, and can fire one millisecond early.
+    // Assume that the due time has been reached. Node's timers count whole milliseconds, and can
+    // fire one millisecond early.
     const nowMs = Math.max(this.#nowMs(), this.#alarmMs);
     this.#alarm = undefined;
     this.#alarmMs = Number.POSITIVE_INFINITY;

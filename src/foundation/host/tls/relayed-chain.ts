@@ -40,8 +40,8 @@ export function refusalOfChain(
 
 function leadsToAnchor(chain: readonly X509Certificate[], material: TlsMaterial): boolean {
   const { anchors } = material;
-  // Without anchors the system's trust store applies, which can be checked only in a handshake.
-  // Rely on the handshake of the relaying host.
+  // Without configured CAs, the system's trust store applies, and a chain can be checked against
+  // that store only during a handshake. Accept the chain, relying on the relaying host's handshake.
   if (anchors.length === 0) return true;
   const path = new Set(chain.slice(0, 1));
   for (const one of path) {

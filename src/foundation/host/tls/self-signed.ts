@@ -34,7 +34,8 @@ export async function keepSelfSigned(
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const { makeSelfSigned } = await import("../pki/x509.ts");
   const { cert, key } = makeSelfSigned(options);
-  // Write the certificate after the key: if it is missing, the next start regenerates both.
+  // Write the certificate last. After a crash in between, a missing certificate makes the next
+  // start regenerate both files.
   replaceFile(files.keyFile, key, { mode: 0o600 });
   replaceFile(files.certFile, cert, { mode: 0o600 });
   return files;

@@ -78,7 +78,8 @@ export async function acceptTls(
   };
   socket.once("secure", () => {
     socket.off("end", onEnd);
-    // From here on, only the lookups of `addressMismatch` can take time.
+    // Update the timeout message. From here on, only the DNS lookups of `addressMismatch` can be
+    // slow.
     overdue =
       `certificate does not list the address ${remoteAddress}, and the DNS lookup of its names ` +
       `timed out after ${timeoutMs} ms; add the peer's source address to its certificate`;

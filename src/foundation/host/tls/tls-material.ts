@@ -47,7 +47,9 @@ export interface TlsOptions extends TlsProtocol {
 }
 
 interface Loaded {
-  /** Identifies what was loaded. It changes with the files or the cluster secret's credentials. */
+  /**
+   * A version marker, which changes when the TLS files or the cluster secret's credentials change.
+   */
   readonly stamp: string | Credentials;
   /** TLS options without the trusted CAs. */
   readonly identity: SecureContextOptions;
@@ -68,7 +70,10 @@ export class TlsMaterial {
   readonly rejectionWarnings = new LogBudget();
   /** Set if the certificates come from the cluster secret. */
   readonly secret: PortCredentials | undefined;
-  /** Set before the first handshake if another host is to check the clients' chains too. */
+  /**
+   * Keep each client's certificate chain, so that it can be relayed to another host for checking.
+   * Set this before the first handshake.
+   */
   keepsChains = false;
   readonly #options: TlsOptions;
   readonly #logger: Logger;
@@ -139,7 +144,8 @@ export class TlsMaterial {
   get serverContext(): SecureContext {
     if (this.#presented !== undefined) return this.#presented.alsoTrusting(this);
     const loaded = this.#loaded;
-    // A resumed session has no certificate chain, so it would escape the revocation check.
+    // Disable session tickets if certificates can be revoked. A resumed session has no certificate
+    // chain, so it would escape the revocation check.
     const mayRevoke = this.#options.crlFile || this.secret || this.#alsoRevoked.size > 0;
     const secureOptions = mayRevoke || this.keepsChains ? constants.SSL_OP_NO_TICKET : 0;
     loaded.serverContext ??= nodeTls().createSecureContext({
@@ -214,7 +220,9 @@ export class TlsMaterial {
     this.#alsoRevoked = serials;
   }
 
-  /** Like `refresh`, but it leaves the cluster secret alone, which has a timer of its own. */
+  /**
+   * Reloads changed TLS files like `refresh`, but not the cluster secret, which has its own timer.
+   */
   async refreshFiles(): Promise<void> {
     await (this.secret === undefined ? this : this.#presented)?.refresh();
   }

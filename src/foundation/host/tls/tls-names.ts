@@ -26,11 +26,17 @@ const OPENSSL_BY_GO_NAME: Readonly<Record<string, string>> = {
   TLS_RSA_WITH_AES_128_CBC_SHA256: "AES128-SHA256",
 };
 
-/** Go accepts these names, but always enables all TLS 1.3 suites. */
+/**
+ * The names of TLS 1.3 suites. Listing them is valid but has no effect, as in Go, which always
+ * enables all of them.
+ */
 const TLS13_SUITE = /^TLS_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305_SHA256)$/;
 /** Cipher suites that Go still supports, but OpenSSL has dropped as insecure. */
 const DROPPED_SUITE = /^TLS_(RSA|ECDHE_RSA|ECDHE_ECDSA)_WITH_(RC4_128|3DES_EDE_CBC)_SHA$/;
-/** Go's minimum key sizes. OpenSSL's default level would also refuse RSA keys of 1024 bits. */
+/**
+ * The OpenSSL security level that matches Go's minimum key sizes. The default level would refuse
+ * 1024-bit RSA keys, which Go accepts.
+ */
 const SECURITY_LEVEL = "@SECLEVEL=1";
 
 export interface TlsProtocol {
