@@ -7,7 +7,7 @@ import { DenialBudget } from "./denial-budget.ts";
 const TICK_MS = 1_000;
 const DENIAL_PERIOD_MS = 60_000;
 const KIB = 1024;
-/** How long `problem` reports a loss after it has ended. */
+/** How long `problem` keeps reporting lost lines after the last line was lost. */
 const LOSS_SHOWN_MS = 3_600_000;
 /** An output that has not accepted a line for this long is reported as failing. */
 const STALL_MS = 20_000;
@@ -34,7 +34,9 @@ export class AuditLog {
   #lines = 0;
   #lost = 0;
   #suppressed = 0;
-  /** The lost lines that the log does not mention yet. */
+  /**
+   * The number of lost lines that have not yet been reported in the log, and when the loss began.
+   */
   #gap: { count: number; readonly since: string } | undefined;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   #loggedError: string | undefined;
@@ -68,7 +70,10 @@ export class AuditLog {
     return line;
   }
 
-  /** Writes a line that anyone could cause, unless its client has caused too many. */
+  /**
+   * Writes a line unless the client has exceeded its rate limit. Used for events that any caller
+   * can trigger, such as denials.
+   */
   writeLimited(client: { name: string; isUser: boolean }, describe: () => AuditLineFields): void {
     const budget = client.isUser ? this.#users : this.#strangers;
     const write = (): number => Buffer.byteLength(this.write(describe()));

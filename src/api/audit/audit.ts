@@ -1,6 +1,7 @@
 /**
- * What the API layer calls while the audit log is on. Denials, logins and administration are
- * recorded here, when their call ends. change-recorder.ts records what is applied.
+ * The audit hooks that the API layer calls while the audit log is on. They record denials, logins
+ * and administrative calls when the call ends. Changes are recorded by change-recorder.ts when they
+ * are applied.
  */
 import { type Caller, parseBasicAuth } from "#auth";
 import { type Key, MalformedError } from "#base";
@@ -76,7 +77,7 @@ export class Audit {
     call.onStatus = (code, error) => {
       const isDenied = code !== Code.OK && isDenial(error);
       if (!isAlways && !isDenied) return;
-      // The inner call has recorded this denial.
+      // A composite method calls other methods, and the denied inner call is already recorded.
       if (code === Code.UNKNOWN && method.when === "composite") return;
       const failure = UNKNOWN.has(code) ? "unknown" : "failed";
       const result = code === Code.OK ? "ok" : isDenied ? "denied" : failure;
@@ -129,7 +130,7 @@ export class Audit {
     if (isDenial(message)) this.#recordHttp(request, "denied", message);
   }
 
-  /** The query is left out, since it can hold a value. */
+  /** Records an HTTP request. The query string is omitted, since it can contain a key's value. */
   #recordHttp(request: HttpRequest, result: Ended["result"], error: string): void {
     const { method, path, peer, headers } = request;
     const credentials = headers["authorization"] ?? "";

@@ -1,6 +1,7 @@
 /**
- * Records changes as they are applied, so a line is true whatever the client was told. Every member
- * records every change. Only the member that proposed it knows the client's address.
+ * Writes an audit line for each change when it is applied, so the log is accurate even if the
+ * client got a timeout. Every member records every change, but only the member that proposed it
+ * knows the client's address.
  */
 import { ROOT } from "#auth";
 import { IdTable } from "#base";
@@ -19,7 +20,10 @@ import { isDenial } from "./denials.ts";
 import { entryFields, failureOf } from "./entry-fields.ts";
 import { clientFields, peerUrlsField } from "./fields.ts";
 
-/** Proposals that were lost are never applied. They are forgotten after this many later ones. */
+/**
+ * How many recent proposals are remembered. A lost proposal is never applied, so without a limit it
+ * would be remembered forever.
+ */
 const PROPOSALS_KEPT = 50_000;
 
 const MEMBERSHIP = {
@@ -64,7 +68,7 @@ export class ChangeRecorder implements ChangeObserver {
     const { request, index } = entry;
     const proposed = this.#take(request);
     const error = failureOf(entry);
-    // Denials are recorded where their call ends, which limits their rate.
+    // Skip denials: audit.ts records them, with a rate limit, when the call ends.
     if (error !== undefined && isDenial(error)) return;
     // A request that had no effect is recorded only by the member that received it.
     if (proposed?.peer === undefined && (error !== undefined || changesNothing(entry))) return;
@@ -103,7 +107,7 @@ export class ChangeRecorder implements ChangeObserver {
   }
 
   #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): AuditLineFields {
-    // An entry can name a user while authentication is off, and nothing has checked that name.
+    // Omit the user while authentication is off, because the name in the entry is then unverified.
     const isDisabling = operation.kind === "auth" && operation.auth.type === "disable";
     const user = this.#member.auth.store.isEnabled || isDisabling ? header.username : undefined;
     if (proposed?.peer) return clientFields(user, proposed.peer);

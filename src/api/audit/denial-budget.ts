@@ -21,7 +21,7 @@ export class DenialBudget {
     this.#totalBytesMax = totalBytesMax;
   }
 
-  /** Calls `write`, which returns its line's size, if `client` has budget left. */
+  /** Calls `write` if `client` has budget left. `write` returns the number of bytes to charge. */
   spend(client: string, write: () => number): boolean {
     const spent = this.#spent.get(client) ?? 0;
     if (spent < this.#clientBytesMax && this.#totalBytes < this.#totalBytesMax) {

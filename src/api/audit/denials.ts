@@ -12,7 +12,7 @@ const DENIALS: ReadonlySet<string> = new Set(
   ].map(({ message }) => message),
 );
 
-/** Whether an error with this text refuses a request for its credentials or for a quota. */
+/** Whether the error message means that access was denied or a quota was exceeded. */
 export function isDenial(message: string): boolean {
   const isOverQuota =
     message.startsWith(PREFIX_QUOTA_EXCEEDED) || message.startsWith(RATE_QUOTA_EXCEEDED);

@@ -11,7 +11,7 @@ import type { PutRequest, RequestOp } from "#wire";
 const DELETED_KEYS_MAX = 1_000;
 const DELETED_BYTES_MAX = 128 * 1024;
 
-/** Undefined for the cluster's own bookkeeping, and for entries that only read. */
+/** Returns the audit fields of an entry, or undefined if it is internal or only reads. */
 export function entryFields(entry: AppliedEntry): Line | undefined {
   const { operation } = entry.request;
   switch (operation.kind) {

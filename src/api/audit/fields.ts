@@ -8,7 +8,7 @@ export function clientFields(user: string | undefined, peer: PeerInfo): AuditLin
   return { user: clip(user), certificate: clip(peer.certificateCommonName), address: peer.address };
 }
 
-/** Leaves out the credentials that a URL may have. */
+/** Returns the `peerUrls` audit field, with any credentials removed from the URLs. */
 export function peerUrlsField(urls: readonly string[]): AuditLineFields {
   const shown = urls.slice(0, PEER_URLS_MAX);
   return { peerUrls: shown.map((url) => clip(url.slice(0, 4096).replace(/\/\/.*@/s, "//"))) };

@@ -2,9 +2,9 @@
 import { type HttpHandler, type HttpRequest, plainResponse } from "#io";
 
 export interface AccessOptions {
-  /** Origins that browsers may call from. Empty or with "*": all. */
+  /** Origins that browsers may call from. An empty list or "*" allows all origins. */
   readonly corsOrigins: readonly string[];
-  /** Host names that plain-text requests may be addressed to. Empty or with "*": all. */
+  /** Host names that requests without TLS may be addressed to. An empty list or "*" allows all. */
   readonly hostWhitelist: readonly string[];
 }
 

@@ -31,7 +31,7 @@ const COMMON_NAME_IGNORED =
 
 export interface JsonGatewayOptions {
   readonly methods: ServedMethods;
-  /** By gRPC path: gateway calls count in the grpc_server_* metrics, as in etcd. */
+  /** Call statistics by gRPC path. As in etcd, the grpc_server_* metrics include gateway calls. */
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -65,7 +65,9 @@ export class JsonGateway {
     }
   }
 
-  /** Undefined if the path is not below one of the gateway's prefixes. */
+  /**
+   * Serves a gateway request. Returns undefined if the path does not start with a gateway prefix.
+   */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined {
     const prefix = PREFIXES.find((it) => request.path.startsWith(it));
     if (prefix === undefined) return undefined;
@@ -93,7 +95,7 @@ export class JsonGateway {
       const output = new HttpOutput(respond, format);
       const json = start(output);
       output.onClose = () => json.cancel();
-      // A call without a time limit must notice a client that left.
+      // A call without a time limit could run forever, so cancel it when the client disconnects.
       if (format.isStream || target.method.policy.duration !== "short")
         request.onGone(output.onClose);
       json.onInputTaken = () => json.call.halfClose();

@@ -68,7 +68,7 @@ export class JsonCall implements LocalReceiver {
 
   // ---- requests ----
 
-  /** A request body or WebSocket message: any number of JSON objects. */
+  /** Queues a request body or WebSocket message, which may contain any number of JSON objects. */
   addInput(bytes: Buffer): void {
     // A method that takes one request ignores the rest.
     if (this.call.isOver || this.#hasRequest) return this.onInputTaken();

@@ -20,7 +20,7 @@ const URL_BASE64 = /^[\w-]*={0,2}$/;
 
 const writer = new ByteWriter(16 * 1024);
 
-/** Throws InvalidJson. */
+/** Encodes `json` as a protobuf message. Throws InvalidJson if it does not match `type`. */
 export function jsonToProto(type: MessageType, json: object): Buffer {
   writer.reset();
   writeMessage(type, json);
@@ -96,7 +96,10 @@ function integerOf(value: unknown): bigint | undefined {
   return NUMBER.test(value) ? integerOf(Number(value)) : undefined;
 }
 
-/** Standard or URL-safe alphabet, padded or not. Buffer.from alone would skip invalid input. */
+/**
+ * Decodes standard or URL-safe base64, padded or not. Returns undefined for invalid characters,
+ * which Buffer.from would silently skip.
+ */
 function decodeBase64(given: string): Buffer | undefined {
   // Line breaks are allowed, because the `base64` command wraps its output at 76 columns.
   const text = given.includes("\n") ? given.replace(/[\r\n]/g, "") : given;

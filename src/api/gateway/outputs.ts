@@ -34,7 +34,7 @@ export class ChannelOutput implements ResponseOutput {
   }
 
   finish(code: Code, message: string): void {
-    // An error cannot follow half a message; the client sees the response break off.
+    // An error cannot be sent in the middle of a message, so abort the response instead.
     if (this.#isInMessage) return this.#channel.abort();
     if (code !== Code.OK) this.write(errorJson(code, message, this.#format), true);
     this.#channel.end();

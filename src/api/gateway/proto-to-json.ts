@@ -20,7 +20,7 @@ interface Frame {
 export class ProtoToJson {
   readonly #frames: Frame[];
   #text = "{";
-  /** The start of a field that the last chunk cut off. */
+  /** The bytes of an incomplete field at the end of the previous chunk. */
   #rest: Buffer = EMPTY;
   /** Byte offset of the input that is not yet transcoded (`#rest`) in the outermost message. */
   #offset = 0;

@@ -1,4 +1,4 @@
-/** One member's load by client and by prefix, and the reports of it. */
+/** Counts and reports one member's load, by client and by key prefix. */
 import { bytesFromLatin1, type Key, LogBudget, quote } from "#base";
 import type { Clock, LogFields, Logger, Timer, Timers } from "#io";
 import { LoadWindows, MINUTE_MS, SLOTS } from "./windows.ts";

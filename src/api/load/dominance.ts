@@ -31,7 +31,7 @@ export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClie
   return { client: heavy.name, percent: Math.floor((100 * heavy.timeMs) / timeMs) };
 }
 
-/** Only root learns the client's name. */
+/** Reports a client that overloads the member. The client's name is shown only to root. */
 export function loadFindings(
   name: string,
   load: Pick<ClientLoad, "report">,

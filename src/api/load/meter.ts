@@ -1,6 +1,7 @@
 /**
- * Charges one call to a client's row and a prefix's row. Every cost goes to both, so that the two
- * groupings have the same totals. A stream keeps its rows, and looks them up again once a second.
+ * Records the costs of one call in two load tables: in the row of its client and in the row of its
+ * key prefix. Both tables therefore have the same totals. A stream caches its two rows, and looks
+ * them up again once a second.
  */
 import type { Key } from "#base";
 import { Code } from "#errors";
@@ -21,7 +22,7 @@ export interface MeteredCall {
   /** The method, for the log. */
   readonly path: string;
   readonly peer: Pick<PeerInfo, "address">;
-  /** Read at the first charge, by when the call's credentials have been verified. */
+  /** The client's name. It is read when the first cost is recorded, after authentication. */
   readonly identity: string;
   /** When the call arrived, if the transport has read the clock already. */
   readonly startMs?: number;
@@ -51,7 +52,7 @@ export class Meter implements CallMeter {
     this.#startMs = isTimed ? (call.startMs ?? load.clock.monotonicMs()) : undefined;
   }
 
-  /** A request has arrived: the call's only one, or the next on a stream. */
+  /** Records the arrival of a unary request, or of the next request on a stream. */
   received(bytes: number): void {
     this.keys("", "");
     this.#isPending = true;
@@ -183,7 +184,10 @@ export class Meter implements CallMeter {
   }
 }
 
-/** Canceling is how a client ends a watch or stops waiting for a lock. */
+/**
+ * Whether the status counts as a failure. Canceling an untimed call is not a failure, because that
+ * is how a client ends a watch or stops waiting for a lock.
+ */
 function isFailure(code: number, isTimed: boolean): boolean {
   return code !== Code.OK && (isTimed || code !== Code.CANCELLED);
 }

@@ -1,6 +1,6 @@
 /**
- * Gives each call of a client a meter. The lock and election services call KV and Watch through the
- * unmetered table, so their calls count once.
+ * Attaches a load meter to each client call. The lock and election services make their internal KV
+ * and Watch calls through the unmetered method table, so that work is not counted twice.
  */
 import type { ServerStream } from "#grpc";
 import type { ServedMethod, ServedMethods } from "#rpc";

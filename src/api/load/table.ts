@@ -1,7 +1,8 @@
 /**
- * Counts by name, in bounded memory. A full table folds its lightest rows into one row, `other`, so
- * totals stay exact. A row's weight is its largest share of any counter: a client with few requests
- * but most of the bytes is as heavy as one with most of the requests.
+ * A table of load counters by client or prefix name, in bounded memory. When it is full, its
+ * lightest rows are merged ("folded") into one row, `other`, so totals stay exact. A row's weight
+ * is its largest share of any counter: a client with few requests but most of the bytes is as heavy
+ * as a client with most of the requests.
  */
 
 export const COUNTERS = [

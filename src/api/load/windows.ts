@@ -1,4 +1,7 @@
-/** The load of the last hour under one grouping: by the second for a minute, then by the minute. */
+/**
+ * The last hour's load, either by client or by prefix. The last minute is kept at a resolution of
+ * one second, and the rest at a resolution of one minute.
+ */
 import { type LoadCounters, LoadTable } from "./table.ts";
 
 export const SLOTS = 60;
@@ -78,7 +81,7 @@ export class LoadWindows {
     const toMs = this.#liveStartMs - agoMs;
     const fromMs = toMs - lengthMs;
     const minute = { table: this.#minute, startMs: this.#minuteStartMs, endMs: this.#liveStartMs };
-    // Ticks come late, so an overlap of under half a second does not count.
+    // Ignore periods that overlap the range by under half a second, since the timer fires late.
     const periods = (
       lengthMs + agoMs <= MINUTE_MS ? this.#seconds : [...this.#minutes, minute]
     ).filter(({ startMs, endMs }) => endMs > fromMs + 500 && startMs <= toMs - 500);

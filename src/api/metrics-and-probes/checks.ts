@@ -25,7 +25,10 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
 /** Alternative check names that requests may use. Responses and metrics never use an alias. */
 export const CHECK_ALIASES: Readonly<Record<string, string>> = { time_travel: "disk_rollback" };
 
-/** Passes on a member quarantined for corruption: it rejects reads, but must not be restarted. */
+/**
+ * Checks that a local read works. A member quarantined for corruption passes although it rejects
+ * reads, because a failed liveness check would get it restarted.
+ */
 function localRead(probe: Probe): string | undefined {
   return probe.member.isQuarantined ? undefined : serializableRead(probe);
 }

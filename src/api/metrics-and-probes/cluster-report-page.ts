@@ -10,8 +10,8 @@ const WAIT_MS_MAX = 10_000;
 export type ClusterReportSource = (waitMs: number, isRoot: boolean) => Promise<ClusterReport>;
 
 /**
- * As over gRPC, only an authenticated user may see the members. An unauthenticated request does not
- * cause any request to a peer.
+ * Serves the cluster report. As over gRPC, only an authenticated user may see the members. An
+ * unauthenticated request does not cause any request to a peer.
  */
 export async function clusterReportPage(
   member: Member,

@@ -62,7 +62,7 @@ export class MemberStateReader {
         id: id.toString(16),
         isConnected: isActive,
         roundTripSeconds: baseRoundTripMs && baseRoundTripMs / 1000,
-        // The last measurement of a peer that is gone says nothing about the present.
+        // Omit the clock difference of a disconnected peer, because the measurement is stale.
         clockSeconds: isActive ? clockDifferenceSeconds : undefined,
       })),
       // JSON has no Infinity.

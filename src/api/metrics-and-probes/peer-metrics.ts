@@ -20,7 +20,7 @@ export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[])
   ];
 }
 
-/** As in etcd, the member counts itself. */
+/** The metric of known peers. As in etcd, it includes this member. */
 function knownPeers(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource {
   const Local = localId.toString(16);
   return {

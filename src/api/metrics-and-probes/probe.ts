@@ -5,7 +5,7 @@ import { isReady, type Member, type ServingState } from "#member";
 import type { Timers } from "#io";
 import { type AlarmMember, emptyRangeRequest } from "#wire";
 
-/** A read that hangs is reported as a timeout before the HTTP client gives up. */
+/** The timeout of a probe's read, short enough to respond before the HTTP client gives up. */
 const READ_TIMEOUT_MS = 5_000;
 
 /**
@@ -50,7 +50,10 @@ export function serializableRead(probe: Probe): string | undefined {
   }
 }
 
-/** Waits until a read would be linearizable, then calls `read`. Gives the reason for a failure. */
+/**
+ * Waits until a read would be linearizable, then calls `read`. Resolves to the reason for a
+ * failure, or to undefined on success.
+ */
 export function confirmedRead(
   probe: Probe,
   read?: () => string | undefined,

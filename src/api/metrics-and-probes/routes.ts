@@ -46,7 +46,7 @@ export interface MonitoringOptions {
   readonly variables: () => Readonly<Record<string, unknown>>;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
-  /** Shown to users on /health/details, such as unsafe settings. They do not affect health. */
+  /** Returns findings, such as unsafe settings, for /health/details. They do not affect health. */
   readonly findings?: (isRoot: boolean) => readonly Finding[];
   /** Served on /health/cluster. */
   readonly clusterReport?: ClusterReportSource;

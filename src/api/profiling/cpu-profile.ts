@@ -33,7 +33,7 @@ export async function profileCpu(wait: () => Promise<void>): Promise<SampledProf
   }
 }
 
-/** One sample for each stack, without those that V8 took while the thread was idle. */
+/** Sums V8's samples into one sample per stack, omitting those taken while the thread was idle. */
 export function* cpuSamplesOf({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile) {
   const totals = new Map<number, { count: number; microseconds: number }>();
   // Skip the first sample, which measures the profiler's own startup.

@@ -59,7 +59,7 @@ class HeapSampler {
     await this.#session.post("HeapProfiler.startSampling", options);
   }
 
-  /** V8 stops the sampler, and frees its samples, when the session ends. */
+  /** Ends the inspector session, which makes V8 stop the sampler and free its samples. */
   #stop(): void {
     this.#session?.disconnect();
     this.#session = undefined;
@@ -81,7 +81,10 @@ class HeapSampler {
 
 export const heapSampler = new HeapSampler();
 
-/** V8 has already scaled each node's size from the samples to an estimate of all objects. */
+/**
+ * Converts V8's heap profile to samples. The sizes need no scaling, because V8 has already
+ * extrapolated them from the sampled objects to all objects.
+ */
 function* heapSamplesOf({ head }: HeapProfiler.SamplingHeapProfile): Generator<ProfileSample> {
   const open = head.children.map((node) => ({ node, caller: undefined as Stack | undefined }));
   for (let next = open.pop(); next !== undefined; next = open.pop()) {

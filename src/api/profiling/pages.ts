@@ -70,7 +70,7 @@ export interface ProfileOptions {
 
 export class ProfilePages {
   readonly #options: ProfileOptions;
-  /** Ends the wait of each running profile. */
+  /** One function for each running profile, which aborts it. */
   readonly #aborts = new Set<(refusal: Refusal) => void>();
   #isClosed = false;
 
@@ -95,7 +95,7 @@ export class ProfilePages {
     }
   };
 
-  /** Running profiles end with status 503. */
+  /** Stops profiling. Requests for profiles that are still running fail with status 503. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -24,7 +24,7 @@ export interface ProfileSample {
 type ValueType = readonly [type: string, unit: string];
 
 export interface SampledProfile {
-  /** pprof shows the last one by default. */
+  /** The kinds of value that each sample has. pprof shows the last kind by default. */
   readonly types: readonly ValueType[];
   readonly periodType: ValueType;
   readonly period: number;
@@ -35,8 +35,9 @@ export interface SampledProfile {
 }
 
 /**
- * Protobuf messages that are joined decode as one, with their lists appended. So each slice of the
- * samples is encoded as a profile of its own, and the event loop runs in between.
+ * Encodes the profile in slices, and lets the event loop run between them. Each slice of samples is
+ * encoded as a separate profile message. This works because concatenated protobuf messages decode
+ * as one message, with their lists appended.
  */
 export async function encodePprof(profile: SampledProfile, timers: Timers): Promise<Buffer> {
   const encoder = new SliceEncoder();
@@ -55,7 +56,7 @@ export async function encodePprof(profile: SampledProfile, timers: Timers): Prom
 
 class SliceEncoder {
   readonly strings = new StringTable();
-  /** Each function has one location, with the same ID. */
+  /** The ID of each function. It also serves as the ID of the function's only pprof location. */
   readonly #ids = new Map<string, number>();
   readonly #stackIds = new Map<Stack, number>();
   /** The functions that no earlier slice has described. */
@@ -119,7 +120,10 @@ function encode(fields: ProfileInput): Uint8Array {
   return new Profile({ ...fields, stringTable: new StringTable(emptyTableToken) }).encode();
 }
 
-/** pprof merges functions of the same name, and V8 names a method without its class. */
+/**
+ * Returns the function's name with its file and line. V8 names a method without its class, so pprof
+ * would otherwise merge different methods that have the same name.
+ */
 function nameOf({ functionName, url, lineNumber }: Runtime.CallFrame): string {
   const name = functionName || "(anonymous)";
   return url === "" ? name : `${name} ${basename(url)}:${lineNumber + 1}`;

@@ -32,7 +32,10 @@ export class AccessControl {
     return token === undefined ? undefined : this.#auth.prepare(token, call);
   }
 
-  /** `ANONYMOUS` without credentials, and while authentication is off. */
+  /**
+   * Returns the authenticated caller, or `ANONYMOUS` if the call has no credentials or
+   * authentication is off.
+   */
   callerOf(call: ServerCall): Caller {
     if (!this.#auth.store.isEnabled) return ANONYMOUS;
     const token = tokenOf(call);
@@ -45,8 +48,9 @@ export class AccessControl {
   }
 
   /**
-   * The caller that a change carries into the log. Authentication may be on by the time that it is
-   * applied, so a certificate that names a user counts even while authentication is off.
+   * Returns the caller to record in a change's log entry. Unlike `callerOf`, it uses a
+   * certificate's user even while authentication is off, because authentication may be on by the
+   * time the entry is applied.
    */
   writerOf(call: ServerCall): Caller {
     const { store } = this.#auth;
@@ -58,7 +62,7 @@ export class AccessControl {
   #certifiedCallerOf(call: ServerCall): Caller {
     const isTrusted = originOf(call)?.trustsCertificate ?? this.#trustsCertificates;
     const username = isTrusted ? call.peer.certificateCommonName : undefined;
-    // Behind a JSON gateway the certificate would be the gateway's, not the client's.
+    // Ignore the certificate of a JSON gateway call: it would identify the gateway, not the client.
     if (username === undefined || call.metadata("grpcgateway-accept") !== undefined) {
       return ANONYMOUS;
     }
@@ -66,8 +70,8 @@ export class AccessControl {
   }
 
   /**
-   * Names the call's client, for fair scheduling and statistics: the user of a valid token, else
-   * the name that the call came with, else `identityOfPeer`. Never throws, logs or grants.
+   * Returns the client's name for fair scheduling and statistics: the user of a valid token, else
+   * `call.identity`, else `identityOfPeer`. The name grants no access. Never throws or logs.
    */
   identityOf(call: Pick<ServerCall, "metadata" | "peer" | "identity">): string {
     return this.#tokenUserOf(call) ?? (call.identity || identityOfPeer(call.peer));
@@ -125,8 +129,8 @@ export class AccessControl {
   }
 
   /**
-   * Refuses a read whose token names another auth revision than the store's, as a JWT from before a
-   * restore can. As in etcd, writes and watches accept such a token.
+   * Refuses a read if its token's auth revision differs from the auth store's, which can happen
+   * with a JWT issued before a restore. As in etcd, writes and watches accept such a token.
    */
   #checkRevision({ authRevision }: Caller): EtcdError | undefined {
     const isCurrent = authRevision === 0 || authRevision === this.#auth.store.revision;
@@ -168,13 +172,13 @@ export class AccessControl {
   }
 }
 
-/** The token in the metadata that etcd's clients and the JSON gateway send it in. */
+/** Returns the call's auth token, from either metadata field that clients and the gateway use. */
 export function tokenOf(call: Pick<ServerCall, "metadata">): string | undefined {
   const token = call.metadata("token") ?? call.metadata("authorization");
   return token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
 }
 
-/** A JWT has three parts, and a simple token two. */
+/** Whether the token is a JWT. A JWT has three dot-separated parts; a simple token has two. */
 export function isSigned(token = ""): boolean {
   return token.split(".", 3).length === 3;
 }

@@ -73,8 +73,9 @@ export const AUTH: Service = {
 };
 
 /**
- * The root role is checked again when the entry is applied. The early check keeps unauthorized
- * callers from queueing bcrypt work and from growing the log.
+ * Declares a method that changes the auth settings. It requires root before proposing, so that
+ * unauthorized callers cannot queue bcrypt work or grow the log. The root role is checked again
+ * when the entry is applied.
  */
 function changing(type: AuthRequestType, path: string): Declaration {
   const decode = (bytes: Buffer): AuthRequest => decodeAuthRequest(type, bytes);
@@ -125,7 +126,7 @@ async function change(
   return encodeMessage(AuthEnableResponseSchema, { header: coldHeader(context) });
 }
 
-/** A password never enters the log (AU-05, AU-09). */
+/** Replaces the password with its hash, so that no password enters the log (AU-05, AU-09). */
 async function withHashedPassword(
   { member }: RpcContext,
   request: AuthRequest,

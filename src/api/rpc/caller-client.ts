@@ -1,7 +1,7 @@
 /**
- * KV, Lease and Watch calls made on behalf of a client's call, for the services that are built from
- * those. They go through the method table with the client's metadata and peer, so they are
- * validated and authorized exactly as if the client had made them.
+ * Makes KV, Lease and Watch calls on behalf of a client, for the lock and election services. The
+ * calls go through the method table with the client's metadata and peer, so they are validated and
+ * authorized exactly as if the client had made them.
  */
 import { isReadOnlyTxn } from "#apply";
 import { assert, type Key } from "#base";
@@ -48,7 +48,10 @@ export class InternalCall extends LocalCall {
   isRepeatable = false;
 }
 
-/** Every method rejects with an EtcdError that has the text that the client would have got. */
+/**
+ * Makes internal calls on behalf of one client call. On failure, each method rejects with an
+ * EtcdError whose message is what a direct call would have returned.
+ */
 export class CallerClient {
   /** When it is safe for the client to retry its whole call. Only then may a step be redirected. */
   repeatable: "always" | "until it writes" | "never" = "until it writes";
@@ -61,7 +64,8 @@ export class CallerClient {
   constructor(methods: MethodTable, call: ServerStream) {
     this.#methods = methods;
     this.#call = call;
-    // Cancel only the watch. A unary call may create a key, which the caller must learn of.
+    // When the client's call ends, cancel the watch but let unary calls finish. A unary call may
+    // create a key, and the handler needs the response to delete that key.
     call.atEnd(() => this.#watch?.cancel());
     call.onDrain = () => this.#watch?.drained();
   }
@@ -186,7 +190,10 @@ export function failedWith(error: unknown, expected: EtcdError): boolean {
   return error instanceof EtcdError && error.message === expected.message;
 }
 
-/** etcd reports these errors as Unknown. Unavailable stays, so that clients try another member. */
+/**
+ * Wraps the failure of an internal call. The code becomes Unknown, as in etcd, except that
+ * Unavailable is kept so that clients try another member.
+ */
 function statusError(code: Code, message: string): EtcdError {
   /**
    * A lock or election call failed, because a request or watch that it made internally failed. The

@@ -36,7 +36,7 @@ export class ClientVersions {
   }
 }
 
-/** Header values are Latin-1 strings. Invalid UTF-8 does not survive a round trip. */
+/** Whether the bytes of a header value, given as a Latin-1 string, are valid UTF-8. */
 function isUtf8(value: string): boolean {
   const bytes = Buffer.from(value, "latin1");
   return Buffer.from(bytes.toString("utf8"), "utf8").equals(bytes);

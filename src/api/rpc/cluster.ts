@@ -23,7 +23,7 @@ import { failCall } from "./status.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import type { Service } from "./service.ts";
 
-/** The membership must stay changeable under a CORRUPT alarm: removing members is a remedy. */
+/** These methods are served under a CORRUPT alarm too, so that a corrupt member can be removed. */
 const POLICY = { ...ROOT_ONLY, inQuarantine: "served" } as const;
 
 export const CLUSTER: Service = {
@@ -94,7 +94,10 @@ function memberRemove(context: RpcContext, call: ServerStream, bytes: Buffer): v
   context.member.cluster.remove(ID, answer(context, call, encode));
 }
 
-/** Validates the URLs as for a new member: bad ones would reach every peer (CL-06, DV-02). */
+/**
+ * Updates a member's peer URLs. They are validated as for a new member, because invalid URLs would
+ * be replicated to every peer (CL-06, DV-02).
+ */
 function memberUpdate(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { ID, peerURLs } = decodeMessage(MemberUpdateRequestSchema, bytes);
   const refusal = checkPeerUrls(peerURLs);
@@ -129,7 +132,7 @@ function memberList(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   afterReadIndex(context, call, list);
 }
 
-/** The revision in the header stays 0 (FR-27, CL-11). */
+/** The header of a Cluster response. Its revision is always 0 (FR-27, CL-11). */
 function clusterHeader({ member }: RpcContext) {
   return {
     clusterId: member.clusterId,

@@ -131,7 +131,7 @@ async function contend(
 ): Promise<void> {
   const keptBytes = contender.name.length + (contender.value?.length ?? 0);
   if (holdOpen(context, call, 2 * keptBytes) === undefined) return;
-  // A retry with the same lease adopts the key, and so keeps its place.
+  // With an explicit lease, a retry is always safe: it reuses the key and keeps its queue position.
   if (contender.lease !== 0n) client.repeatable = "always";
   const queue = new WaitQueue(client, contender.name);
   const lease = await leaseOrDefault(client, contender.lease);

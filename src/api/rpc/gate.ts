@@ -69,7 +69,7 @@ export class Gate {
     return undefined;
   }
 
-  /** Another member does the call's work, so this one's state does not matter. */
+  /** Whether a peer does the call's work, in which case this member's state does not matter. */
   isForwarded(call: ServerCall, policy: Policy): boolean {
     return forwardsItself(policy) && this.#options.failover.linkFor(call) !== undefined;
   }
@@ -105,8 +105,9 @@ export class Gate {
   }
 
   /**
-   * Ends a quarantined member's streams that no peer serves, since they would stay silent. Under a
-   * cluster-wide alarm they stay open, because no other member could serve them.
+   * If this member is quarantined, ends the streams that are not forwarded, since they would get no
+   * more responses. Under a cluster-wide alarm they stay open, because no other member could serve
+   * them.
    */
   checkQuarantine(): void {
     const quarantine = quarantineErrorOf(this.#options.member);
@@ -118,8 +119,8 @@ export class Gate {
   }
 
   /**
-   * The member is stopping (WA-15). Streams end with Unavailable, so that clients move to another
-   * member; at Canceled, Go clients would abandon their watches.
+   * Ends the streams because the member is stopping (WA-15). They end with Unavailable, so that
+   * clients move to another member. Canceled would make Go clients abandon their watches.
    */
   close(): void {
     this.#isClosed = true;

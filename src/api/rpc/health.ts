@@ -63,7 +63,7 @@ export class HealthService implements Service {
     return isServing ? ServingStatus.SERVING : ServingStatus.NOT_SERVING;
   }
 
-  /** Sends the status to the watchers for which it has changed, and to the checks that are due. */
+  /** Sends any status change to the watchers, and answers the checks that need not wait longer. */
   refresh(): void {
     const status = this.#status;
     for (const [call, told] of this.#watchers) if (told !== status) this.#tell(call, status);
@@ -87,7 +87,8 @@ export class HealthService implements Service {
       call.fail(Code.NOT_FOUND, "unknown service");
       return;
     }
-    // etcd's tests expect SERVING as soon as a link is back, before the member has caught up.
+    // Delay the answer while the member may recover. etcd's tests expect SERVING as soon as a
+    // partition heals, before the member has caught up.
     const mayWait = Number.isFinite(call.deadlineMs) && this.#checks.size < WAITING_CHECKS_MAX;
     if (!mayWait || !this.#mayRecover) return this.#answer(call);
     const nowMs = this.#options.clock.monotonicMs();

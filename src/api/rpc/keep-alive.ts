@@ -27,7 +27,7 @@ const PENDING_MAX = 32;
 interface Renewal {
   readonly id: bigint;
   readonly sinceMs: number;
-  /** This member is asking the leader. */
+  /** Whether this member is sending the renewal to the leader itself, not through a peer. */
   isAskedHere: boolean;
   forwarded: { readonly link: PeerLink; readonly remote: ClientCall } | undefined;
 }
@@ -126,7 +126,8 @@ class KeepAliveCall implements MovableStream {
     };
     remote.onEnd = (code, message) => {
       renewal.forwarded = undefined;
-      // After any other failure, the next check asks again.
+      // Fail the stream only if the peer rejected the renewal. After a connection failure or
+      // Unavailable, the next `check` retries it.
       const isDenied =
         remote.trailers !== undefined && code !== Code.OK && code !== Code.UNAVAILABLE;
       if (isDenied) this.#call.fail(code, message);

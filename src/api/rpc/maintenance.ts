@@ -53,7 +53,7 @@ const SNAPSHOT_BEHIND = new EtcdError(
     "take the snapshot from another member",
 );
 
-/** Alarms, status and hashes are how an operator examines a quarantined member. */
+/** These methods are served in quarantine, so that an operator can examine the member. */
 const POLICY = { ...ROOT_ONLY, inQuarantine: "served", audit: denials() } as const;
 
 export function maintenanceService(): Service {
@@ -201,7 +201,10 @@ async function hashKv(context: RpcContext, call: ServerStream, bytes: Buffer): P
   );
 }
 
-/** Must be sent to the leader, and name a voter (MA-08). The response has no header (FR-28). */
+/**
+ * Transfers leadership. The request must be sent to the leader, and its target must be a voter
+ * (MA-08). The response has no header (FR-28).
+ */
 function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member } = context;
   const { targetID } = decodeMessage(MoveLeaderRequestSchema, bytes);

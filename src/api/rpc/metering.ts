@@ -2,7 +2,7 @@
 import type { ServerCall } from "#grpc";
 import type { RequestOp, TxnRequest } from "#wire";
 
-/** A transaction counts under its first key. */
+/** Attributes a transaction's load to its first key. */
 export function meterTxn(call: ServerCall, txn: TxnRequest): void {
   const first = txn.compare[0] ?? txn.success[0] ?? txn.failure[0];
   if (first === undefined) return;

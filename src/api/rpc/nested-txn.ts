@@ -1,4 +1,7 @@
-/** Nested transactions that name no key. They are valid, and are answered without a proposal. */
+/**
+ * Handles transactions that contain only empty nested transactions. They are valid, and are
+ * answered without a proposal.
+ */
 import type { RequestOp, TxnRequest, TxnResponse } from "#wire";
 
 export function namesKey({ compare, success, failure }: TxnRequest): boolean {

@@ -1,12 +1,12 @@
 /**
- * What a method declares beside its handler. The guards, the audit log, the load meter and the JSON
- * gateway read it from there, and keep no list of methods.
+ * The policy that each gRPC method declares with its handler. The admission checks, the audit log,
+ * the load meter and the JSON gateway all read the policy, so none needs its own list of methods.
  */
 import type { MethodAudit } from "#audit/call-fields";
 import { MalformedError } from "#base";
 import type { Method, ServerCall } from "#grpc";
 
-/** "handler": anyone, unless the handler or the apply step denies it. */
+/** Who may call a method. "handler" leaves the check to the handler or the apply step. */
 type Requirement = "handler" | "user" | "root";
 
 /**
@@ -25,7 +25,7 @@ export type Scope =
 export interface Policy {
   /** Who may call the method while authentication is on. */
   readonly caller: Requirement | ((request: Buffer) => Requirement);
-  /** As in etcd, a learner serves almost nothing (FR-25). */
+  /** Whether a learner serves the method. As in etcd, it serves very few (FR-25). */
   readonly isServedByLearner: boolean | ((request: Buffer) => boolean);
   /**
    * Whether a quarantined member serves the method. "served" is only for methods that are needed to
@@ -45,7 +45,10 @@ export interface Policy {
    * that renew or release something, such as a lease or a lock.
    */
   readonly isRateLimited: boolean;
-  /** Waits for its client's turn while the member is busy. Not for probes or administration. */
+  /**
+   * Whether calls are queued fairly by client while the member is busy. False for probes and
+   * administration.
+   */
   readonly isScheduled: boolean;
   /**
    * How long a call may stay open:

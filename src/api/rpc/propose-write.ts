@@ -1,6 +1,7 @@
 /**
- * Proposes a client's write only if the caller may touch its keys. The apply makes the final
- * decision; this check keeps an unauthorized caller from growing the log or probing the quota.
+ * Proposes a client's write only if the caller may access its keys. Permissions are checked again
+ * when the entry is applied. This early check keeps an unauthorized caller from growing the log or
+ * probing the quota.
  */
 import type { ApplyResponse } from "#apply";
 import type { ServerCall } from "#grpc";

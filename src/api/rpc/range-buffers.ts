@@ -33,7 +33,7 @@ export class RangeBuffers {
     return writer;
   }
 
-  /** No view of `writer` may be used afterwards. */
+  /** Returns `writer` to the pool. No view of its buffer may be used afterwards. */
   release(writer: ByteWriter): void {
     assert(this.#inUse.delete(writer), "a buffer was released twice");
     if (this.#free.length >= FREE_MAX || writer.buffer.length > CAPACITY_BYTES) return;

@@ -62,16 +62,18 @@ export function* prepared(cursor: RangeCursor): Sliced<void> {
   for (let wait = cursor.prepare(); wait !== undefined; wait = cursor.prepare()) yield wait;
 }
 
-/** Throws Compacted if compaction has stopped waiting for the cursor. */
+/**
+ * Returns `outcome`, or throws Compacted if the cursor's revision was compacted during the read.
+ */
 export function uncompacted<T>(outcome: T | "compacted"): T {
   if (outcome === "compacted") throw errors.Compacted;
   return outcome;
 }
 
 /**
- * The response of a unary Range. gRPC needs a message's length before its first byte. The start of
- * the response is therefore encoded and held, and if that is not all, the rest is walked twice:
- * once to add up its size, and once to send it.
+ * Sends the response of a unary Range. gRPC needs a message's length before its first byte, so the
+ * first records are encoded and buffered. Any records that do not fit are read twice: once to add
+ * up their size, and once to send them.
  */
 export function* sendInOneMessage(context: RpcContext, call: ServerStream, open: OpenRange): Read {
   const { rangeBuffers, writer } = context;
@@ -143,7 +145,7 @@ export function* sendInManyMessages(
   }
 }
 
-/** The response with selected records. On a RangeStream it is the only message, as in etcd. */
+/** Sends a sorted or filtered range. As in etcd, even a RangeStream gets it in one message. */
 export function* sendSelected(
   { writer }: RpcContext,
   call: ServerStream,
@@ -167,7 +169,10 @@ export function* sendSelected(
   call.end();
 }
 
-/** The count doubles after a small message and halves after a large one (RS-03). */
+/**
+ * Returns the record limit for a RangeStream's next message. The limit doubles after a small
+ * message and halves after a large one (RS-03).
+ */
 function nextRecordsMax(limit: Amount, sent: Amount, requestBytesMax: number): number {
   if (sent.bytes > limit.bytes) return Math.max(1, Math.floor(limit.records / 2));
   const isSmall = sent.records === limit.records && sent.bytes < requestBytesMax / 2;
@@ -258,7 +263,7 @@ function* sendHeld(call: ServerStream, held: HeldBuffers): Read<boolean> {
   return isOpen;
 }
 
-/** Encodes and sends the records that `measureRest` has counted, and holds none of them. */
+/** Encodes and sends the records that `measureRest` counted, without buffering ahead. */
 function* sendRest(
   call: ServerStream,
   cursor: RangeCursor,

@@ -58,7 +58,10 @@ export function rangeStream(context: RpcContext, call: ServerStream, bytes: Buff
   serveRead(context, call, request, () => readRange(context, call, request, true));
 }
 
-/** As in etcd, a sort target without a sort order passes. */
+/**
+ * Rejects the sort orders and filters that RangeStream does not support. As in etcd, a sort target
+ * without a sort order is accepted.
+ */
 function checkStreamable(request: RangeRequest): EtcdError | undefined {
   const isByKey = request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.ASCEND;
   if (request.sortOrder !== SortOrder.NONE && !isByKey) return errors.RangeStreamSort;

@@ -1,7 +1,7 @@
 /**
- * All services of the client port in one method table, each handler behind a guard: a request that
- * cannot be decoded is refused, a record that fails its checksum is DataLoss, and neither ends more
- * than its own call.
+ * Builds one method table from all services of the client port. Each handler is wrapped so that an
+ * error fails only its own call: a malformed request is refused, and a record with a bad checksum
+ * yields DataLoss.
  */
 import { assert, ByteWriter } from "#base";
 import type { Method, ServerStream } from "#grpc";
@@ -164,7 +164,7 @@ function guarded(
   return { kind, handle };
 }
 
-/** Serves a call with one request on this member. */
+/** Creates the local handler for a method that takes a single request. */
 function callServer(
   context: RpcContext,
   method: Exclude<Declaration, { kind: "stream" }>,

@@ -20,7 +20,9 @@ export function quarantineErrorOf(member: Member): EtcdError | undefined {
   return member.alarms().some(isClusterWide) ? errors.Corrupt : errors.MemberQuarantined;
 }
 
-/** Under a cluster-wide alarm, no other member serves either. */
+/**
+ * Whether a cluster-wide CORRUPT alarm is active, so that no other member serves clients either.
+ */
 export function isClusterCorrupt(member: Member): boolean {
   return quarantineErrorOf(member) === errors.Corrupt;
 }

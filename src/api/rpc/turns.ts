@@ -1,9 +1,11 @@
 /**
- * Runs the work of a call in its client's turns, and drives every read of keys.
+ * Runs the work of calls through the fair scheduler, in which clients take turns, and drives every
+ * read of keys.
  *
- * A read is a generator that yields the reason for each pause. Before its first slice it is made
- * linearizable and authorized. Before each slice it is stopped if the call is over or the member is
- * quarantined. However it stops, its `finally` blocks run, and an exception fails only its call.
+ * A read is a generator that works in slices, and yields the reason for each pause. Before its
+ * first slice it is made linearizable and authorized. Before each slice it is stopped if the call
+ * is over or the member is quarantined. However it stops, its `finally` blocks run, and an
+ * exception fails only its call.
  */
 import type { Wait } from "#base";
 import { type EtcdError, errors } from "#errors";
@@ -14,7 +16,7 @@ import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
 import { failThrown, refuseCall, type RpcContext } from "./context.ts";
 import { failCall, quarantineErrorOf } from "./status.ts";
 
-/** About what one slice of a read allocates, unless it says otherwise. */
+/** The default estimate of the memory that one slice of a read allocates. */
 export const READ_SLICE_BYTES = 256 * 1024;
 
 /** Why a read pauses. In each case its next slice then waits for the client's turn. */
@@ -28,7 +30,7 @@ export type Pause =
 
 export type Read<T = void> = Generator<Pause, T, void>;
 
-/** Answers a request at once, or returns the read that will. */
+/** Answers a request at once, or returns a `Read` generator that answers it in slices. */
 export type Reader<Request> = (
   context: RpcContext,
   call: ServerStream,
@@ -126,7 +128,8 @@ class CallJob implements Job, Waiter<void> {
   }
 
   /**
-   * A ReadIndex round confirms many reads at once, so each is queued instead of run immediately.
+   * Queues the step when its ReadIndex round completes. It is not run immediately, because one
+   * round can confirm many reads at once.
    */
   done(): void {
     this.submit(0);

@@ -93,9 +93,9 @@ interface Writes {
 }
 
 /**
- * [lo, hi), compared literally: etcd gives a "\0" end no special meaning here. Lists of intervals
- * are sorted and disjoint, so joining two takes one pass. `--max-txn-ops` limits the sum of the
- * list lengths along each nesting path.
+ * The key interval [lo, hi). The bounds are compared literally: etcd gives a "\0" end no special
+ * meaning here. Lists of intervals are sorted and disjoint, so joining two takes one pass.
+ * `--max-txn-ops` limits the sum of the list lengths along each nesting path.
  */
 interface Interval {
   readonly lo: Key;

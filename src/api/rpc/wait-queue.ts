@@ -120,9 +120,9 @@ export class WaitQueue {
   }
 
   /**
-   * The transaction that takes a call out of the queue; safe at any later time, and repeatable. A
-   * key that already existed stays if it heads the queue: an earlier call may hold the lock through
-   * that key.
+   * Builds the transaction that removes a call's key from the queue. It is safe to run late or more
+   * than once. It keeps a key that existed before the call and is first in the queue, because an
+   * earlier call may hold the lock through that key.
    */
   withdrawal({ key, createRevision, modRevision }: Joined): TxnRequest {
     const isFirst: Compare = {
@@ -150,9 +150,10 @@ export async function leaseOrDefault(client: CallerClient, lease: bigint): Promi
 }
 
 /**
- * Unlock and Resign: deletes `key`, if it has `createRevision` where one is given. The delete
- * compares a mod revision read before the client gave up, so a delayed delete cannot release a lock
- * that a later call acquired. Resolves to the store's revision.
+ * Implements Unlock and Resign by deleting `key`. If `createRevision` is given, the key must match
+ * it. The delete is conditional on a mod revision that was read while the client was still waiting,
+ * so a delayed delete cannot release a lock that a later call acquired. Resolves to the store's
+ * revision.
  */
 export async function release(
   client: CallerClient,

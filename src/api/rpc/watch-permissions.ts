@@ -1,4 +1,4 @@
-/** Remembers who opened each watch of a stream, to find those that a permission change ends. */
+/** Records who opened each watch of a stream, to cancel the watches that lose permission. */
 import type { AuthReader } from "#auth";
 import { assert, type Key } from "#base";
 import type { WatchId } from "#wire";
@@ -33,7 +33,7 @@ export class WatchPermissions {
     return { username: watched.username, authRevision: watched.authRevision };
   }
 
-  /** Returns what was added for the watch. */
+  /** Removes the watch's record, and returns it. */
   delete(id: WatchId): WatchedKeys | undefined {
     const watched = this.#watches.get(id);
     this.#watches.delete(id);

@@ -148,7 +148,10 @@ class WatchCall implements MovingSink {
     }
   }
 
-  /** Cancels watches that lost permission. Runs during that apply, so they get no later event. */
+  /**
+   * Cancels the watches that lost permission. It runs while the auth change is applied, so they get
+   * no later event.
+   */
   #checkPermissions(): void {
     if (this.#source.isLocal) this.#deny(this.#permissions.denied(this.#context.member.auth.store));
   }

@@ -3,7 +3,7 @@ import type { Clock, Logger, Timer, Timers } from "#io";
 import { type RecordedCall, spanCountOf } from "./call-recorder.ts";
 import type { SampledParent } from "./sampling.ts";
 
-/** Spans that wait for the collector. Beyond this, the spans of further calls are dropped. */
+/** The most spans that may be queued for the collector. Spans of further calls are dropped. */
 export const QUEUED_SPANS_MAX = 4_096;
 /**
  * Spans per batch, which is copied to the thread in one step. A call's spans are never split, so a
@@ -29,7 +29,7 @@ export interface CallQueueOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** Resolves to why the batch was lost, if it was. Never rejects. */
+  /** Sends a batch. Resolves to an error message, or to undefined on success. Never rejects. */
   readonly send: (calls: readonly TracedCall[]) => Promise<string | undefined>;
 }
 

@@ -30,7 +30,7 @@ export interface RecorderOptions {
   readonly clock: Clock;
   readonly logTimes: LogTimes;
   readonly startMs: number;
-  /** False for a stream, whose requests overlap and are not told apart. */
+  /** Whether to record stages. False for a stream, because its requests overlap. */
   readonly hasStages: boolean;
   readonly onEnded: (call: RecordedCall) => void;
 }

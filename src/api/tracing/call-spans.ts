@@ -1,6 +1,6 @@
 /**
- * Turns a recorded call into spans. The server span has the name and attributes of etcd's. No span
- * has a key, a value, a user or an error's text, which can name a key.
+ * Turns a recorded call into spans. The server span has the same name and attributes as in etcd.
+ * Spans never contain keys, values, user names or error messages (which can quote a key).
  */
 import { Code } from "#errors";
 import {
@@ -51,7 +51,7 @@ export class CallSpans {
     this.#tracer = new TracerProvider({
       // As in etcd, the flags override OTEL_RESOURCE_ATTRIBUTES.
       resource: detectResources({ detectors: [envDetector] }).merge(service),
-      // Only calls that `sampledParentOf` has chosen get this far.
+      // Keep every span: `sampledParentOf` has already made the sampling decision.
       sampler: new AlwaysOnSampler(),
       spanProcessors: [collect],
     }).getTracer("holdfast");

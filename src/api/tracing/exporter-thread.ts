@@ -11,7 +11,7 @@ export interface ExporterThreadData {
   readonly address: string;
   readonly serviceName: string;
   readonly instanceId: string;
-  /** The collector is reached without the proxy that the environment names. */
+  /** Whether to connect to the collector directly, ignoring the proxy environment variables. */
   readonly isDirect: boolean;
 }
 
@@ -19,15 +19,15 @@ export interface ExporterThreadData {
 export type ExporterNotice = "ready" | { readonly settingError: string };
 
 export type ExporterMethods = {
-  /** Resolves to why the batch was lost, if it was. */
+  /** Exports a batch. Resolves to an error message, or to undefined on success. */
   readonly send: (calls: readonly TracedCall[]) => Promise<string | undefined>;
 };
 
 const settings = workerData as ExporterThreadData;
 
 /**
- * Opening a named pipe that has no writer would block this thread, and keep the process from
- * exiting.
+ * Reads a file in non-blocking mode. Otherwise a named pipe without a writer would block this
+ * thread, and keep the process from exiting.
  */
 function readWithoutBlocking(path: string): Buffer {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -39,7 +39,8 @@ function readWithoutBlocking(path: string): Buffer {
 }
 
 function serve(): void {
-  // grpc-js has rules of its own for no_proxy. The change applies to this thread alone.
+  // grpc-js has its own rules for no_proxy, so remove variables until only `isDirect` decides
+  // whether a proxy is used. This changes only this thread's environment.
   const proxies = settings.isDirect ? ["grpc_proxy", "https_proxy", "http_proxy"] : [];
   for (const name of [...proxies, "no_proxy", "no_grpc_proxy"]) {
     Reflect.deleteProperty(process.env, name);

@@ -1,9 +1,9 @@
-/** Opens the OTLP exporter. It follows the OTEL_EXPORTER_OTLP_* variables that etcd's does. */
+/** Opens the OTLP exporter. It honors the same OTEL_EXPORTER_OTLP_* variables as etcd. */
 import { errorText } from "#base";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
 
-/** The collector gets this long for a batch, which is then dropped. */
+/** The timeout for exporting a batch. A batch that times out is dropped. */
 export const EXPORT_MS_MAX = 10_000;
 const PREFIX = "OTEL_EXPORTER_OTLP_";
 

@@ -40,12 +40,17 @@ export class LogTimes implements LogProgress {
     append(this.#commits, { index, atMs: this.#clock.monotonicMs() });
   }
 
-  /** The newest write of entry `index`: an earlier one held an entry that was replaced. */
+  /**
+   * The newest log write that covers `index`. Earlier writes held entries that were overwritten.
+   */
   writeOf(index: number): Readonly<LogWrite> | undefined {
     return this.#writes.findLast(({ first, last }) => first <= index && index <= last);
   }
 
-  /** When entry `index` was committed. For an entry older than all kept commits, a later time. */
+  /**
+   * When entry `index` was committed. If its commit is no longer recorded, returns the time of the
+   * oldest recorded commit.
+   */
   committedAtMs(index: number): number | undefined {
     return this.#commits[this.#commits.findLastIndex((commit) => commit.index < index) + 1]?.atMs;
   }

@@ -10,8 +10,9 @@ export interface SampledParent {
 }
 
 /**
- * What to continue, or undefined if the call is not sampled. As in etcd, a caller that sends a
- * valid W3C `traceparent` decides, and of all other calls `perMillion` start a new trace.
+ * Returns the parent for the call's span, or undefined if the call is not sampled. As in etcd, a
+ * valid W3C `traceparent` from the caller decides whether to sample. Other calls start a new trace
+ * at a rate of `perMillion` in a million.
  */
 export function sampledParentOf(
   call: Pick<ServerCall, "metadata">,

@@ -21,7 +21,7 @@ export interface TracingSettings {
   /** The collector: `host:port`, or `unix://` and an absolute path. */
   readonly address: string;
   readonly serviceName: string;
-  /** Empty for none. */
+  /** The service instance ID, or "" to omit it. */
   readonly instanceId: string;
   readonly samplesPerMillion: number;
 }
@@ -31,7 +31,7 @@ export interface TracingEnvironment {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly threads: ThreadMonitor;
-  /** The collector is reached without the proxy that the environment names. */
+  /** Whether to connect to the collector directly, ignoring the proxy environment variables. */
   readonly isDirect: boolean;
 }
 

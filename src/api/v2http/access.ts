@@ -27,7 +27,10 @@ export class V2Access {
     this.#trustsCertificates = trustsCertificates;
   }
 
-  /** `ANONYMOUS` without credentials, and while authentication is off. */
+  /**
+   * Returns the authenticated caller, or `ANONYMOUS` if the request has no credentials or
+   * authentication is off.
+   */
   async callerOf({ headers, peer }: HttpRequest): Promise<Caller | EtcdError> {
     const { isEnabled, revision } = this.#auth.store;
     if (!isEnabled) return ANONYMOUS;

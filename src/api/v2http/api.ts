@@ -14,7 +14,7 @@ const NO_V2_USERS =
   "use `etcdctl user`, `role` and `auth` with ETCDCTL_API=3";
 
 export interface V2Api {
-  /** Undefined if the path is not one of the v2 API's, or the API is not served. */
+  /** Serves a v2 request. Returns undefined for other paths, or if the v2 API is off. */
   handle(request: HttpRequest, forward?: Forward): Promise<HttpResponse> | undefined;
   readonly counts: () => V2Counts;
   /** Ends waiting requests and stops expiring keys. */

@@ -6,9 +6,9 @@ import { V2Code, V2Failure } from "#v2store";
 export const KEYS_PATH = "/v2/keys";
 /** Limits key depth, since each level stores its whole path. If exceeded: "Invalid field". */
 const KEY_DEPTH_MAX = 128;
-/** Most parameters in the query, and most in the body. If exceeded: "Invalid POST form". */
+/** The parameter limit, for query and body separately. If exceeded: "Invalid POST form". */
 const PARAMETERS_MAX = 1_000;
-/** Log entries hold times as int64 nanoseconds, which end in the year 2262. */
+/** The latest expiry time. Log entries store times as int64 nanoseconds, which overflow in 2262. */
 const EXPIRY_MS_MAX = 9_223_372_036_854;
 
 const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
@@ -64,8 +64,8 @@ class Form {
   }
 
   /**
-   * Always returns a new string: a slice would keep the whole request alive for as long as the
-   * store holds the key.
+   * Decodes URL escapes. Always returns a new string, because a slice would keep the whole request
+   * in memory for as long as the store holds the key.
    */
   unescape(text: Key, isForm: boolean): Key {
     const bytes = Buffer.from(text, "latin1");

@@ -272,9 +272,9 @@ export class KeysApi {
   }
 
   /**
-   * Ends the waits if a snapshot skipped events, if the member is quarantined, or if users changed:
-   * a password may no longer be valid. Also ends them when forwarding begins, so that the clients'
-   * retries are forwarded.
+   * Ends all `?wait=true` requests if a snapshot skipped events, if the member is quarantined, or
+   * if users changed (a password may no longer be valid). Also ends them when forwarding begins, so
+   * that the clients' retries are forwarded.
    */
   #followStore(): void {
     const { member } = this.#options;
@@ -318,7 +318,8 @@ export class KeysApi {
 
 /** Runs `task` to its end, one step per turn. */
 async function finish<T extends object>(task: SlicedTask<T>, later: Later): Promise<T> {
-  // The step runs inside the turn, which times it. An exception rejects the promise.
+  // Run the step inside the scheduler's turn, so that it is timed. An exception rejects the
+  // promise.
   const step = (): Promise<T | undefined> => new Promise((resolve) => resolve(task.step()));
   for (;;) {
     const result = await new Promise<T | undefined>((resolve) => later(() => resolve(step())));

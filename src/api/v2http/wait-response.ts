@@ -3,7 +3,7 @@ import type { HttpChannel } from "#io";
 import { eventJson } from "./render.ts";
 import type { TimedEvent } from "./watch-hub.ts";
 
-/** The most events queued for a slow client. On overflow, the response ends after them. */
+/** The most events queued for a slow client. On overflow, they are sent and the response ends. */
 const BACKLOG_MAX = 1_000;
 
 export class WaitResponse {

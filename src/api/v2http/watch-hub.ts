@@ -1,6 +1,6 @@
 /**
- * Watchers of v2 keys (`?wait=true`) and the recent events that `waitIndex` can reach. Both are in
- * this member's memory: the history starts when the hub does.
+ * Tracks the watchers of v2 keys (`?wait=true`), and keeps recent events for requests with
+ * `waitIndex`. Both are only in memory, so events from before the hub was created are unavailable.
  */
 import { type Key, withinBudget } from "#base";
 import { V2Code, type V2Event, V2Failure, type V2Node } from "#v2store";

@@ -1,6 +1,6 @@
 /**
- * Proposes v2 log entries, but only to a cluster in which every member applies them. etcd 3.6 and
- * later would crash on one.
+ * Proposes v2 log entries, but only if every member supports them. A v2 entry would crash etcd 3.6
+ * and later.
  */
 import type { Caller } from "#auth";
 import { Code, EtcdError } from "#errors";
@@ -42,7 +42,7 @@ export class V2Writer {
     this.#timer.cancel();
   }
 
-  /** Resolves to an EtcdError if the entry was not applied, or it is unknown whether it was. */
+  /** Proposes a write. Resolves to an EtcdError if it was not applied or its outcome is unknown. */
   write(
     request: V2Request,
     caller?: Caller,

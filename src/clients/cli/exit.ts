@@ -5,7 +5,7 @@ export const Exit = {
   ERROR: 1,
   /** The server is unreachable, or the connection broke. */
   BAD_CONNECTION: 2,
-  /** What was typed into `txn` or `watch -i` cannot be read. */
+  /** The input of `txn` or `watch -i` cannot be parsed. */
   INVALID_INPUT: 3,
   /** A valid flag with an unsupported value. */
   BAD_FEATURE: 4,

@@ -49,7 +49,7 @@ export class Flags {
     return this.#value(name, "string") as string;
   }
 
-  /** A whole number of 64 bits; beyond 2^53 it is rounded. */
+  /** The value of a 64-bit integer flag. Values beyond 2^53 are rounded. */
   count(name: string): number {
     return Number(this.#value(name, "int"));
   }

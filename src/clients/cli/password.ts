@@ -1,7 +1,10 @@
 /** Checks a password that was given in a flag, an argument or an environment variable. */
 import type { CliOutput } from "./io.ts";
 
-/** Only warns: as in etcdctl, a final carriage return is kept, since a password may end in one. */
+/**
+ * Warns if the password ends in a carriage return. As in etcdctl, the character is not removed,
+ * since it may be part of the password.
+ */
 export function warnOfCarriageReturn(password: string, io: Pick<CliOutput, "stderr">): void {
   if (!password.endsWith("\r")) return;
   io.stderr(

@@ -32,7 +32,7 @@ export function processIo(): CliIo {
   };
 }
 
-/** Blocks while the reader is slow. If the pipe is closed, exits as SIGPIPE would. */
+/** Writes all of `data`, blocking if needed. If the pipe is closed, exits as if by SIGPIPE. */
 function write(descriptor: number, data: string | Uint8Array): void {
   const bytes = typeof data === "string" ? Buffer.from(data, "utf8") : data;
   for (let at = 0; at < bytes.length; ) {

@@ -62,8 +62,9 @@ export function runCommand<Io extends CliOutput>(
 }
 
 /**
- * The command to run, for a program that builds a context of its own. Undefined when help was
- * printed instead. Throws UnknownCommandError, or CliExit after printing a usage error.
+ * Selects and parses a command without running it, for a program that builds its own context.
+ * Returns undefined if help was printed instead. Throws UnknownCommandError, or CliExit after
+ * printing a usage error.
  */
 export async function resolveCommand<Context, Io extends CliOutput>(
   program: Program<Context>,
@@ -107,7 +108,10 @@ function parse(program: ProgramOptions, words: readonly string[], flags: Flags):
   return program.syntax === "go" ? parseGoFlags(words, flags) : parseFlags(words, flags);
 }
 
-/** A lone `--help` describes the whole program, not its default command. */
+/**
+ * Returns the default command, if any. A lone `--help` does not select it, so that the help
+ * describes the whole program.
+ */
 function defaultCommand<Context>(
   program: Program<Context>,
   words: readonly string[],

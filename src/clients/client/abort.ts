@@ -1,6 +1,6 @@
 /**
- * Listens to a signal that many calls may share. Node.js warns of a leak at the eleventh listener
- * of a signal, and adds each in linear time, so the library has at most one on any signal.
+ * Shares one abort listener among all calls that use the same signal. Node.js warns of a leak if a
+ * signal has more than ten listeners, and adding a listener takes linear time.
  */
 import { withResolvers } from "#base";
 import type { Timers } from "#io";

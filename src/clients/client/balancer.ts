@@ -1,7 +1,7 @@
 /**
- * Picks an endpoint for each call: round-robin over the connected ones, with those that failed
- * recently last. If some are far away, the nearest healthy ones take turns among themselves. Calls
- * wait here while none is connected.
+ * Picks an endpoint for each call, round-robin over the connected endpoints. Endpoints that failed
+ * recently are used last. If some endpoints are far away, only the nearest healthy ones are used.
+ * Calls wait here while no endpoint is connected.
  */
 import { Code } from "#errors";
 import type { Clock } from "#io";
@@ -64,8 +64,8 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Endpoints in both lists keep their connections. Removed ones finish their unary calls and then
-   * close; watches and lease renewals resume on another endpoint.
+   * Replaces the endpoint list. Endpoints that remain keep their connections. Removed endpoints
+   * finish their unary calls and then close; watches and lease renewals resume on another endpoint.
    */
   setEndpoints(endpoints: readonly string[]): void {
     const kept = new Map(this.#links.map((link) => [link.endpoint, link]));
@@ -111,8 +111,8 @@ export class Balancer implements LinkEvents {
 
   /**
    * Returns the next connected link, or the link to `endpoint`; undefined if not connected. A
-   * stream stays where it is opened, so it also avoids an endpoint that seems far but has too few
-   * samples to be sure.
+   * stream cannot move once it is open, so for streams an endpoint is avoided as soon as it seems
+   * far away, even with few latency samples.
    */
   pick(endpoint?: string, prefersNearest = true, isStream = false): Link | undefined {
     if (endpoint !== undefined) {
@@ -160,8 +160,9 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Warns once if two connected endpoints respond for different clusters. Neither is avoided: after
-   * a recovery the new cluster is the right one, and after a test restore the old one.
+   * Warns once if two connected endpoints report different cluster IDs. Both stay in use, because
+   * the client cannot tell which is right: the new cluster after a recovery, but the old cluster
+   * after a test restore.
    */
   noteCluster(link: Link, clusterId: bigint): void {
     if (link.clusterId === clusterId || link.client === undefined) return;

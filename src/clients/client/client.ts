@@ -294,7 +294,8 @@ export class Client {
    */
   guard(options: GuardOptions): Promise<Guard> {
     if (this.#core.isClosed) return Promise.reject(closing());
-    // Switchovers are unaware of namespaces, so the guard uses a client without one and full keys.
+    // Switchovers are unaware of namespaces, so give the guard full keys and a client that does not
+    // add the namespace.
     const core = this.#core;
     const client = {
       get endpoints() {
@@ -339,7 +340,10 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;
   const { keepalive, user } = options;
   let prng: Prng | undefined;
-  /** Seeds the generator lazily, so a short command with one endpoint need not load OpenSSL. */
+  /**
+   * Returns a random integer below `count`. The generator is seeded lazily, so that a short command
+   * with one endpoint need not load OpenSSL.
+   */
   const below = (count: number): number => {
     if (count === 1) return 0;
     prng ??= new Prng(io.entropy.bytes(4).readUInt32LE());

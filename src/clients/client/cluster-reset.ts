@@ -58,7 +58,10 @@ export class ResetDetector {
     return new ClusterResetError("cluster-id", `its ID changed ${ids}`);
   }
 
-  /** Detects a wipe or restore by a lower revision. Only for linearizable reads: others may lag. */
+  /**
+   * Detects a wipe or restore from a revision that went backwards. Use it only for linearizable
+   * reads, because other reads can come from a lagging member.
+   */
   checkRevision(
     { revision }: ResponseHeader,
     seenBefore = this.revision,

@@ -148,7 +148,7 @@ export class Contender {
     }
   }
 
-  /** The only place where a claim changes. */
+  /** Applies `event` to the session's claim on this key. No other code changes a claim. */
   #record(event: ClaimEvent): Claim {
     const claims = claimsOf(this.session);
     const claim = nextClaim(claims.get(this.#id) ?? FREE, event);
@@ -200,8 +200,9 @@ export class Contender {
   }
 
   /**
-   * Resolves to true once no older key is left, and to false if this key was deleted while shared
-   * with another call, which may have withdrawn it. Rejects if the key was deleted otherwise.
+   * Waits until no older key is left in the queue, and resolves to true. If this contender's key is
+   * deleted first, resolves to false if another call shared the key (that call may have withdrawn
+   * it), and rejects otherwise.
    */
   async #waitForTurn(signal: AbortSignal): Promise<boolean> {
     const older = {
@@ -234,7 +235,7 @@ export class Contender {
       try {
         await Promise.race(deletions);
       } catch (error) {
-        // An idle watch can be compacted while it is disconnected. The keys are then read again.
+        // A disconnected watch can fall behind a compaction. Ignore that: the keys are read again.
         if (!isRefusal(error, "Compacted")) throw error;
       } finally {
         for (const watch of watches) watch.cancel();

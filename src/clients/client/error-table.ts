@@ -1,5 +1,6 @@
 /**
- * What an error means. Calls, watches, sessions and patterns all decide by this table.
+ * Classifies errors by whether the request may have taken effect and how to react. Calls, watches,
+ * sessions and patterns all use this table.
  *
  * An error is looked up by its text first, because etcd 3.4 to 3.7 send some texts with different
  * codes, and by its code otherwise. etcd's Go client retries less: only reads after UNAVAILABLE,
@@ -11,19 +12,19 @@ import { ClientError } from "./error.ts";
 export type Remedy =
   /** Get a new token, and send the request again. A call gives up if new ones are refused too. */
   | "login"
-  /** Like "login", but as often as needed: any change to a user or role outdates a token. */
+  /** Like "login", but without a retry limit, since any user or role change outdates a token. */
   | "refresh"
   /** Try another member. A call does so if the request had no effect or is repeatable. */
   | "failover"
   /** Wait, and send the request again. */
   | "wait"
-  /** A call fails, so that it adds no load. Watches and patterns try again after a pause. */
+  /** Calls fail, to avoid adding load. Watches and patterns try again after a pause. */
   | "later"
   /**
    * A call or `withLock` fails. Long-running operations retry, since an operator may fix the cause.
    */
   | "report"
-  /** The request or its user is at fault, or the caller has ended it. Everything gives up. */
+  /** Never retry: the request or its user is at fault, or the caller has canceled it. */
   | "stop";
 
 export interface Meaning {
@@ -96,7 +97,7 @@ const BY_CODE: Readonly<Record<Code, Meaning>> = {
   [Code.UNAUTHENTICATED]: refused("stop"),
 };
 
-/** `canLogIn` says whether the client has a password. Without one, a refused token is final. */
+/** Classifies an error. Unless the client has a password (`canLogIn`), a refused token is final. */
 export function meaningOf(error: unknown, canLogIn: boolean): Meaning {
   if (!(error instanceof ClientError)) return unknown("stop");
   const row = BY_TEXT.find(([start]) => error.message.startsWith(start));
@@ -122,9 +123,9 @@ export function isOverRate(error: unknown): boolean {
 }
 
 /**
- * The error for a call that the server has ended. etcd cancels a call that reaches its deadline
- * there, or whose member stops, and etcd 3.4 gives both the code UNKNOWN. Neither may be mistaken
- * for the caller's own cancellation.
+ * Converts a status from the server into an error. etcd cancels a call when its deadline passes on
+ * the server or when the member stops, and etcd 3.4 reports both as UNKNOWN. Neither case may be
+ * mistaken for a cancellation by the caller.
  */
 export function receivedError(
   code: Code,

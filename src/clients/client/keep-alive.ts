@@ -124,7 +124,7 @@ export class KeepAliveHub {
   #stream: DuplexCall<{ id: bigint }, LeaseKeepAliveResponse> | undefined = undefined;
   /** Send times of each lease's pending renewals on this stream, oldest first. */
   #sentMs = new Map<bigint, number[]>();
-  /** The leases that are kept off the stream, each with its last failure. */
+  /** Leases that are renewed by separate calls instead of the stream, with their last errors. */
   readonly #isolated = new Map<bigint, string>();
   #abort = new AbortController();
   #ticker: Timer | undefined = undefined;

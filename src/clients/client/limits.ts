@@ -39,9 +39,15 @@ export const LOGINS_MAX = 2;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
 export const RETRY_MS_MAX = 1_000;
-/** A call's wait for a request rate quota, whatever its timeout. If exceeded: the quota's error. */
+/**
+ * How long a call may wait for a request rate quota, even if its timeout is longer. If exceeded:
+ * the call fails with the quota's error.
+ */
 export const QUOTA_WAIT_MS_MAX = 300_000;
-/** Rounds over all endpoints in search of a leader. If exceeded: any member gets the call. */
+/**
+ * How many times a call tries all endpoints to find a member that has a leader. If exceeded: the
+ * call is sent to any member.
+ */
 export const LEADER_SEARCH_ROUNDS_MAX = 4;
 /**
  * Bytes of unanswered requests on one connection. If exceeded: further calls wait in order, within
@@ -78,7 +84,10 @@ export const CLIENT_API_VERSION = "3.7";
  */
 export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
-/** Bytes buffered of a fragmented watch response. If exceeded: whole revisions go out early. */
+/**
+ * Bytes buffered of a fragmented watch response. If exceeded: the complete revisions received so
+ * far are delivered without waiting for the last fragment.
+ */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * How often leases are checked for renewal. A lease with a short TTL is checked more often: at
@@ -98,13 +107,19 @@ export const CONFLICT_MS_MAX = 100;
 export const INCREMENTS_MERGED_MAX = 100_000;
 /** Default TTL of the lease behind `withLock` and `lead`. */
 export const HOLD_TTL_SECONDS_DEFAULT = 15;
-/** A lock counts as lost when its lease has this many ticks left: one check, and a reserve. */
+/**
+ * A lock is treated as lost when its lease has only this many check intervals left: one until the
+ * next check, and one as a safety margin.
+ */
 export const HOLD_MARGIN_TICKS = 2;
-/** A call's wait for the revocation of a lease that it no longer needs. If exceeded: it returns. */
+/** How long a call waits for an unneeded lease to be revoked. If exceeded: it returns anyway. */
 export const CLEANUP_MS_MAX = 2_000;
 /** How long the revocation of a key's old lease is retried. If exceeded: the lease expires. */
 export const REVOKE_RETRY_MS_MAX = 300_000;
 /** Keys in one page of a live map's listing. */
 export const LIST_PAGE_KEYS = 1_000;
-/** Keys watched for a late lock request. If exceeded: the oldest is no longer watched. */
+/**
+ * Lock keys that are watched in case a timed-out request creates them late (sweeper.ts). If
+ * exceeded: the oldest is no longer watched.
+ */
 export const SWEEPERS_MAX = 100;

@@ -58,7 +58,10 @@ function tlsOf(options: TlsOptions): SocketTls {
   };
 }
 
-/** JavaScript callers may also pass what Node.js accepts here, such as a list. */
+/**
+ * Normalizes PEM given as text or a Buffer. Other values pass through unchanged, because JavaScript
+ * callers may pass anything that Node.js accepts, such as an array.
+ */
 function pem(given: string | Buffer, name: string): string | Buffer {
   if (given === "") return given;
   if (typeof given !== "string" && !Buffer.isBuffer(given)) return given;

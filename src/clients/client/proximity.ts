@@ -22,7 +22,7 @@ import { METHODS } from "./methods.ts";
 
 const PROBE_OPTIONS = { metadata: ["hasleader", "true"], timeoutMs: PROBE_TIMEOUT_MS };
 
-/** What is known about one endpoint. It outlasts a connection, until the next one is ready. */
+/** One endpoint's latency and health. They are kept after a disconnect, until it reconnects. */
 interface Distance {
   /** The latest round-trip times of the connection, oldest first. */
   samples: number[];
@@ -75,7 +75,7 @@ export class Proximity {
     this.#update();
   }
 
-  /** Starts over with a new connection, since the endpoint's name may lead elsewhere now. */
+  /** Resets the measurements on a new connection, since it may lead to a different host. */
   connected(link: Link): void {
     const before = this.#distances.get(link);
     if (before === undefined) return;
@@ -89,7 +89,7 @@ export class Proximity {
     if (distance !== undefined) distance.isHealthy = false;
   }
 
-  /** The healthy links that no other healthy link is clearly nearer than. May be empty. */
+  /** The healthy links that are about as near as the nearest healthy link. May be empty. */
   nearest(nowMs: number): Link[] {
     const healthy = [...this.#distances].filter(([link, { isHealthy }]) => {
       return isHealthy && link.client !== undefined && !link.isSuspect(nowMs);
@@ -130,7 +130,8 @@ export class Proximity {
     distance.probedMs = sentMs;
     const onDone = (code: Code, _: string, response: Buffer | undefined): void => {
       distance.isProbing = false;
-      // A proxy in front of the members may lack the health service.
+      // Treat UNIMPLEMENTED as healthy: a proxy in front of the members may lack the health
+      // service.
       distance.isHealthy =
         code === Code.OK ? isServing(response as Buffer) : code === Code.UNIMPLEMENTED;
       if (distance.isHealthy) this.#measured(distance, this.#clock.monotonicMs() - sentMs);

@@ -6,7 +6,7 @@ import { SEND_BYTES_IN_FLIGHT_MAX, SEND_BYTES_SMALL, WAITING_CALLS_MAX } from ".
 
 export interface Sender {
   readonly bytes: number;
-  /** A call that has ended in the queue is skipped. */
+  /** Whether the call has already ended, in which case the queue skips it. */
   readonly isDone: boolean;
   /** Called when the call may be sent. It loses its turn unless it calls `began` synchronously. */
   resume(): void;
@@ -18,7 +18,10 @@ export class SendQueue {
   #head = 0;
   #isDraining = false;
 
-  /** Small requests never wait, so that a burst cannot hold up locks, leases and guards. */
+  /**
+   * Whether a request of this size may be sent now. Small requests never wait, so that a burst
+   * cannot hold up locks, leases and guards.
+   */
   admits(bytes: number): boolean {
     if (bytes <= SEND_BYTES_SMALL) return true;
     return this.#head === this.#waiting.length && this.#bytesInFlight < SEND_BYTES_IN_FLIGHT_MAX;

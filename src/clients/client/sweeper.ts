@@ -1,7 +1,9 @@
 /**
+ * Deletes lock keys that are created late by a request that timed out.
+ *
  * A request to join a lock's queue can be applied at any time after it has timed out, even after a
- * later call has acquired and released the lock. The key that it creates has the session's lease,
- * and would hold the lock for nobody. No request can prevent that, so once a join has an unknown
+ * later call has acquired and released the lock. Its key has the session's lease, and would hold
+ * the lock although no caller wants it. This cannot be prevented. So once a join has an unknown
  * outcome, the key is watched until the session ends, and deleted whenever its claim (claim.ts) is
  * free.
  */
@@ -45,7 +47,8 @@ export class Sweepers {
   }
 
   /**
-   * Stops the key's sweeper if it belongs to another session, since it would not see this claim.
+   * Called when `session` claims the key. Stops another session's sweeper for that key, which would
+   * not see the claim and would delete the key.
    */
   claimedBy(id: Key, session: Session): void {
     if (this.#entries.get(id)?.session !== session) this.#stop(id);
@@ -71,7 +74,8 @@ export class Sweepers {
         await this.#sweep(id, sweeper, signal);
         backoff.reset();
       } catch (error) {
-        // Without the permission, the key stays until the lease ends.
+        // After a permanent error, such as a missing permission, do not retry until woken. The key
+        // may then stay until the lease ends.
         const isFinal = core.meaningOf(error).remedy === "stop" && !isRefusal(error, "Compacted");
         if (isFinal) await untilAborted(sweeper.nudge.promise, signal).catch(() => undefined);
         await backoff.take(signal);
@@ -79,7 +83,7 @@ export class Sweepers {
     }
   }
 
-  /** Deletes the key if it is a stray one. Otherwise waits until it may have become one. */
+  /** Deletes the key if it exists without a claim. Otherwise waits until that may have changed. */
   async #sweep(id: Key, { session, nudge }: Sweeper, signal: AbortSignal): Promise<void> {
     const key = bytesFromLatin1(id);
     if (claimsOf(session).has(id)) return await untilAborted(nudge.promise, signal);

@@ -178,7 +178,10 @@ export class TxnBuilder implements TxnParts {
   }
 }
 
-/** JavaScript callers have no type check, and the server would treat an unknown operator as "=". */
+/**
+ * Converts an operator to its wire value. Throws for an unknown operator, which a JavaScript caller
+ * could pass and the server would treat as "=".
+ */
 function resultOf(relation: Relation): number {
   if (Object.hasOwn(RESULTS, relation)) return RESULTS[relation];
   throw new TypeError(`a compare takes "=", "!=", ">" or "<", not ${JSON.stringify(relation)}`);

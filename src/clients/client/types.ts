@@ -135,8 +135,9 @@ export type NewValue = Bytes | null | undefined;
 /** Options of {@link Kv.update} and {@link Kv.increment}. */
 export interface UpdateOptions extends CallOptions {
   /**
-   * No new attempt begins after this time, and each request of an attempt may take as long, so
-   * that a write is not abandoned just after it was sent. Default: the client's `timeoutMs`.
+   * No new attempt begins after this time. Each request within an attempt also gets this full
+   * timeout, so that a write is not abandoned just after it was sent. Default: the client's
+   * `timeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
   /** Runs the function again after a lost response. Set it only if applying it twice is safe. */

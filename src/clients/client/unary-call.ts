@@ -68,7 +68,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
    */
   #moves = 0;
   #quotaEndMs = Number.POSITIVE_INFINITY;
-  /** The attempt in flight asks a member without a leader to refuse it. */
+  /** Whether the current attempt asks the member to refuse it if the member has no leader. */
   #seeksLeader = false;
   #queuedOn: Link | undefined = undefined;
   /** How often a token was refused as invalid, and how often as outdated. */
@@ -324,7 +324,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     else this.#backOff(Math.floor(this.#attempts / width) - 1);
   }
 
-  /** If the wait would outlast the call, it fails with the quota's error, which names the cause. */
+  /**
+   * Waits and retries after a rate quota refusal. If the call would time out while waiting, it
+   * fails with the quota's error instead, which is more informative than a timeout.
+   */
   #waitForQuota({ code, message, endpoint }: ClientError): void {
     const error = new ClientError(code, message, { endpoint, isUnprocessed: true });
     const { clock, options } = this.#core;

@@ -22,7 +22,7 @@ export interface WatchGroup {
   readonly endpoint: string | undefined;
 }
 
-/** How often quiet watches learn the revision from which they could resume on another member. */
+/** How often to request progress, so that idle watches have a recent revision to resume from. */
 const PROGRESS_POLL_MS = 5_000;
 
 type WatchStream = DuplexCall<WatchRequest, WatchResponse>;
@@ -163,7 +163,7 @@ export class ClientWatchHub implements WatchHost {
       const failure = this.#core.streamFailed(error, this.#stream);
       // After a bug, no watch can be trusted to resume without a gap.
       if (error instanceof AssertionError) for (const one of this.#subscriptions) one.fail(failure);
-      // Closing the client also cancels, and has ended all watches by then.
+      // Do not report a cancellation. If closing the client caused it, all watches have ended.
       if (failure.code !== Code.CANCELLED) return failure;
     }
     return undefined;
@@ -326,7 +326,7 @@ export class ClientWatchHub implements WatchHost {
       else if (needsToken(remedy)) core.discardToken(stream.tokenNumber);
       await core.login();
     } catch (failure) {
-      // The stream's other watches go on with the token that they have.
+      // If the login fails for good, fail only this watch. The others keep the stream's token.
       if (core.meaningOf(failure).remedy === "stop") return subscription.fail(error);
     }
     stream.cancel();

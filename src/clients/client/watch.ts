@@ -39,9 +39,9 @@ export interface WatchOptions extends KeySpan {
 export interface FollowOptions extends WatchOptions {
   /**
    * Starts the watch one revision early, and drops that revision's events. etcd before 3.5.16 omits
-   * a deletion at exactly the compacted revision, and this turns that loss into a CompactedError.
-   * etcd serves a watch of the past up to 100 ms late, which "resumed" avoids until the first
-   * reconnect.
+   * a deletion at exactly the compacted revision, and starting early turns that loss into a
+   * CompactedError. With "resumed", only reconnects start early, because etcd serves a watch from a
+   * past revision up to 100 ms late.
    */
   readonly overlap?: "always" | "resumed";
 }
@@ -182,7 +182,7 @@ export class Subscription implements Watch {
     return this.resetDetector.incarnation;
   }
 
-  /** Says which read the watch continues, so that it notices a reset between the two. */
+  /** Records the read that precedes the watch, to detect a wipe or restore between the two. */
   continues(header: ResponseHeader): void {
     this.resetDetector.checkIdentity(header, undefined);
     this.resetDetector.advance(header.revision);
@@ -255,7 +255,7 @@ export class Subscription implements Watch {
     this.#push({ kind: "events", header, events }, bytes);
   }
 
-  /** All events up to the header's revision have been sent. */
+  /** Handles a progress notification: all events up to the header's revision have been sent. */
   progress(header: ResponseHeader): void {
     this.advance(header);
     this.tellProgress(header);

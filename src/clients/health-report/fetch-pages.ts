@@ -8,8 +8,8 @@ import type { Finding } from "#runbook";
 import { type Fetched, parseClusterReport } from "#verdict";
 
 /**
- * The path is below /health because a member without a leader leaves most unknown paths unanswered,
- * whereas older members return 404 for this one at once.
+ * The path of a member's details page. It is below /health so that an older member, which lacks the
+ * page, returns 404 at once. Without a leader, it would not answer most other unknown paths.
  */
 export const DETAILS_PATH = "/health/details";
 export const LOAD_PATH = "/health/load";
@@ -19,7 +19,10 @@ interface Reader {
   readonly get: (url: string) => Promise<string>;
 }
 
-/** Never rejects. The member waits for its peers for half of `reader.timeoutMs`. */
+/**
+ * Fetches a member's cluster report, and never rejects. The member is told to wait for its peers
+ * for half of `reader.timeoutMs`.
+ */
 export async function fetchClusterReport(reader: Reader, url: string): Promise<Fetched> {
   try {
     const waitMs = Math.ceil(reader.timeoutMs / 2);

@@ -52,8 +52,8 @@ export function preferringTls<Host extends Pick<ClusterMember, "clientUrls">>(
 }
 
 /**
- * A member that has had no leader since it started serves no gRPC, nor does a standby. The list
- * then comes from the status pages of `endpoints`.
+ * Lists the members over gRPC, or else from the status pages of `endpoints`. The fallback is for
+ * standbys and for members that have had no leader since they started: neither serves gRPC.
  */
 export async function listMembers(
   reader: ClusterReader,
@@ -110,7 +110,7 @@ function firstList({ cluster, endpoints }: Client, timeoutMs: number, linearizab
 export async function listByFirst(client: Client, timeoutMs: number): Promise<MemberListResponse> {
   return await firstList(client, timeoutMs, false).catch(({ errors }: AggregateError) => {
     const reasons = new Set((errors as Error[]).map(({ message }) => message));
-    // An endpoint that refuses the credentials has responded.
+    // If an endpoint refused the credentials, report that instead of "no endpoint responds".
     const refusal = (errors as Error[]).find(isOfCredentials);
     const message = refusal?.message ?? `no endpoint responds: ${[...reasons].join("; ")}`;
     throw new AggregateError(errors, message);

@@ -5,7 +5,7 @@ import { array, type Infer, number, object, parseAs, string } from "#schema";
 import { LOAD_PATH } from "./fetch-pages.ts";
 import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
 
-/** How far back the members remember. */
+/** How long members keep their load statistics. */
 export const LOAD_RETAINED_SECONDS = 3_600;
 
 export interface LoadQuery {
@@ -28,7 +28,7 @@ export interface LoadRates {
    * request is in progress on average.
    */
   readonly timeMsPerSecond: number;
-  /** The part of that time which the requests spent in the queue. */
+  /** The part of `timeMsPerSecond` that the requests spent in the queue. */
   readonly waitMsPerSecond: number;
 }
 
@@ -78,7 +78,7 @@ const PAGE = object({
 });
 type Page = Infer<typeof PAGE>;
 
-/** Rejects if the members cannot be listed, or with RootNeeded. */
+/** Sums the load of all members. Rejects if they cannot be listed, or with RootNeeded. */
 export async function pollLoad(
   reader: ClusterReader,
   endpoints: readonly string[],

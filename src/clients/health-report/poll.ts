@@ -156,7 +156,7 @@ interface FirstRound {
   readonly others: readonly string[];
 }
 
-/** Asks a member that gave no report again, if another address of it is known. */
+/** If a member returned no report, polls it again at another address, if one is known. */
 async function pollElsewhere(
   reader: ClusterReader,
   poll: MemberPoll,
@@ -191,7 +191,7 @@ async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoi
   return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
 }
 
-/** Connects to each standby as a client would after its promotion. Any response will do. */
+/** Checks that clients could reach each standby after its promotion. Any response is a success. */
 async function probeStandbys(
   reader: ClusterReader,
   clusterReports: readonly ClusterReport[],

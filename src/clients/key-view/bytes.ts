@@ -3,7 +3,7 @@
 const DUMP_BYTES_MAX = 4096;
 const LINE_BYTES = 16;
 
-/** Undefined if `bytes` is invalid UTF-8 or has control characters other than whitespace. */
+/** Decodes UTF-8. Undefined if it is invalid or has control characters other than whitespace. */
 export function readableText(bytes: Uint8Array): string | undefined {
   let text: string;
   try {

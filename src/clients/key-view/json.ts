@@ -4,7 +4,7 @@ import type { Paint } from "./paint.ts";
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[-+.\w]+|[{}[\],:]/g;
 
-/** Undefined when `text` is not a JSON object or array. */
+/** Indents and colors `text`. Returns undefined if it is not a JSON object or array. */
 export function prettyJson(text: string, paint: Paint): string | undefined {
   if (!/^\s*[{[]/.test(text)) return undefined;
   if (parseJson(text) === undefined) return undefined;

@@ -49,7 +49,7 @@ function shown(value: Value, paint: Paint, depth: number): string {
   }
 }
 
-/** Undefined unless all of `bytes` parses as fields. */
+/** Splits a protobuf message into its fields. Returns undefined if any part is malformed. */
 export function readFields(bytes: Buffer): RawField[] | undefined {
   const reader = new ByteReader(bytes);
   const fields: RawField[] = [];

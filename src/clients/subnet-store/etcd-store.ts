@@ -94,7 +94,7 @@ export class EtcdStore implements Store {
     });
   }
 
-  /** Seconds until the lease expires; undefined if it has. */
+  /** Seconds until the lease expires; undefined if it has already expired. */
   timeToLive(leaseId: bigint): Promise<number | undefined> {
     return this.#call(async (client) => {
       const { ttlSeconds } = await client.lease.timeToLive(leaseId, CALL);

@@ -6,7 +6,7 @@ import { parseNetworkConfig, poolSize } from "./format/network-config.ts";
 import { DEFAULT_PREFIX, EtcdStore } from "./etcd-store.ts";
 import { CONFIG_KEY, GRACE_KEY, SubnetTable } from "./table.ts";
 
-/** Requests for a lease's remaining time that are in flight at once. */
+/** The maximum number of concurrent requests for the remaining TTL of leases. */
 const PARALLEL_MAX = 64;
 
 export interface LeaseReport {

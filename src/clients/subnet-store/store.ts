@@ -53,7 +53,7 @@ export interface Store {
   /** Applies each write whose conditions hold. Resolves to the revision if any was applied. */
   commit(writes: readonly Write[]): Promise<number | undefined>;
   grant(ttlSeconds: number): Promise<bigint>;
-  /** False if the store does not know the lease. */
+  /** Renews the lease. Resolves to false if the store does not know it. */
   renew(leaseId: bigint): Promise<boolean>;
   /** Drops the connection, which is dead if the host's address changed. Calls in progress fail. */
   reconnect(): void;

@@ -44,7 +44,7 @@ export class SubnetTable {
     return this.entries.has(GRACE_KEY);
   }
 
-  /** The current period without data loss. Undefined (start a new one) if missing or malformed. */
+  /** The current epoch. Undefined if its key is missing or malformed, so a new epoch must start. */
   get epoch(): Epoch | undefined {
     const value = this.entries.get(EPOCH_KEY)?.value ?? "";
     const epoch = attempt(() => parseEpoch(JsonFields.parse(value, "the epoch")));

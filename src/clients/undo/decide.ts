@@ -14,7 +14,7 @@ const PROTECTED_KEYS: ReadonlySet<Key> = new Set([
   GUARD_KEYS.settled,
 ]);
 
-/** One key at three moments. Undefined = it was missing. */
+/** One key in the earlier state, at `keepAfter`, and now. An undefined pair means a missing key. */
 export interface KeyHistory {
   readonly key: Key;
   readonly earlier: Pair | undefined;
@@ -26,7 +26,10 @@ export interface KeyHistory {
   readonly now: Pair | undefined;
 }
 
-/** Undefined if the key needs no change. `isLeaseGone` is about the earlier pair's lease. */
+/**
+ * Returns the undo step for a key, or undefined if it needs no change. `isLeaseGone` is true if the
+ * lease that the key had in the earlier state no longer exists.
+ */
 export function decide(
   history: KeyHistory,
   rules: Rules,

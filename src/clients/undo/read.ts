@@ -35,7 +35,7 @@ export function isInSpan({ from, to }: UndoRange, key: Key): boolean {
   return key >= from && (to === "" || key < to);
 }
 
-/** Reads only the span's first key, so it needs no permission beyond the span. */
+/** Reads the cluster's position. It uses the span's first key, to need no other permission. */
 export async function positionOf({ client, options }: Cluster, span: UndoRange): Promise<Position> {
   const request = { ...options, countOnly: true, withIncarnation: true };
   const { header, incarnation } = await client.kv.get(bytesOf(span.from), request);

@@ -12,7 +12,7 @@ export interface Write extends Pair {
   readonly isDelete: boolean;
 }
 
-/** The result can be iterated until `spool` is closed. */
+/** Returns the pairs that `writes` result in. They can be iterated until `spool` is closed. */
 export async function replayWrites(
   writes: AsyncIterable<Write> | Iterable<Write>,
   spool: Spool,
@@ -39,7 +39,7 @@ export async function replayWrites(
   };
 }
 
-/** `runs` are oldest first, and there is at least one. */
+/** Merges sorted runs, keeping each key's newest write. `runs` is oldest first and not empty. */
 function* mergeAll(runs: readonly Iterable<Write>[]): Generator<Write, undefined> {
   if (runs.length === 1) return void (yield* runs[0] as Iterable<Write>);
   const older = mergeAll(runs.slice(0, runs.length >> 1));

@@ -88,8 +88,8 @@ export class Spool {
 }
 
 /**
- * Opens a temporary file and unlinks it, so that the values in it are gone however the process
- * ends.
+ * Opens a temporary file and unlinks it at once, so that no values are left behind even if the
+ * process crashes.
  */
 function openNameless(): number {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-undo-"));

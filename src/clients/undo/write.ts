@@ -9,7 +9,10 @@ import { PREFIX_QUOTA_EXCEEDED } from "#errors";
 import { type Cluster, exceedsMessageLimit } from "./read.ts";
 import type { UndoChange, SkipReason, UndoStep } from "./types.ts";
 
-/** Within etcd's default --max-txn-ops (128, one of them for nesting) and --max-request-bytes. */
+/**
+ * Limits on one transaction. They fit etcd's default --max-txn-ops (128, of which nesting uses one)
+ * and --max-request-bytes.
+ */
 const CHANGES_MAX = 127;
 const BYTES_MAX = 1024 * 1024;
 /** The encoded size of a change's guard and operation, apart from key and value. */
@@ -23,15 +26,16 @@ export class UndoWriter {
   #changesMax = CHANGES_MAX;
   #bytesMax = BYTES_MAX;
 
-  /** `report` receives each change once it is made, or a skip in its place. */
+  /** `report` is called with each change once it is made, or with a skip if it was not made. */
   constructor(cluster: Cluster, report: (outcome: UndoStep) => void) {
     this.#cluster = cluster;
     this.#report = report;
   }
 
   /**
-   * Ignores the plan's skips. `stop` ends it between two transactions, by throwing its reason.
-   * After a ClientError, the changes of one transaction may have been made and not reported.
+   * Applies the plan's changes, and ignores its skips. If `stop` is aborted, throws its reason
+   * before the next transaction. After a ClientError, the changes of one transaction may have been
+   * made and not reported.
    */
   async write(plan: Iterable<UndoStep>, stop?: AbortSignal): Promise<void> {
     let batch: UndoChange[] = [];
@@ -72,7 +76,7 @@ export class UndoWriter {
     const guarded = batch.map(guardedTxnOf);
     const nested = { compare: [], success: guarded.map(op.txn), failure: [] };
     const isNested = batch.length > 1;
-    // The guards make it safe to send again, as after a change of leader.
+    // Each change is conditional, so a retry is safe, for example after a leader change.
     const response = await client.kv.commit(isNested ? nested : (guarded[0] as TxnParts), {
       ...options,
       isRepeatable: true,

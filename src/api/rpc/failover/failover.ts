@@ -1,4 +1,7 @@
-/** Gathers the facts for `routeOf`, and carries out its decision (docs/internals/failover.md). */
+/**
+ * Serves, forwards, redirects or delays each call, as `routeOf` decides from the member's state
+ * (docs/internals/failover.md).
+ */
 import { parseBasicAuth } from "#auth";
 import { assert } from "#base";
 import { errors } from "#errors";
@@ -33,7 +36,10 @@ export interface LocalMethod {
 
 /** A bidirectional stream. It stays on this member, and gets its responses from here or a peer. */
 export interface MovableStream {
-  /** Called at each check during an outage and after it. Returns how many watches it has moved. */
+  /**
+   * Moves the stream between this member and a peer if needed. Called periodically during and after
+   * an outage. Returns how many watches were moved.
+   */
   check(): number;
   /** Whether a peer serves the stream, or is about to. */
   readonly isForwarded: boolean;
@@ -107,7 +113,10 @@ export class Failover {
     return isRead && this.takesBack(call);
   }
 
-  /** Routes a withdrawn call again. This is deferred, so that it runs outside the member's loop. */
+  /**
+   * Routes a call again after it was removed from the member's queues. The routing is deferred, so
+   * that it runs outside the member's loop.
+   */
   restart(call: ServerCall): void {
     const [method, request] = [this.methods.get(call.path), call.keptRequest];
     assert(method !== undefined && request !== undefined, "only a kept call can start over");
@@ -127,7 +136,7 @@ export class Failover {
     return this.#reachOf(call) === "peer" ? this.#search.link : undefined;
   }
 
-  /** Whether a peer serves the stream, or may in a moment, so that it need not be ended. */
+  /** Whether the stream can stay open because a peer serves it, or may soon do so. */
   keeps(call: ServerCall): boolean {
     const stream = this.#streams.get(call);
     if (stream === undefined) {
@@ -148,7 +157,7 @@ export class Failover {
     } else if (this.#outage.redirectStream(call, isHarmless)) this.redirected += 1;
   }
 
-  /** Runs `task` an election timeout after the member serves again, when retries have come in. */
+  /** Runs `task` one election timeout after the member recovers, so clients can retry first. */
   afterRecovery(task: () => void): void {
     this.#afterRecovery.push(task);
   }
@@ -175,7 +184,7 @@ export class Failover {
     this.#reviewSoon();
   }
 
-  /** The member is stopping, so nothing waits for it to recover. Short forwarded calls finish. */
+  /** Begins shutdown: stops waiting for the member to recover. Short forwarded calls may finish. */
   drain(): void {
     this.isClosed = true;
     for (const task of this.#afterRecovery.splice(0)) task();
@@ -383,7 +392,7 @@ export class Failover {
   #wait(call: ServerStream, taken: Taken): void {
     if (!this.#hasSpaceFor(call)) return failCall(call, errors.TooManyRequests);
     const { policy } = taken.method;
-    // A lock or a stream waits for as long as its client likes.
+    // Locks and streams may wait indefinitely. Other calls are subject to the request timeout.
     const hasLimit = policy.duration === "short" || !forwardsItself(policy);
     const waitedMs = this.#options.clock.monotonicMs() - taken.sinceMs;
     if (hasLimit && waitedMs >= requestTimeoutMsOf(this.#options))

@@ -20,12 +20,15 @@ const REQUEST_HEAD = object({ method: string, target: string, path: string, cont
 /** Without `body`, the response is streamed. */
 const RESPONSE_HEAD = object({ status: count, headers: record(string), body: string.optional() });
 
-/** The zero byte tells the relay that the message has no protobuf header. */
+/**
+ * Encodes text as a message. The leading zero byte tells the response relay that there is no
+ * protobuf header to rewrite.
+ */
 const encodeText = (text: string): Buffer => Buffer.from(`\0${text}`);
 
 type Outcome = HttpResponse | EtcdError | undefined;
 
-/** Resolves to undefined if this member should serve the request itself. */
+/** Forwards an HTTP request to a peer. Resolves to undefined if it should be served locally. */
 export function forwardHttp(
   failover: Failover,
   request: HttpRequest,

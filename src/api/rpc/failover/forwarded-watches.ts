@@ -108,7 +108,7 @@ export class ForwardedWatches {
   }
 
   requestProgress(): void {
-    // One response serves all requests that are queued.
+    // Do not queue a second progress request: the response to the first also answers this one.
     if (this.#awaitsProgress && this.#remote.queuedBytes > 0) return;
     this.#awaitsProgress = true;
     this.#send({ kind: "progress" });
@@ -130,12 +130,16 @@ export class ForwardedWatches {
 
   #onNote({ watcher, cursor }: WatchNote): void {
     if (watcher !== undefined) this.#sink.allowed(watcher);
-    // The serving member may not have received all resumed watches yet.
+    // Ignore a cursor that does not cover all watches. The serving member may not have received all
+    // of the resumed watches yet.
     if (cursor?.watchCount !== this.watchCount) return;
     this.#advance(this.#watches.values(), cursor.nextRevision);
   }
 
-  /** Updates the cursors before it calls the sink, which may move the stream. */
+  /**
+   * Handles a response from the peer. Cursors are updated before the sink is called, because the
+   * sink may move the stream to another member.
+   */
   #onResponse(response: WatchResponse): boolean {
     const { watchId, events, fragment } = response;
     const { revision } = response.header;

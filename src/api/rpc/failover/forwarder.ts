@@ -24,7 +24,10 @@ import { ResponseRelay } from "./response-relay.ts";
 
 /** The client's metadata that the serving member needs. */
 const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
-/** Keeps a client from exceeding the link's limit on headers. No valid token is longer. */
+/**
+ * The size limit of a forwarded metadata value, so that a client cannot exceed the link's header
+ * limit. Every valid token fits.
+ */
 const FIELD_BYTES_MAX = 16 * 1024;
 /** The most clients to track. Beyond it, all are assumed to have seen forwarded responses. */
 const CLIENTS_MAX = 10_000;

@@ -8,7 +8,10 @@ import { PEER_STATUS, type PeerStatus, STATUS_PATH } from "./protocol.ts";
 
 /** How much of a response can arrive after its client has stopped reading. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
-/** More than a jumbo frame, so that a link that drops large packets never yields a status. */
+/**
+ * The size of the first status request. It exceeds a jumbo frame, so that a link that drops large
+ * packets gets no status and is never used.
+ */
 const FIRST_PROBE_BYTES = 10_000;
 const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREAM_WINDOW_BYTES } };
 
@@ -22,7 +25,7 @@ export class PeerLink {
   status: PeerStatus | undefined;
   /** Heartbeats since the last status or change of phase. */
   silentTicks = 0;
-  /** Heartbeats that the dial took. */
+  /** How long it took to connect, in heartbeat intervals. */
   dialTicks = 0;
   isTls = false;
   readonly #onChange: () => void;
@@ -62,7 +65,9 @@ export class PeerLink {
     this.#enter("open");
   }
 
-  /** Asks for a status, so that silence shows a fault in either direction. */
+  /**
+   * Requests the peer's status. A missing reply reveals a fault in either direction of the link.
+   */
   heartbeat(): void {
     this.silentTicks += 1;
     this.#statusCall?.send(Buffer.alloc(0));

@@ -25,20 +25,20 @@ const TIMES = {
    */
   dead: 5,
   redial: 0.3,
-  /** Links outlast a recovery by this long, since a slow member needs them on and off. */
+  /** Links stay open this long after a recovery, since a slow member may soon need them again. */
   linger: 2,
 } as const;
 
 export class PeerSearch {
   reach: Reach = "nobody";
-  /** Set exactly while `reach` is "peer". */
+  /** The link to forward calls over. Defined if and only if `reach` is "peer". */
   link: PeerLink | undefined;
   readonly #options: RpcOptions;
   readonly #group: ClientGroup;
   readonly #onChange: () => void;
   readonly #links = new Map<bigint, PeerLink>();
   #isWanted = false;
-  /** Heartbeats since the search began or ended, or since it last had a member that served. */
+  /** Heartbeats since the search began or ended, or since a serving peer was last available. */
   #ticks = 0;
 
   /** `onChange` is called when `reach` or `link` has changed. */
@@ -100,11 +100,14 @@ export class PeerSearch {
     }
   }
 
-  /** Takes the first member that serves, which is usually the nearest, and keeps it. */
+  /**
+   * Chooses the peer to forward to: the first that reports that it is serving, which is usually the
+   * nearest. The choice is kept for as long as that peer serves.
+   */
   #choose(): void {
     const { member, logger } = this.#options;
     const { peerCalls, serving } = member;
-    // A member that is only slow gains nothing from a link that is slow too.
+    // If this member is merely slow, do not forward over a slow or lossy link: it would not help.
     const isPoor = ({ id, dialTicks }: PeerLink): boolean =>
       peerCalls.isLossy(id) || dialTicks > serving.thresholdTicks;
     const serves = (one: PeerLink | undefined): boolean =>

@@ -21,11 +21,14 @@ import {
   STATUS_PATH,
 } from "./protocol.ts";
 
-/** A call that took longer to get here is refused, since its client may have given up. */
+/**
+ * A forwarded call that took more than this many election timeouts to arrive is refused, since its
+ * client may have given up.
+ */
 const DELAY_ELECTION_TIMEOUTS_MAX = 2;
 /** A member that answers no ping within this many election timeouts loses its connection. */
 const KEEPALIVE_ELECTION_TIMEOUTS = 5;
-/** A response that holds up other clients may stay unread for this many checks. */
+/** Once in this many calls of `check`, unread responses that block other clients are reset. */
 const UNREAD_CHECKS = 5;
 
 interface Forwarding extends CallingPeer {

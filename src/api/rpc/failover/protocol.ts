@@ -74,7 +74,7 @@ export function decodeField<T>(schema: Schema<T>, text: string | undefined): T |
 
 const WATCHER = object({ username: string, authRevision: count });
 
-/** A message between the requests or responses of a forwarded Watch stream. */
+/** A control message that members insert among the messages of a forwarded Watch stream. */
 const WATCH_NOTE = object({
   /** To the serving member: the stream's next watch ID and last sent revision. */
   stream: object({ nextId: count, sentRevision: count }).optional(),
@@ -87,7 +87,7 @@ const WATCH_NOTE = object({
 });
 export type WatchNote = Infer<typeof WATCH_NOTE>;
 
-/** A note begins with a zero byte, which no protobuf message can. */
+/** Encodes a note. A leading zero byte distinguishes it from any protobuf message. */
 export function encodeNote(note: WatchNote): Buffer {
   return Buffer.from(`\0${JSON.stringify(note)}`);
 }

@@ -18,8 +18,8 @@ import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
 import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
 
 /**
- * Longer than `DEADLINE_SKEW_MS`, so that a new call on the next connection does not look like a
- * retry.
+ * How long the next handshake is delayed after a GOAWAY. It exceeds `DEADLINE_SKEW_MS`, so that a
+ * new call on the next connection is not mistaken for a retry.
  */
 const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
 /**
@@ -28,8 +28,8 @@ const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
  */
 export const SETTLE_MS = 30;
 /**
- * A client that came back is not redirected again for as long as the outage has lasted, within
- * these bounds.
+ * Bounds on how long a client that came back is exempt from redirects. Within the bounds, the
+ * exemption is as long as the outage has been so far.
  */
 const STAY_MS = { min: 500, max: 30_000 } as const;
 /** A client that does not retry gets GOAWAY at most this often, so a load balancer can move it. */
@@ -39,7 +39,7 @@ const GOAWAY_PERIOD_MS = 5_000;
 interface Client {
   readonly firstCallMs: number;
   goAwayMs: number;
-  /** "left": its calls were refused, and none has come back so far. */
+  /** The result of redirecting the client. "left" means that no refused call was retried here. */
   verdict: "unknown" | "left" | "came back";
   staysUntilMs: number;
 }
@@ -87,7 +87,10 @@ export class Redirects {
     return client === undefined || client.staysUntilMs <= this.#clock.monotonicMs();
   }
 
-  /** Redirects a call for which `mayMove` holds. After "later", ask again. */
+  /**
+   * Tries to redirect a call for which `mayMove` is true. Returns "later" if it is too early and
+   * the caller must try again, or "stays" if the call cannot be redirected.
+   */
   redirect(call: ServerCall, request: Buffer, isWrite: boolean): "refused" | "later" | "stays" {
     const connection = call.connection as CallConnection;
     const client = this.#clientOf(connection);

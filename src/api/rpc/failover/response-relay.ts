@@ -31,7 +31,7 @@ export class ResponseRelay {
     this.#onRevision = onRevision;
   }
 
-  /** Takes bytes with gRPC's framing. Returns false if the client must first read what it has. */
+  /** Relays a chunk of gRPC-framed bytes. Returns false if the client's send buffer is full. */
   push(chunk: Buffer): boolean {
     let rest = this.#head.length === 0 ? chunk : Buffer.concat([this.#head, chunk]);
     let hasCapacity = true;

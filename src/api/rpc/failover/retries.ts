@@ -1,4 +1,4 @@
-/** What a client does with a call that is refused, as far as its metadata tells. */
+/** Infers from a call's metadata whether its client would retry the call after a refusal. */
 import type { ServerCall } from "#grpc";
 import { InternalCall } from "../caller-client.ts";
 import { originOf } from "./protocol.ts";
@@ -14,11 +14,14 @@ const TRANSPARENT_RETRIES: readonly (readonly [RegExp, number, number, StreamRef
   [/\bgrpc-go\/(\d+)\.(\d+)/, 1, 26, "reset"],
   [/\bgrpc-java-\w+\/(\d+)\.(\d+)/, 1, 40, "reset"],
   [/\bgrpc-node-js\/(\d+)\.(\d+)/, 1, 8, "reset"],
-  // The core of gRPC for Python, C++, Ruby and PHP. It fails a call that is reset.
+  // The gRPC core for Python, C++, Ruby and PHP. It retries after GOAWAY, but not after a reset.
   [/\bgrpc-c\/(\d+)\.(\d+)/, 23, 0, "goaway"],
 ];
 
-/** The refusal after which gRPC itself repeats the call, though only once. */
+/**
+ * Returns the kind of refusal that makes the client's gRPC library retry the call, if there is one.
+ * The library retries only once.
+ */
 export function retriedRefusalOf(call: ServerCall, request: Buffer): StreamRefusal | undefined {
   if (call.refuse === undefined || request.length > RETRIED_BYTES_MAX) return undefined;
   const agent = call.metadata("user-agent") ?? "";

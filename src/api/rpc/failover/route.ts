@@ -11,7 +11,10 @@ export type Reach =
   | "quorum"
   | "nobody";
 
-/** "serve" is what etcd does: a stalled member queues the call, a quarantined one refuses it. */
+/**
+ * What to do with a call. "serve" handles it locally, as etcd does, even if the member is stalled
+ * (the call is queued) or quarantined (the call is refused).
+ */
 export type CallRoute = "serve" | "forward" | "redirect" | "wait";
 
 export interface RouteFacts {

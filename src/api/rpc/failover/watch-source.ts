@@ -1,4 +1,6 @@
-/** Chooses who serves a Watch stream, this member's hub or a peer's, and moves it between them. */
+/**
+ * Moves a Watch stream between this member's watch hub and a peer's as this member's state changes.
+ */
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { isReady, isStall } from "#member";
@@ -60,7 +62,10 @@ export class WatchSource implements MovableStream {
     return moves;
   }
 
-  /** Moves the stream if it should. `hasRequest`: its client waits for a response. */
+  /**
+   * Moves the stream to the member that should serve it now. `hasRequest` is true if the client is
+   * waiting for a response.
+   */
   follow(hasRequest: boolean): number {
     const link = this.#choose(hasRequest);
     return link === this.#link ? 0 : this.#move(link);
@@ -90,7 +95,7 @@ export class WatchSource implements MovableStream {
     }
     if (this.isLocal) {
       if (state === "slow" && age < SLOW_AGE_MAX && !hasRequest) return undefined;
-      // The cursors of an inconsistent store may have skipped events.
+      // Do not move existing watches off an inconsistent store: they may have skipped events.
       if (state === "inconsistent" && Number.isFinite(nextRevision)) return undefined;
       if (clock.monotonicMs() < this.#retryMs) return undefined;
     }
@@ -122,8 +127,9 @@ export class WatchSource implements MovableStream {
   }
 
   /**
-   * An isolated member cannot know whether a watch could resume elsewhere. So it redirects only the
-   * streams that require a leader, which etcd would end, and the waiters for a lock.
+   * Redirects the stream's client to another member. Only lock waiters and streams that require a
+   * leader (which etcd would end) are redirected, because an isolated member cannot know whether a
+   * watch could resume elsewhere.
    */
   #redirect(): void {
     const { failover, gate, member } = this.#context;

@@ -116,7 +116,10 @@ function commandNames({ name, verb }: CompletionTable): string {
   return verb === undefined ? name : `${name} holdfast`;
 }
 
-/** Functions that both shells understand. No variable may be called path: it is zsh's own PATH. */
+/**
+ * Generates the functions shared by bash and zsh. They must not use a variable named `path`,
+ * because zsh ties it to PATH.
+ */
 function functions(table: CompletionTable): string {
   const prefix = prefixOf(table);
   const parts = [...partsOf(table)].map(([path, words]) => row(`"${path}"`, [...words]));

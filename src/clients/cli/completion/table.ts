@@ -48,7 +48,7 @@ export function spellings(flags: readonly FlagSpec[]): string[] {
   ]);
 }
 
-/** Flags that take a value, of all commands; in every shell the next word belongs to them. */
+/** The flags of all commands that take a value. Completion treats the next word as that value. */
 export function valueFlags({ commands, globals }: CompletionTable): string[] {
   const all = [...globals, ...commands.flatMap(({ flags }) => flags)];
   return [...new Set(spellings(all.filter(({ kind }) => kind !== "bool")))].toSorted();

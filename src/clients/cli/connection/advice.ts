@@ -6,8 +6,9 @@ import { mapStrings, shellLine } from "#base";
 import { variableOf } from "../environment.ts";
 
 /**
- * Matches the start of a command, alone or quoted in a text, and captures the endpoints that it
- * already specifies. A command followed by "against" (certain members) is not matched.
+ * Matches the start of a `holdfast ctl` command, alone or quoted in a text, and captures any
+ * endpoints that it already specifies. It skips a command followed by the word "against", because
+ * that text tells the operator which members to use.
  */
 const COMMAND = /(?<=^|[`"])(?:ETCDCTL_ENDPOINTS=(\S+) )?(?=holdfast ctl (?![^`]*` against ))/g;
 

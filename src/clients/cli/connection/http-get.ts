@@ -4,7 +4,7 @@ import type { TlsOptions } from "#client";
 
 /** The default response limit. A member's status pages are far smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
-/** About 24 days. Node treats a longer delay as 1 ms. */
+/** The longest timer delay, about 24 days. Node treats a longer delay as 1 ms. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 export interface HttpGetOptions {
@@ -90,7 +90,10 @@ interface Target {
   readonly socketPath: string | undefined;
 }
 
-/** A `unix://` URL is a socket path followed by the page: one segment, or two below /health. */
+/**
+ * Parses a URL into a request target. In a `unix://` URL, the last segment is the HTTP path (the
+ * last two for pages below /health), and the rest is the socket path.
+ */
 function targetOf(url: string): Target {
   const [, tls, socketPath, page] =
     /^unix(s?):\/\/(.+?)(\/health\/(?:details|(?:load|cluster)\?[^/]*)|\/[^/]*)$/.exec(url) ?? [];

@@ -11,7 +11,7 @@ import { secretCredentials } from "./secret-credentials.ts";
 export { secretCredentials };
 
 /**
- * grpc-go raises shorter keepalive times to this. Servers disconnect a client that pings more often
+ * The minimum keepalive interval, as in grpc-go. Servers disconnect a client that pings more often
  * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.
  */
 const KEEPALIVE_MS_MIN = 10_000;
@@ -20,7 +20,10 @@ const KEEPALIVE_MS_MIN = 10_000;
  */
 const GRPC_GO_TIMEOUT_MS = 20_000;
 
-/** Sends nothing yet. `overrides` take precedence over the flags. Throws CliError. */
+/**
+ * Creates a client from the flags, without sending a request. `overrides` take precedence over the
+ * flags. Throws CliError.
+ */
 export async function openClient(
   flags: Flags,
   io: CliIo,
@@ -28,7 +31,7 @@ export async function openClient(
 ): Promise<Client> {
   const endpoints = await endpointsOf(flags, io);
   const tls = overrides.tls ?? tlsOf(flags, endpoints);
-  // Report an unusable secret file as such, and not as a failure to connect.
+  // Load the credentials now, so that a bad secret file is not reported as a connection failure.
   await tls?.credentials?.();
   const user = await userOf(io, flags.text("user"), flags.text("password"));
   if (user !== undefined) warnOfCarriageReturn(user.password, io);
@@ -52,7 +55,7 @@ export async function openClient(
   });
 }
 
-/** As in etcdctl, zero leaves the timeout to gRPC. */
+/** The value of --dial-timeout. As in etcdctl, zero selects gRPC's default. */
 export function dialTimeoutOf(flags: Flags): number {
   return Math.max(flags.durationMs("dial-timeout"), 0) || GRPC_GO_TIMEOUT_MS;
 }
@@ -86,9 +89,12 @@ export async function endpointsOf(flags: Flags, io: CliIo): Promise<readonly str
 }
 
 /**
- * Undefined if no flag asks for TLS. An https endpoint uses TLS regardless. The holder of a cluster
- * secret could issue itself any certificate, so it acts as root. If `logsIn`, its certificate has
- * no name, so that a request without the user's token has no rights.
+ * Returns the TLS options, or undefined if no flag asks for TLS. An https endpoint uses TLS
+ * regardless.
+ *
+ * With a cluster secret, the client gets a certificate for root, since the secret's holder could
+ * issue any certificate anyway. If `logsIn` is true, the certificate has no user name instead, so
+ * that a request without the user's token has no rights.
  */
 export function tlsOf(
   flags: Flags,

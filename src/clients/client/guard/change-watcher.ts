@@ -1,4 +1,7 @@
-/** Watches that make a guard read early. They only cut latency: safety never depends on them. */
+/**
+ * Watches that trigger a guard's next read as soon as a key changes. They only reduce latency:
+ * safety never depends on them.
+ */
 import type { Timer } from "#io";
 import { registryKeys } from "./registry.ts";
 import type { WatchOptions } from "../watch.ts";

@@ -5,7 +5,7 @@ import { HeartbeatTracker } from "./heartbeat.ts";
 import type { Reading } from "./session.ts";
 import { type Denial, deny, type GuardMethod } from "./types.ts";
 
-/** The cause of staleness is derived from responses this recent, as a fraction of `maxStaleMs`. */
+/** How far back `diagnose` looks at responses, as a fraction of `maxStaleMs`. */
 const RECENT_SHARE = 0.3;
 
 export interface ReadAttempt {
@@ -38,7 +38,10 @@ export class Freshness {
     this.#resetDetector.advance(revision);
   }
 
-  /** Whether a linearizable read is due. With heartbeats, only at half the staleness limit. */
+  /**
+   * Whether a linearizable read is needed. The heartbeat method needs one only when the values are
+   * older than half of `maxStaleMs`.
+   */
   needsQuorumRead(nowMs: number): boolean {
     return this.#method === "quorum" || nowMs - this.confirmedAtMs > this.#maxStaleMs / 2;
   }

@@ -1,10 +1,11 @@
 /**
  * Bounds the age of a local read by the heartbeat key in it, without comparing wall clocks.
  *
- * A writer sends each beat no sooner than `periodMs` after it saw the previous one committed, and
- * adds that period to `elapsedMs`. So if a linearizable read sent at time t saw one beat, the next
- * was committed after t, and each later one at least the difference of their `elapsedMs` after
- * that. So a member with a constant lag is found stale, although its beats keep changing.
+ * A writer sends each beat no sooner than `periodMs` after it saw the previous beat committed, and
+ * adds that period to `elapsedMs`. Suppose that a linearizable read sent at time t saw beat A. The
+ * next beat, B, was then committed after t, and any later beat C after t + (C.elapsedMs -
+ * B.elapsedMs). A local read that sees C is at least that fresh. This also detects a member with a
+ * constant lag, although its heartbeat key keeps changing.
  */
 import type { KeyValue } from "../types.ts";
 import { CLOCK_RATE_ERROR, parseRecord } from "./registry.ts";

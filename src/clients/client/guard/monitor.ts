@@ -133,8 +133,8 @@ export class GuardMonitor {
   }
 
   /**
-   * Call only when the work has stopped: it removes the registration and releases the lock. False
-   * if the cluster could not be told, in which case the lease expires.
+   * Removes the registration and releases the lock. Call it only after the work has stopped.
+   * Resolves to false if the lease could not be revoked, in which case it is left to expire.
    */
   async close(): Promise<boolean> {
     this.#isClosed = true;
@@ -191,7 +191,8 @@ export class GuardMonitor {
 
   async #attempt(schedule: Schedule, send: Request, nowMs: number): Promise<void> {
     const session = this.#session;
-    // The nearest member may have lost its quorum, and the client may notice that too late.
+    // Let a retry use any endpoint: the nearest member may have lost its quorum, and the client may
+    // notice that too late.
     const preferNearest = !schedule.isUnanswered;
     const succeeded = schedule.begin(nowMs);
     const timeoutMs = Math.min(this.#options.maxStaleMs, REQUEST_MS_MAX);

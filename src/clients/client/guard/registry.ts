@@ -14,7 +14,7 @@ export const REGISTRY_PREFIX_DEFAULT = "/holdfast/guard/";
  */
 export const FORGOTTEN_BOUND_MS_DEFAULT = 30_000;
 
-/** Clocks of different hosts are never compared, but their rates are assumed to agree this well. */
+/** The assumed maximum difference between two hosts' clock rates. Times are never compared. */
 export const CLOCK_RATE_ERROR = 0.001;
 
 /** Safety margin for timers that fire late, and for SIGKILL to take effect. */

@@ -2,8 +2,9 @@
 const TRIGGER_GAP_MS = 20;
 
 /**
- * When a repeated request is due. It is sent again unless it has succeeded in twice its usual time,
- * without waiting for the earlier attempt: one silent endpoint must not use up the staleness bound.
+ * Tracks when a periodic request is due. If an attempt has not succeeded within twice the usual
+ * response time, another is sent in parallel, so that one silent endpoint cannot make the guard
+ * stale.
  */
 export class Schedule {
   dueMs = Number.NEGATIVE_INFINITY;

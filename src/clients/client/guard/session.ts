@@ -25,7 +25,7 @@ export interface Reading extends Snapshot {
 export class GuardSession {
   readonly lease: bigint;
   readonly registrationKey: string;
-  /** Laid out as etcd's lock recipe does, so `etcdctl lock` waits in the same queue. */
+  /** The lock's key. It follows etcd's lock recipe, so `etcdctl lock` waits in the same queue. */
   readonly lockKey: string | undefined;
   /** When the last successful grant or renewal was sent. */
   renewedAtMs: number;
@@ -65,12 +65,14 @@ export class GuardSession {
     return true;
   }
 
-  /** Retried writes can commit in any order, so the highest revision counts. */
+  /**
+   * Records the stored value unless a newer one is known. Retried writes can commit in any order.
+   */
   #noteStored(value: string, revision: number): void {
     if (revision > this.#stored.revision) this.#stored = { value, revision };
   }
 
-  /** Resolves with the revision of the write. */
+  /** Writes the guard's registration key, and resolves with the revision of the write. */
   async publish(registration: string, call: CallOptions): Promise<number> {
     const success = [op.put(this.registrationKey, registration, { lease: this.lease })];
     const { header } = await this.#client.kv.commit({ compare: [], success, failure: [] }, call);
@@ -132,7 +134,10 @@ export class GuardSession {
   }
 }
 
-/** A guarded prefix may contain the guards' own keys; they are not configuration. */
+/**
+ * Whether `key` is a registry or lock key. These are not treated as configuration, even if they are
+ * under a guarded prefix.
+ */
 export function isCoordinationKey({ registryPrefix, lock }: MonitorOptions, key: string): boolean {
   return key.startsWith(registryPrefix) || (lock !== undefined && key.startsWith(`${lock}/`));
 }

@@ -20,7 +20,10 @@ export function checkTtl(ttlSeconds: number): void {
   throw new TypeError(`ttlSeconds must be a positive integer, not ${shown(ttlSeconds)}`);
 }
 
-/** FNV-1a, cut to 31 bits and never 0. Clients of all releases must agree on it. */
+/**
+ * Hashes a key for use in its lease's ID: FNV-1a, cut to 31 bits and never 0. Clients of all
+ * releases must compute the same hash.
+ */
 export function tagOf(key: Key): bigint {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at += 1) {
@@ -52,7 +55,8 @@ export async function putExpiring(
   let response: PutResponse;
   try {
     response = await send(true).catch((error: unknown) => {
-      // A user who may write but not read cannot learn the previous lease, which then expires.
+      // Asking for the previous pair needs read permission, so retry without it for a write-only
+      // user. The previous lease is then unknown, and is left to expire.
       if (options.prevKv === true || !isRefusal(error, "PermissionDenied")) throw error;
       return send(false);
     });
@@ -65,7 +69,7 @@ export async function putExpiring(
   return options.prevKv === true ? response : { ...response, prevKv: undefined };
 }
 
-/** The client chooses the ID, so a grant whose response is lost can be repeated. */
+/** Grants a lease. The client chooses the ID, so that it can retry if the response is lost. */
 async function grant(
   context: PatternContext,
   tag: bigint,
@@ -99,7 +103,7 @@ async function revokeUnused({ core }: PatternContext, id: bigint, { endpoint }: 
         if (keys.length === 0) await core.unary(METHODS.leaseRevoke, { id }, options);
         return;
       } catch (error) {
-        // A lease that cannot be revoked expires. That must not hide the result of the put.
+        // Ignore a permanent failure, which must not fail the put. The lease will expire.
         if (!isTransient(core.meaningOf(error).remedy)) return;
       }
     }

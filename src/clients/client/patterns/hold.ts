@@ -164,14 +164,15 @@ class Tenure {
   }
 
   /**
-   * Waits only briefly for the revocation, which goes on until the cluster responds. After an
-   * outage the server starts every TTL again, so the old key would hold up the queue for that long.
+   * Releases the lock by revoking its lease. Waits only briefly, but retries in the background
+   * until the cluster responds. Relying on expiry would block the queue for a full TTL after an
+   * outage, because the server then restarts every TTL.
    */
   async #release(): Promise<void> {
     this.#isOver = true;
     this.#control.abort(new LockLostError(this.#name, new Error("it was released")));
     const revoked = this.#contender.session.close({ isRepeatable: true, timeoutMs: Infinity });
-    // A lease that cannot be revoked expires. That must not hide the function's own result.
+    // Ignore a failed revocation, which must not hide the work's result. The lease will expire.
     await waitAtMost(this.#context.core.timers, CLEANUP_MS_MAX, Promise.allSettled([revoked]));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Counters. The increments of a key that wait for the same turn are written in one transaction,
- * and each gets the sum that it would have got alone. A call keeps its own timeout and signal.
+ * Counters. One client's queued increments of a key are batched into one transaction. Each call
+ * still gets the sum that it would have got alone, and keeps its own timeout and signal.
  */
 import { assert, type Key } from "#base";
 import { sleep, type Timer } from "#io";
@@ -170,7 +170,7 @@ class Batch {
     return sum?.toString();
   }
 
-  /** No new attempt begins for a call after its timeout. */
+  /** Fails the calls that would time out before the next attempt starts in `delayMs`. */
   #dropLate(delayMs: number, errorOf: () => unknown): void {
     const startMs = this.#core.clock.monotonicMs() + delayMs;
     for (const call of this.#calls) if (call.deadlineMs <= startMs) this.#leave(call, errorOf());

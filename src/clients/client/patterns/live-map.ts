@@ -235,7 +235,10 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   }
 }
 
-/** In a key that is not UTF-8, bytes from 0x80 become U+DC80 and up, so that keys stay distinct. */
+/**
+ * Decodes a key as text. If it is not valid UTF-8, bytes from 0x80 are mapped to U+DC80 and up, so
+ * that different keys stay distinct.
+ */
 function textOf(key: Buffer): string {
   const text = key.toString();
   if (!text.includes("\ufffd") || key.equals(Buffer.from(text))) return text;

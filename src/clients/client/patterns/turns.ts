@@ -1,6 +1,6 @@
 /**
- * Makes one client's updates of a key take turns, in the order of their calls. That is not needed
- * for correctness: it saves them from conflicting with each other.
+ * Runs one client's updates of a key one at a time, in call order. This is only an optimization: it
+ * keeps the updates from conflicting with each other.
  */
 import { assert, type Key, withResolvers } from "#base";
 import { Code } from "#errors";
@@ -13,7 +13,7 @@ export interface Turn {
   readonly ready: Promise<unknown>;
   /** Whether no later turn waits for any of its keys. */
   isLast(): boolean;
-  /** Starts the work. A function that never returns keeps the turn only for `limitMs`. */
+  /** Starts the turn. It ends after `limitMs` at the latest, even if the update never returns. */
   begin(limitMs: number): void;
   /** Ends the turn, or gives up the wait for it. */
   end(): void;
@@ -21,7 +21,7 @@ export interface Turn {
 
 export class Turns {
   readonly #timers: Timers;
-  /** For each key, the end of its last turn. */
+  /** For each key, a promise that resolves when its last queued turn ends. */
   readonly #last = new Map<Key, Promise<void>>();
   #count = 0;
 

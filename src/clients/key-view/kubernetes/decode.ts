@@ -14,10 +14,13 @@ export type DecodedValue = null | boolean | number | bigint | string | DecodedVa
 /** The largest year that RFC 3339 can express is 9999. */
 const SECONDS_MAX = 253_402_300_799n;
 const NO_FIELDS: MessageSchema = new Map();
-/** managedFields nest as deep as their object, with a further level for each list. */
+/**
+ * The nesting limit for embedded JSON. It must fit managedFields, which nest as deep as their
+ * object plus one level for each list.
+ */
 const JSON_DEPTH_MAX = 100;
 
-/** Undefined if `bytes` is not a valid message. */
+/** Decodes a message by its schema. Returns undefined if `bytes` is not a valid message. */
 export function decodeMessage(
   bytes: Buffer,
   schema: MessageSchema,
@@ -40,7 +43,7 @@ export function decodeMessage(
   return tree;
 }
 
-/** False if `value` does not fit the field. */
+/** Decodes `value` into `tree`. Returns false if it does not match the field's type. */
 function addField(tree: TreeMap, field: FieldSchema, value: Value, depth: number): boolean {
   const { name, type, form } = field;
   if (form === "{}") return addEntry(tree, field, value, depth);
@@ -71,7 +74,7 @@ function addEntry(tree: TreeMap, field: FieldSchema, value: Value, depth: number
   return true;
 }
 
-/** Undefined if `value` is not of that type. */
+/** Decodes `value` as `type`. Returns undefined if it is not of that type. */
 function decodeValue(type: string, value: Value, depth: number): DecodedValue | undefined {
   if (value.kind === "fixed") return undefined;
   if (value.kind === "number") {
@@ -91,7 +94,7 @@ function decodeValue(type: string, value: Value, depth: number): DecodedValue | 
   return fields && decodeSpecial(type, fields);
 }
 
-/** The messages that JSON shows as one value. */
+/** Decodes the message types that Kubernetes' JSON shows as a single value, such as times. */
 function decodeSpecial(type: string, fields: readonly RawField[]): DecodedValue | undefined {
   switch (type) {
     case "time":
@@ -116,7 +119,7 @@ function timeOf(fields: readonly RawField[], hasMicros: boolean): string | undef
   return hasMicros ? `${whole}.${micros}Z` : `${whole}Z`;
 }
 
-/** JSON with an integer that a double would round stays text. */
+/** Parses embedded JSON, but keeps it as text if parsing would round a large integer. */
 function decodeJson(bytes: Buffer): DecodedValue | undefined {
   let isExact = true;
   const convert = (json: unknown, depth: number): DecodedValue => {
@@ -148,7 +151,7 @@ function valueOf(fields: readonly RawField[], number: number): Value | undefined
   return fields.findLast((field) => field.number === number)?.value;
 }
 
-/** Empty if the field is missing or has another wire type. */
+/** The bytes of field `number`; empty if the field is missing or has another wire type. */
 export function bytesOf(fields: readonly RawField[], number: number): Buffer {
   const value = valueOf(fields, number);
   return value?.kind === "bytes" ? value.bytes : Buffer.alloc(0);

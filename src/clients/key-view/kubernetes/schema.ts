@@ -22,13 +22,15 @@ export type MessageSchema = ReadonlyMap<number, FieldSchema>;
 
 let messages: Map<string, MessageSchema> | undefined;
 
-/** Undefined for a type that is not a message. */
+/** The schema of a message type, or undefined if `type` is not a message. */
 export function messageSchema(type: string): MessageSchema | undefined {
   messages ??= parseMessages();
   return messages.get(type);
 }
 
-/** Undefined for a kind that is not built into Kubernetes, or is newer than the table. */
+/**
+ * The schema of a kind; undefined if it is not built into Kubernetes or is newer than the table.
+ */
 export function kindSchema(apiVersion: string, kind: string): MessageSchema | undefined {
   const prefix = `${apiVersion}/${kind}:`;
   const row = KINDS.split(/\s/).find((word) => word.startsWith(prefix));

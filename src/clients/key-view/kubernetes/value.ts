@@ -9,7 +9,7 @@ import { yamlLines } from "./yaml.ts";
 const MAGIC = "k8s\0";
 const ENCRYPTED = /^k8s:enc:(\w+):(v\d+):([ -9;-~]*):/;
 const ENCRYPTED_PREFIX_BYTES_MAX = 512;
-/** Every kind has its metadata in field 1. */
+/** The fallback schema for unknown kinds. Every kind has its metadata in field 1. */
 const ANY_KIND: MessageSchema = new Map([[1, { name: "metadata", type: "ObjectMeta", form: "" }]]);
 
 interface Envelope {
@@ -18,7 +18,7 @@ interface Envelope {
   readonly raw: Buffer;
 }
 
-/** Such as "Secret". Undefined if `value` is not a Kubernetes object in protobuf. */
+/** The object's kind, such as "Secret". Undefined if `value` is not Kubernetes protobuf. */
 export function kubernetesKind(value: Buffer): string | undefined {
   return envelopeOf(value)?.kind;
 }

@@ -59,7 +59,10 @@ function indent(line: string): string {
   return line === "" ? line : `  ${line}`;
 }
 
-/** Go's escapes are a subset of YAML's, and leave no control character for the terminal. */
+/**
+ * Formats a YAML string, with Go's quoting if it needs quotes. Go's escapes are valid in YAML, and
+ * keep control characters from reaching the terminal.
+ */
 function scalar(text: string): string {
   const isPlain = PLAIN.test(text) && !NOT_TEXT.some((pattern) => pattern.test(text));
   return isPlain || text === "." ? text : quote(text);

@@ -30,7 +30,10 @@ export interface Owner {
   readonly vni?: number | undefined;
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
-  /** Tells apart hosts with the same address or state directory. Not set by flanneld or 0.2. */
+  /**
+   * Distinguishes hosts with the same address or state directory. Neither flanneld nor Holdfast 0.2
+   * sets it.
+   */
   readonly hostId?: string | undefined;
   /** The UDP port on which the host answers overlay probes, if it does. */
   readonly probePort?: number | undefined;
@@ -63,7 +66,7 @@ export function leaseKey(subnets: Subnets): string {
   return LEASES_PREFIX + parts.map(({ text }) => text.replace("/", "-")).join("&");
 }
 
-/** Throws FormatError. */
+/** Parses the subnets in a lease's key. Throws FormatError. */
 export function parseLeaseKey(key: string): Subnets {
   const [first, second] = key.slice(LEASES_PREFIX.length).replaceAll("-", "/").split("&");
   const v4 = parseCidr(first, 4);
@@ -81,7 +84,7 @@ export function subnetsOverlap(a: Subnets, b: Subnets): boolean {
   return overlaps(a.v4, b.v4) || (a.v6 !== undefined && b.v6 !== undefined && overlaps(a.v6, b.v6));
 }
 
-/** Throws FormatError. Every address in the result is validated and in canonical form. */
+/** Parses a lease record, validating and normalizing every address. Throws FormatError. */
 export function parseLease(record: LeaseRecord): SubnetLease {
   const subnets = parseLeaseKey(record.key);
   const fields = JsonFields.parse(record.value, "the value");

@@ -41,7 +41,7 @@ const FAMILIES = {
   6: { prefix: "IPv6", usualLength: 64, lengthMax: 126, example: "fd00:10:244::/56" },
 } as const;
 
-/** Throws FormatError, also for a backend that is not supported. */
+/** Parses the configuration. Throws FormatError if it is invalid or its backend is unsupported. */
 export function parseNetworkConfig(text: string): NetworkConfig {
   const fields = JsonFields.parse(text, "the network configuration");
   if (fields.boolean("EnableIPv4") === false) {

@@ -23,7 +23,7 @@ export function formatSubnetFile(
   return lines.map((line) => `FLANNEL_${line}\n`).join("");
 }
 
-/** Throws FormatError. */
+/** Reads the host's subnets from the text of subnet.env. Throws FormatError. */
 export function parseSubnetFile(text: string): Subnets {
   const valueOf = (name: string): string | undefined =>
     new RegExp(`^\\s*(?:export\\s+)?${name}\\s*=\\s*["']?([^\\s"']*)`, "m").exec(text)?.[1];
