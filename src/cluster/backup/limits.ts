@@ -1,6 +1,9 @@
 /** Fixed limits of backups. What the operator can configure is in BackupSettings. */
 
-/** How often to poll for new entries: often enough that a busy log has not released them yet. */
+/**
+ * How often to poll the Raft log for entries to archive. It must be short enough that a busy member
+ * has not yet dropped them from its log.
+ */
 const COLLECT_MS = 1_000;
 /**
  * The poll interval. It shrinks with the log period, so that each WAL file is completed on time.
@@ -12,7 +15,10 @@ export function collectMsFor(logPeriodMs: number): number {
 export const COLLECT_BYTES = 512 * 1024;
 /** An archived WAL file is completed at this size, even if its period has not ended. */
 export const ARCHIVE_BUFFER_BYTES = 16 * 1024 * 1024;
-/** Delay and number of retries after a failed snapshot; after that it waits for the next period. */
+/**
+ * The delay and number of retries of a failed snapshot. After the last retry, the next attempt
+ * comes with the next snapshot period.
+ */
 export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;
 /** How long to wait for the cluster's incarnation before backups start under the cluster ID. */
@@ -40,7 +46,10 @@ export const GAP_SNAPSHOT_MS = 60_000;
  */
 export const SNAPSHOTS_MAX = 1_000;
 export const SEGMENTS_KEPT_MAX = 100_000;
-/** Limit on WAL files after the newest snapshot. Archiving stops here until there is a new one. */
+/**
+ * The most WAL files after the newest snapshot. At this limit, archiving stops until a new snapshot
+ * is taken.
+ */
 export const SEGMENTS_MAX = 100_000;
 /**
  * After this many failed removals in a row, assume that deletion is forbidden, and pause pruning.
@@ -52,8 +61,9 @@ export const CLOSE_MS = 1_000;
 /** A snapshot is abandoned if writing it makes no progress for this long. */
 export const STALLED_MS = 60_000;
 /**
- * Added on restore to the highest revision in the backups, to exceed any revision that the lost
- * cluster reached later. That is half a day at 20 000 writes/s; the WAL is archived within seconds.
+ * A restore adds this to the highest revision in the backups, to exceed any revision that the lost
+ * cluster reached after its last backup. It covers half a day at 20 000 writes/s, whereas the WAL
+ * is archived within seconds.
  */
 export const SAFE_BUMP = 1_000_000_000;
 

@@ -29,7 +29,7 @@ export interface BackupSource {
   readonly isQuarantined: boolean;
   /** The applied index and the revision, read at the same moment. */
   readonly position: { readonly applied: AppliedPoint; readonly revision: number };
-  /** Has recorded the entries up to `position`. */
+  /** Tracks the member's lineage. It has recorded all entries up to `position`. */
   readonly lineageRecorder: Pick<LineageRecorder, "copy" | "current">;
   readonly appliedLog: {
     term(index: number): number | undefined;
@@ -62,7 +62,7 @@ export interface BackupSettings extends RetentionPolicy {
   readonly isPeriodBySize?: boolean;
   /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
-  /** Lowers the size at which a WAL file is completed, under a memory limit. */
+  /** Set under a memory limit, to lower the size at which a buffered WAL file is completed. */
   readonly budgetBytes?: number;
 }
 
@@ -86,7 +86,10 @@ export interface BackupParts {
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
   /** Where the sizes of the backup files are kept across restarts. */
   readonly sizesFile?: { readonly disk: Disk; readonly path: string };
-  /** Exists while another member is known to encrypt its backups, and this one does not. */
+  /**
+   * A marker file that exists while another member is known to encrypt its backups and this member
+   * does not.
+   */
   readonly holdFile?: { readonly disk: Disk; readonly path: string };
   /** Reads a finished file back from the disk, awaiting `rest` as it goes. */
   readonly openReader: (
@@ -131,7 +134,10 @@ export interface BackupMetrics {
   wasQuarantined?: boolean;
   /** Describes each backup file that is shorter than it was. Empty unless uploading. */
   cutFiles: readonly string[];
-  /** Why this member, which does not encrypt, writes no backups; undefined if it may. */
+  /**
+   * Why backups are suspended: other members encrypt theirs, and this member does not. Undefined if
+   * they are not suspended.
+   */
   hold: string | undefined;
   timelineConflict: TimelineConflict | undefined;
   /**

@@ -52,7 +52,7 @@ import type { FleetStatus } from "./status.ts";
 const REPORT_TIMEOUTS = 3;
 /** A report lists at most this many of the directories moved aside, the newest ones. */
 const ASIDE_REPORTED_MAX = 8;
-/** Steps after which the next one follows at once. */
+/** After these steps, the agent decides its next step at once instead of at the next tick. */
 const PARTIAL_STEPS: readonly HostStep["kind"][] = [
   "inspect",
   "leave",
@@ -144,7 +144,9 @@ export class Agent {
     await this.#exclusively(() => this.#stopMember());
   }
 
-  /** `from` is the caller's peer URL. */
+  /**
+   * Builds this host's report. `from` is the caller's peer URL, which is remembered for polling.
+   */
   report(from?: string, withLineage = true): HostReport {
     if (from !== undefined) this.#neighbors.learn(from);
     const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
@@ -203,7 +205,7 @@ export class Agent {
     return [this.report(), ...this.#neighbors.reports()];
   }
 
-  /** Like `hosts`, but first fetches what is missing to compare their data. */
+  /** Like `hosts`, but first fetches the information needed to compare the hosts' data. */
   async freshHosts(): Promise<ObserverInput["hosts"]> {
     const { timers, settings } = this.#options;
     const [self, ...others] = this.hosts();
@@ -244,7 +246,10 @@ export class Agent {
     });
   }
 
-  /** Resolves with the leader's decision. Rejects with FleetRefusal unless a retry may succeed. */
+  /**
+   * Runs an operator's command on the leader, and resolves with its result text. Rejects with
+   * FleetRefusal if a retry cannot help.
+   */
   async command(command: FleetCommand, mayForward: boolean): Promise<string> {
     if (this.#running?.local.leaderTerm !== undefined)
       return this.#running.manager.command(command);
@@ -349,12 +354,13 @@ export class Agent {
     if (this.#isClosed) return;
     if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
-    // An operator may have moved that WAL aside.
+    // Read the data directory again if an operator has moved the orphaned WAL aside.
     if (this.#orphanedWal !== undefined && (await this.#storage.findWal()) === undefined)
       await this.#readDirectory();
     await this.#memory.remember(this.hosts());
     const original = await this.#memory.findOriginal(this.hosts());
-    // The original may have just become reachable through --join. Get its report before deciding.
+    // The host that this one seemed to be a copy of was not found this time. It may have just
+    // become reachable through --join, so poll for its report before deciding.
     if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
     await this.#memory.apply({ kind: "searched", original });
     let step: HostStep;
@@ -415,7 +421,7 @@ export class Agent {
           !this.#hasData && this.#cluster() === undefined,
           "bootstrap vote of a host in a cluster",
         );
-        // Otherwise two candidates could both count this host's bootstrap vote.
+        // A host may have only one bootstrap vote at a time, or two candidates could both count it.
         assert(
           !this.#memory.state.pledge || !decision.bootstrapVote,
           "second bootstrap vote before the first has ended",

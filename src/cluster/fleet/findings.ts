@@ -15,7 +15,8 @@ export function fleetFindings(
 ): Finding[] {
   const name = "";
   const found = conflicts.map((one) => diagnose("fleet-host-conflict", { name, text: one }));
-  // Under load a member often catches up for a moment. Lasting lag has a finding of its own.
+  // Do not report "catching-up": members often lag briefly under load, and lasting lag has its own
+  // finding.
   if (rule !== undefined && rule !== "catching-up") {
     found.push(diagnose("fleet-blocked", { name, rule, text }));
   }

@@ -69,7 +69,7 @@ export class LocalMember {
     this.#member.fleet.fence(reason);
   }
 
-  /** Ids whose rollback recovery has begun and not ended. */
+  /** The IDs of the members that are recovering from a disk rollback. */
   get repairing(): string[] {
     const alarms = this.#member.alarms().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
     return alarms.map(({ memberId }) => formatId(memberId));

@@ -43,7 +43,7 @@ export class Manager {
 
   tick(): void {
     const term = this.#options.local.leaderTerm;
-    // A new leader first has to hear from its followers.
+    // Skip the first tick of a term, so that a new leader hears from its followers before it plans.
     const isSettled = term !== undefined && term === this.#term;
     this.#term = term;
     if (!isSettled || this.#isConverging) return;

@@ -48,10 +48,13 @@ export class Observer {
   readonly #seen = new Map<string, { readonly activeMs: number; readonly downFromMs: number }>();
   /** The commit index at recent ticks, oldest first. */
   #samples: { readonly atMs: number; readonly committed: number }[] = [];
-  /** By the agent's boot token: since when its host has been a responding standby. */
+  /** When each host became a responding standby, keyed by its agent's boot ID. */
   #standbySinceMs = new Map<string, number>();
   #hadLeaderAtMs = Number.NEGATIVE_INFINITY;
-  /** The wait for the host that restarts: when it began, and the time from which it is counted. */
+  /**
+   * Times the wait for the host that is restarting. The wait began at `beganMs`. Its timeout runs
+   * from `sinceMs`, which is moved forward while the host opens its store.
+   */
   #restart:
     | { readonly boot: string | undefined; readonly beganMs: number; sinceMs: number }
     | undefined;
@@ -68,14 +71,16 @@ export class Observer {
     this.#samples = this.#samples.slice(-SAMPLES_MAX);
     const view = input.local && this.view(input);
     if (view?.leader === undefined) return;
-    // Members on one storage system hang together, and each needs time to recover afterwards.
+    // Skip the update while hung disks leave no quorum. Members that share a storage system hang
+    // together, and each needs time to recover afterward.
     const voters = votersOf(view);
     if (voters.filter(({ isHung }) => !isHung).length < quorumSize(voters.length)) return;
     const isFresh = nowMs - this.#hadLeaderAtMs > LEADERLESS_TIMEOUTS * electionTimeoutMs;
     this.#hadLeaderAtMs = nowMs;
     const before = new Map(isFresh ? [] : this.#seen);
     this.#seen.clear();
-    // Opening a large store can outlast --dead-after, but is still faster than replacing it.
+    // Give extra time to a member that is opening a large store. That can outlast --dead-after, but
+    // is still faster than replacing the member.
     const openMsMax = storePassMsMax(input.local?.storeBytes ?? 0);
     const opening = view.hosts.filter(({ isOpening }) => isOpening === true);
     for (const { id, isActive, isLearner, peerUrls } of view.members) {
@@ -103,7 +108,10 @@ export class Observer {
     if (isBack && nowMs - this.#restart.beganMs < openMsMax) this.#restart.sinceMs = nowMs;
   }
 
-  /** The fleet as this host's member sees it, else the leader, else any member that responds. */
+  /**
+   * Builds the view of the fleet from this host's member. Without one, uses the leader's report, or
+   * else that of any member that responds.
+   */
   view({ local, hosts }: ObserverInput): FleetView | undefined {
     const [self] = hosts;
     const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
@@ -150,7 +158,8 @@ export class Observer {
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
     const isServing = report !== undefined && report.isServing && report.isStalled !== true;
-    // A follower with a hung disk still answers heartbeats. A leader in that state resigns itself.
+    // Treat a follower with a hung disk as down, although it still answers heartbeats. A leader
+    // with a hung disk steps down by itself.
     if (id !== source.leader && (report?.diskStalledMs ?? 0) >= HUNG_TIMEOUTS * electionTimeoutMs)
       return { isActive: false, isCaughtUp: false, isHung: true, downMs };
     // A member that never had an agent sends no reports, so its state comes from Raft alone.

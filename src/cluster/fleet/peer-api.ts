@@ -94,7 +94,7 @@ export function httpTransport(
   };
   return {
     report: (url, withLineage) => reportAt(url, withLineage ? { [WITH_LINEAGE]: "true" } : {}),
-    // Send the agent's own URL as the caller, so that agents of any release do not learn our URL.
+    // Send the target's own URL as the caller's URL, so that no release of the agent learns ours.
     peek: (url) => reportAt(url, { [FROM]: url }),
     status: async (url, asksLeader) => {
       const headers = asksLeader ? { [ASK_LEADER]: "true" } : {};

@@ -80,9 +80,9 @@ export interface HostedMember {
 export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest">;
 
 export interface MemberHost {
-  /** Rejects with NothingToResume, RestoreWithdrawn, or with a fatal error. */
+  /** Starts the member. Rejects with NothingToResume, RestoreWithdrawn, or a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
-  /** Which writes the stopped member holds. They are unknown if its files are corrupt. */
+  /** Reads which writes the stopped member holds. They are unknown if its files are corrupt. */
   readStoredWrites(): Promise<StoredWrites>;
   /** Puts the host in standby mode, without a member. May be called repeatedly. */
   standBy(): Promise<void>;

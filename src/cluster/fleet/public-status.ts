@@ -6,7 +6,7 @@ import type { FleetCommand } from "./plan/commands.ts";
 import type { HostRun } from "./record.ts";
 import type { FleetStatus } from "./status.ts";
 
-/** What may be shown in place of a host id. Most ids are shown as they are. */
+/** Maps a host ID to a form that is safe to show. Most IDs are returned unchanged. */
 export type PublicId = (id: string) => string;
 
 export function publicStatus(status: FleetStatus, publicId: PublicId): FleetStatus {
@@ -20,7 +20,7 @@ export function publicStatus(status: FleetStatus, publicId: PublicId): FleetStat
       pending: restart.pending.map(run),
       current: restart.current && run(restart.current),
     },
-    // An event names a host by its id if its name is no longer known.
+    // Mask IDs in event texts too: an event uses a host's ID if its name is no longer known.
     events: events.map(({ at, text }) => ({ at, text: text.replaceAll(/\S+/g, publicId) })),
   };
 }

@@ -25,7 +25,7 @@ const RECORDED_STANDBY = object({
   host: string,
   name: string,
   peerUrls: array(string),
-  /** Since 0.6.0, as is `seat`. */
+  /** `zone` and `seat` were added in 0.6.0. */
   zone: string.optional(),
   /** Set if the host's voter was removed as dead: "vacant", then "taken" once it is replaced. */
   seat: string.optional(),
@@ -69,11 +69,14 @@ export const FLEET_RECORD = object({
   /** The end of the log when the voter zones were cleared (voter-zones.ts in #apply). */
   voterZonesUntil: count.optional(),
   placements: array(PLACEMENT),
-  /** Since 0.5.0. */
+  /** The known hosts without a member. Since 0.5.0. */
   standbys: array(RECORDED_STANDBY).optional(),
   /** Ids of hosts that get no member. */
   drained: array(string),
-  /** The host invited to run the newest learner. Valid while it reports this single-use token. */
+  /**
+   * The host invited to run the newest learner. The invitation is valid while the host still
+   * reports this single-use `ticket`.
+   */
   invited: object({ host: string, ticket: string }).optional(),
   /** The host whose learner failed last. Other standbys are tried first. */
   failedHost: string.optional(),
@@ -113,7 +116,10 @@ export function mayVoteIn(
   return voterZones.length === 0 || voterZones.includes(zone);
 }
 
-/** Whether priorities may move leadership to a member. They must not undo an operator's command. */
+/**
+ * Whether leader priorities may transfer leadership to this member. False if that would work
+ * against an operator's command, such as a drain or a rolling restart.
+ */
 export function mayGetLeadership(record: FleetRecord, id: string): boolean {
   const { restart, placements, drained } = record;
   if (restart?.state === "running") return false;
@@ -160,7 +166,10 @@ interface Recovery {
   readonly zones: readonly string[];
 }
 
-/** A recovery from a replica lets the zones of all survivors vote. */
+/**
+ * The voter zones after a disaster recovery. If it ran on a replica, the zones of all surviving
+ * hosts may vote.
+ */
 export function voterZonesAfter(
   before: FleetRecord,
   { memberId, zones }: Pick<Recovery, "memberId" | "zones">,
@@ -182,8 +191,8 @@ export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<
 }
 
 /**
- * The fleet record that disaster recovery writes, so that hosts of `lost` join the new cluster.
- * With `isCopy`, that cluster still runs elsewhere, and its hosts must never do so.
+ * The fleet record that disaster recovery writes, so that the hosts of `lost` join the new cluster.
+ * With `isCopy`, `lost` still runs elsewhere, and its hosts must never join.
  */
 export function recordAfterDisaster(
   row: string | undefined,

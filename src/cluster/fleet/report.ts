@@ -66,11 +66,14 @@ export const HOST_REPORT = object({
   bootstrapExpect: count,
   /** This host's bootstrap vote: the ticket of the candidate that may create the cluster. */
   pledge: string.optional(),
-  /** Where backups exist. "restorable": --initial-restore-from. "found": only --backup-location. */
+  /**
+   * Whether the host sees backups: "restorable" if in --initial-restore-from, and "found" if only
+   * in --backup-location.
+   */
   backups: oneOf("none", "found", "restorable"),
   /** Why it is unknown whether backups exist. `backups` is then "found", so that all hosts wait. */
   backupsError: string.optional(),
-  /** What those backups hold. Absent up to 0.4.0. */
+  /** The newest state in the host's backups. Absent up to 0.4.0. */
   newest: HOST_BACKUPS.optional(),
   /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
@@ -82,7 +85,7 @@ export const HOST_REPORT = object({
   setAside: array(string),
   /** Why a host without a member could not run one, as its health report says. Since 0.5.0. */
   unfit: string.optional(),
-  /** A file that a start needs has become unusable. Since 0.5.0. */
+  /** The process could not start again, because a file that it needs is unusable. Since 0.5.0. */
   cannotRestart: boolean.optional(),
   /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),

@@ -44,7 +44,10 @@ export function standbyRoutes(
   return clientRoutes(agent, publicId, (request) => Promise.resolve(answer(request)));
 }
 
-/** Clients choose their API by the cluster's version, so a standby must not guess it. */
+/**
+ * Answers /version with the cluster version that a member reports. A standby must not guess it,
+ * because clients use it to choose their API.
+ */
 function version(agent: Agent, { etcdserver, holdfast }: ServerVersions): HttpResponse {
   const [self, ...others] = agent.hosts();
   const etcdcluster = others

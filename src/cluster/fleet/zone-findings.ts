@@ -10,7 +10,8 @@ export function zoneFindings(
   { cluster, voterZones: stored }: Pick<FleetStatus, "cluster" | "voterZones">,
   hosts: readonly Host[],
 ): Finding[] {
-  // Until zones are stored, the plan says why a flag is not in effect.
+  // Report nothing until voter zones are stored: the fleet's plan already explains why
+  // --voter-zones is not in effect.
   if (stored === undefined) return [];
   const namesWhere = (is: (host: Host) => boolean): string[] =>
     hosts

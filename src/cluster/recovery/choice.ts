@@ -7,7 +7,7 @@ import { CLUSTER_REF, type HostFacts, type Hosts } from "./facts.ts";
 import { areRelated, withoutForks } from "./forks.ts";
 import { isSameCluster, isStopping } from "./hosts.ts";
 
-/** After a choice, the other side gets this many election timeouts to stop. */
+/** How many election timeouts to wait for the discarded timeline's members to stop. */
 const STOP_TIMEOUTS = 10;
 
 export type Choice = Infer<typeof CHOICE>;

@@ -61,7 +61,10 @@ export function decideCopy(
   return isSettled && !mayHaveOwnWrites ? { kind: "discard-copy" } : { kind: "wait", reason };
 }
 
-/** Whether `self` keeps serving although a clone is preferred, as the clone cannot replace it. */
+/**
+ * Whether `self` keeps running its member although the clone `preferred` has priority. It does if
+ * the clone cannot safely take over.
+ */
 function keepsServing(self: HostFacts, preferred: HostFacts): boolean {
   if (self.member?.leader === undefined) return false;
   // Two copies of a single voter may both be accepting writes. Only an operator can choose.

@@ -79,8 +79,9 @@ export interface DisasterCheck {
 const HAS_LEADER = "the cluster has a leader, so nothing has to be recovered";
 
 /**
- * `hosts` holds the reports of all hosts that respond, this host's first. `backups` is what its
- * backup location holds, or why that cannot be read.
+ * Checks whether `holdfast disaster` may run on this host, and what it would discard. `seen` holds
+ * the reports of all hosts that respond, this host's first. `backups` is the content of its backup
+ * location, or the reason why that cannot be read.
  */
 export function checkDisaster(
   seen: Hosts,
@@ -205,7 +206,7 @@ function refusalOf(hosts: Hosts): string | undefined {
       : !isIncomplete(host.member) && host.member?.applied !== 0,
   );
   if (!able.includes(self)) {
-    // A host that has lost its disk has also forgotten which cluster its peers are in.
+    // A host that has lost its disk no longer knows its cluster, so consider every host with data.
     const holders = self.cluster === undefined ? hosts.filter(({ hasData }) => hasData) : able;
     const others = holders.filter((host) => host !== self);
     const advice =
@@ -319,13 +320,14 @@ function lastHeardText({ name, member }: HostFacts, wallMs: number): string[] {
  */
 export function isAhead(host: HostFacts, than: HostFacts): boolean {
   const [theirs, ours] = [storedWritesIn(host), storedWritesIn(than)];
-  // A rolled-back member may have acknowledged the entries that it lacks.
+  // Never prefer a rolled-back member that lacks entries: it may have acknowledged them.
   if (host.member?.hasLostData === true && coverage(theirs.logged, ours.logged) === "lacks")
     return false;
   const order = standing(theirs, ours);
   if (order !== "level") return order === "ahead";
   const [a, b] = [host.member, than.member];
-  // Raft's order says which entries may have been acknowledged, unless a disk was rolled back.
+  // Compare last term and index, as a Raft election does. The winner has every entry that may have
+  // been acknowledged, unless a disk was rolled back.
   if (a !== undefined && b !== undefined && a.hasLostData !== true && b.hasLostData !== true)
     return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
   return isMissingWrites(logOf(than), logOf(host)) && !isMissingWrites(logOf(host), logOf(than));

@@ -25,9 +25,9 @@ export interface BackupSide {
 export interface OtherSides {
   /** A line for each host and backup with writes that this host lacks. */
   readonly lines: readonly string[];
-  /** The data that those lines describe. */
+  /** The lineages of the hosts and backups in `lines`. */
   readonly shown: readonly Lineage[];
-  /** The names of those hosts. Empty if only backups differ. */
+  /** The names of the hosts in `lines`. Empty if only backups differ. */
   readonly names: readonly string[];
   /** The other clusters among the hosts. Their hosts stop, and join this one. */
   readonly replaces: readonly ClusterRef[];

@@ -13,8 +13,8 @@ export const SUCCESSION_FIELDS = {
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
   /**
-   * After an offline recovery, holds the predecessors until an agent starts. Its address then shows
-   * whether it replaces those clusters or is a copy.
+   * After an offline recovery, holds the predecessors until an agent starts. The agent's address
+   * then shows whether this cluster replaces them or is a copy.
    */
   unsettled: array(CLUSTER_REF).optional(),
   /**
@@ -22,8 +22,8 @@ export const SUCCESSION_FIELDS = {
    */
   copiedFrom: CLUSTER_REF.optional(),
   /**
-   * A peer URL of each member from before a recovery, used to detect a second, independent recovery
-   * on one of those hosts. Since 0.7.0.
+   * A peer URL of each member from before a recovery. Used to detect a second, independent recovery
+   * on one of those members' hosts. Since 0.7.0.
    */
   formerUrls: array(string).optional(),
 };
@@ -58,7 +58,10 @@ export const MEMBER_FIELDS = {
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
-  /** It refuses clients, because another side of its cluster serves them. Since 0.7.0. */
+  /**
+   * The member refuses clients, because the cluster has split and the other side serves them. Since
+   * 0.7.0.
+   */
   isFenced: boolean.optional(),
   /** Its cluster began with a restore, and has taken no write since. Since 0.7.0. */
   isJustRestored: boolean.optional(),
@@ -84,9 +87,15 @@ const STORED_MEMBER = object({
 export const HOST_FIELDS = {
   name: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
-  /** Peer URLs that the host recorded at another address, and does not use. Absent up to 0.4.0. */
+  /**
+   * Peer URLs that the host saved while it had a different address. It does not use them, in case
+   * it is a copy. Absent up to 0.4.0.
+   */
   unconfirmed: array(string).optional(),
-  /** The unconfirmed URL at which the host's cluster runs. The host then stays out of service. */
+  /**
+   * The unconfirmed URL at which the host found its cluster running. While set, the host is treated
+   * as a copy and stays out of service.
+   */
   originalAt: string.optional(),
   /** The cluster that the host belongs to, as a member or as a standby. */
   cluster: CLUSTER_REF.optional(),

@@ -1,4 +1,7 @@
-/** Keeps a member fenced while the side that serves elects a leader, or misses a few polls. */
+/**
+ * During a split, keeps a member fenced (refusing clients) through short interruptions of the
+ * serving side, such as an election or a few missed polls.
+ */
 import type { Hosts } from "./facts.ts";
 import { areInStep } from "./forks.ts";
 import { isAt } from "./hosts.ts";

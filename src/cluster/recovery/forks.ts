@@ -3,7 +3,7 @@ import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } fro
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
 import { isAt, isLeader, isSameCluster, lists, sharesUrl, succeeds, voterRows } from "./hosts.ts";
 
-/** The fields of a report that `storedWritesIn` reads. */
+/** Converts stored writes to the fields of a host report. `storedWritesIn` reads them back. */
 export function lineageFields(
   storedWrites: StoredWrites | undefined,
 ): Pick<HostFacts, "lineage" | "logged" | "omitsLineage"> {
@@ -65,13 +65,14 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
     return true;
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
   if (first?.id !== second?.id) return false;
-  // A cluster that was restored on other hosts is a copy too.
+  // Check for shared addresses, because a cluster that was restored on other hosts is a copy.
   const isInPlace = lists(a, b) || lists(b, a);
   // A restored etcd snapshot or a second bootstrap shares no writes, so compare addresses.
   if ((a.member?.isJustRestored && lists(b, a)) || (b.member?.isJustRestored && lists(a, b)))
     return true;
   if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
-  // A replaced host reports no member list, and its successor may have been restored since.
+  // Skip the address check for a replaced host: it reports no member list, and its successor may
+  // have been restored since.
   return isInPlace || a.replacedBy !== undefined || b.replacedBy !== undefined;
 }
 
@@ -97,7 +98,8 @@ export function areRivals(a: HostFacts, b: HostFacts): boolean {
 /** Whether `other` has writes that `host`, which has a leader, lacks and will never get by Raft. */
 export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
   const { cluster, member, lineage } = other;
-  // A host stops for its successor a moment before it reports that it was replaced.
+  // Treat a stopped host as replaced if `host` succeeds its cluster: it stops a moment before it
+  // reports `replacedBy`.
   const isReplaced = member === undefined && succeeds(host, cluster);
   const toPreserve = isReplaced ? storedWritesIn(other).logged : writesToPreserve(other);
   if (coverage(host.lineage, toPreserve) !== "lacks" || !areRelated(host, other)) return false;
@@ -105,7 +107,7 @@ export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
   return (
     !isSameCluster(cluster, host.cluster) ||
     areForked(host.lineage, lineage) ||
-    // A leader gets no entries from a copy of itself.
+    // A leader never receives entries from a clone with its own member ID.
     (isLeader(host) && host.member?.id === member.id) ||
     host.member?.removed.includes(member.id) === true ||
     // `host` has already applied different entries at the indexes of those writes.

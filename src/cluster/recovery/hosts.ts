@@ -2,7 +2,10 @@
 import { compareKeys, peerAddressOf } from "#base";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
 
-/** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
+/**
+ * Whether the cluster IDs and incarnations match. An unknown incarnation matches any, since a new
+ * member learns its incarnation only from the Raft log.
+ */
 export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {
   if (a === undefined || a.id !== b?.id) return false;
   const isKnown = a.incarnation !== undefined && b.incarnation !== undefined;
@@ -13,7 +16,10 @@ export function isLeader({ member }: HostFacts): boolean {
   return member !== undefined && member.leader === member.id;
 }
 
-/** While its member stops, a host reports no lineage, so its side and its writes are unknown. */
+/**
+ * Whether the host's member is stopping. The host then reports no lineage, so its writes and its
+ * side of a fork are unknown.
+ */
 export function isStopping({ member, omitsLineage }: HostFacts): boolean {
   return member === undefined && omitsLineage === true;
 }

@@ -18,7 +18,7 @@ export function seatOf(host: HostFacts, leader: HostFacts): MemberRow | undefine
   );
 }
 
-/** The next membership change of `self`, if it leads. */
+/** If `self` is the leader: the next membership change needed to let a replaced host join. */
 export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
   const host = others.find((other) => {
     const verdict = verdictOn([other, self]);

@@ -34,7 +34,7 @@ interface Side {
   readonly hosts: readonly HostFacts[];
 }
 
-/** Undefined if the running member of `self` may serve. */
+/** Returns the verdict that fences the running member of `self`, or undefined if it may serve. */
 export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced | undefined {
   const all = [self, ...others];
   // Treat a sole voter as the leader, because it elects itself right after it starts.
@@ -43,7 +43,8 @@ export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced |
   const found = leads ? self : others.find((host) => isLeader(host) && areInStep(self, host));
   if (found === undefined || self.member?.hasLostData === true) return undefined;
   const ours = sideOf(found, all);
-  // Followers usually lack their leader's lineage. They then copy its fenced state, below.
+  // A follower usually has not fetched its leader's lineage, and so cannot compare the sides. It
+  // then copies the leader's fenced state, below.
   const rivals = found.omitsLineage === true ? [] : others.filter((host) => host !== found);
   for (const writer of rivals.filter((host) => isLeader(host) && areSplit(found, host))) {
     const theirs = sideOf(writer, all);

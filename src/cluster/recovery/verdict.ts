@@ -101,7 +101,8 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
       return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(state.by));
     }
     case "removed":
-      // If the removal was rolled back, no host reports it, so compare with the leader's data.
+      // If the removal was rolled back, no host reports it. Fall back to comparing data with the
+      // leader.
       return leaveFor(removerOf(self, own) ?? leader, self, "removed");
     case "copy":
       return wait(copyText(self, state.originalAt));
@@ -204,8 +205,9 @@ function leaveFor(
   reason: LeaveReason,
 ): DataVerdict {
   const own = writesToPreserve(self);
-  // Members without an agent send no report, but announce a removal only if they have the removed
-  // member's writes. So if there are such members, a missing successor is no reason to wait.
+  // Members without an agent (`servers`) send no report, but they announce a removal only if they
+  // have the removed member's writes. So if such members exist, do not wait for a successor's
+  // report.
   const isUnseen =
     successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
   // If lineages are unavailable, trust the removal or the operator's choice, as 0.5.0 did.

@@ -1,4 +1,4 @@
-/** The alarms that no member explains in its own report. */
+/** Findings for active alarms that are not already covered by a member's own report. */
 import { NEARLY_USED_SHARE } from "#base";
 import { diagnose, type Finding, type CompactionFacts } from "#runbook";
 import { type MemberRow, placeOf } from "./member-row.ts";

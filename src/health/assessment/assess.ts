@@ -65,7 +65,7 @@ export function assess(clusterReport: ClusterReport): Assessment {
       isFrozen,
       ...(fleet && { voterZones, standbys }),
     }),
-    // The sides of a fork refuse each other's connections.
+    // Omit partitions during a fork, because its sides refuse each other's connections on purpose.
     ...(isForked ? [] : reachability.partitions(place)),
     ...(isFrozen ? [] : reachability.silentZones(place)),
     ...timeoutFindings(clusterReport),
@@ -92,7 +92,10 @@ export function assess(clusterReport: ClusterReport): Assessment {
   };
 }
 
-/** A host that the fleet restarts may close its client port just after it has reported. */
+/**
+ * Whether the finding is only due to `fleet restart`: a restarting host may close its client port
+ * just after it has reported.
+ */
 function isClosedForRestart({ state, member }: Finding, hosts: readonly Host[]): boolean {
   return (
     state === "endpoint-unreachable" &&

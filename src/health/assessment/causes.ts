@@ -4,7 +4,8 @@ import { type Finding, KINDS, relationsOf } from "#runbook";
 import type { Host } from "./hosts.ts";
 
 /**
- * Replaces the advice for a lost quorum during a fork, where it would discard one side's writes.
+ * Shown during a fork in place of the usual advice for a lost quorum, which would discard one
+ * side's writes.
  */
 const SEE_FORK = "follow the finding about the hosts whose data differs";
 

@@ -71,7 +71,10 @@ const MEMBER_STATE = object({
    * that the caller does not know.
    */
   process: object({ startSeconds: number, release: string }).optional(),
-  /** The peer URLs that its flags advertise, unless it keeps the member list up to date itself. */
+  /**
+   * The peer URLs in the member's flags. Missing if its entry in the member list is updated
+   * automatically.
+   */
   peerUrls: array(string).optional(),
 });
 
@@ -110,9 +113,11 @@ export const HEALTH_REPORT = {
   agent: AGENT_STATE.optional(),
   /** On a standby: the client URLs that its member would advertise. Since 0.6.0. */
   clientUrls: array(string).optional(),
-  /** Why the member does not take part in the cluster as it should. Anyone may read these. */
+  /**
+   * Findings that keep the member from taking part in the cluster normally. Anyone may read these.
+   */
   faults: array(FINDING),
-  /** All its other findings. */
+  /** The host's findings other than `faults`. */
   findings: array(FINDING),
 };
 export type HealthReport = Infer<typeof REPORT>;

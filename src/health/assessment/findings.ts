@@ -11,11 +11,11 @@ import type { Host } from "./hosts.ts";
 import { isSeenByMembers, type MemberRow, nameOf, placeOf } from "./member-row.ts";
 import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "./cluster-report.ts";
 
-/** The alert threshold of docs/operating/monitoring.md. */
+/** The largest tolerated clock difference. It matches the alert in docs/operating/monitoring.md. */
 const CLOCK_SECONDS_MAX = 1;
 /** The lag threshold. It allows for entries that commit between the reports of two members. */
 const LAG_ENTRIES_MAX = 1_000;
-/** Longer than an election, during which every replica's lag grows. */
+/** The largest tolerated replica lag. It exceeds an election, during which every replica lags. */
 const REPLICA_LAG_SECONDS_MAX = 10;
 
 /** What a comparison of the members' settings reveals. */
@@ -52,7 +52,7 @@ function sharedClientUrls({ members }: ClusterReport): Finding[] {
   return [...urls].flatMap((url) => {
     const sharing = members.filter(({ clientUrls }) => clientUrls.includes(url));
     const facts = { name: "", place: placeOf({ members }), url, members: sharing.map(nameOf) };
-    // Each host has its own Unix sockets.
+    // Members may share a Unix socket URL, because it refers to a different socket on each host.
     return sharing.length < 2 || url.startsWith("unix") ? [] : diagnose("client-url-shared", facts);
   });
 }
@@ -243,7 +243,7 @@ function linkFindings(members: readonly ReportedMember[], member: ReportedMember
     .filter(({ skew }) => skew > CLOCK_SECONDS_MAX)
     .sort((a, b) => b.skew - a.skew)
     .slice(0, 1);
-  // A member that is down, or of another incarnation, has a finding of its own.
+  // Skip members that are down or of another incarnation: they are reported separately.
   const isConnectable = ({ report }: ReportedMember): boolean =>
     report?.member?.status !== undefined && report.faults.every((one) => one.member !== undefined);
   return [

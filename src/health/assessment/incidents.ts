@@ -5,7 +5,7 @@ import { type Finding, findingText } from "#runbook";
 const LEVELS = ["error", "warning", "progress"] as const;
 
 export interface Incident {
-  /** An error if the cause or any symptom is one. */
+  /** The level is "error" if the cause or any symptom is an error. */
   readonly level: (typeof LEVELS)[number];
   /** If several hosts have the same finding, its `member` lists them. */
   readonly cause: Finding;
@@ -47,7 +47,7 @@ function symptomLines(symptoms: readonly Finding[]): string[] {
   );
 }
 
-/** "!" marks a problem and "~" work in progress. */
+/** Formats an incident as lines of text. "!" marks a problem and "~" work in progress. */
 export function incidentLines({ level, cause, symptoms }: Incident): string[] {
   const head = `${level === "progress" ? "~" : "!"} ${findingText(cause)}`;
   return [head, ...symptoms.map((symptom) => `    - ${symptom}`)];

@@ -52,12 +52,12 @@ export function nameOf({ id, name }: Pick<ReportedMember, "id" | "name">): strin
   return name === "" ? id : name;
 }
 
-/** Where the members run (systemd, a pod, etc.). Used in advice about an unreachable member. */
+/** How the members are run (by systemd, in pods, etc.), for advice about an unreachable member. */
 export function placeOf({ members }: Pick<ClusterReport, "members">): Place | undefined {
   return members.find(({ report }) => report?.place !== undefined)?.report?.place;
 }
 
-/** In the order of `clusterReport.members`. */
+/** Builds one table row for each member, in the order of `clusterReport.members`. */
 export function rowsOf(clusterReport: ClusterReport): MemberRow[] {
   const leaders = clusterReport.members.flatMap(({ report }) => {
     const { id, status } = report?.member ?? {};

@@ -9,7 +9,7 @@ export interface Quorum {
   readonly voters: readonly Host[];
   /** The voters that count toward the quorum. */
   readonly available: readonly Host[];
-  /** The voters that nobody reaches, and that are not known to be down. */
+  /** The voters that no host can reach, and that are not known to be down. */
   readonly outOfSight: readonly Host[];
   readonly hasLeader: boolean;
   readonly failureTolerance: number;
@@ -21,17 +21,19 @@ export function quorumOf(hosts: readonly Host[], reachability: Reachability): Qu
   const needed = quorumSize(voters.length);
   const led = inRole("leader", "follower", "learner");
   const serving = [...led, ...inRole("unknown")];
-  // If a quorum has a leader, a voter that has none is partitioned, and counts as unavailable.
+  // If a quorum of voters has a leader, any voter without one is cut off, and so unavailable.
   const available = serving.length < needed ? [...serving, ...inRole("no leader")] : serving;
   const outOfSight = inRole("silent").filter(
     ({ absence }) => (absence?.kind ?? "silent") === "silent",
   );
-  // A leader steps down without a quorum, so a leader implies that enough unreachable voters run.
+  // A leader steps down when it loses its quorum. So if there is a leader, enough of the
+  // unreachable voters must be running.
   const isLed = led.length > 0 && available.length + outOfSight.length >= needed;
   const tolerance = reachability.tolerance(available, needed);
   const quorum = { voters, available, outOfSight, hasLeader: serving.length > 0 };
   if (tolerance < 0 && !isLed) return { ...quorum, failureTolerance: tolerance };
-  // Stalled disks use up the tolerance, but are no reason to recover from a lost quorum.
+  // Voters with stalled disks reduce the failure tolerance, but not below 0. A negative value would
+  // report a lost quorum, and a stall is no reason for disaster recovery.
   const working = available.filter((host) => !isStalled(host));
   const failureTolerance = Math.max(0, reachability.tolerance(working, needed));
   return { ...quorum, available: working, failureTolerance };
@@ -46,7 +48,7 @@ export function quorumFindings(
   const name = "";
   const needed = quorumSize(voters.length);
   if (failureTolerance >= 0 || available.length >= needed) {
-    // A healthy cluster of two tolerates no failure by design.
+    // Do not warn about a healthy cluster of one or two voters: it tolerates no failure by design.
     const isReduced = available.length < voters.length || voters.length > needed;
     return [
       ...(hasLeader ? [] : [diagnose("no-leader", { name })]),

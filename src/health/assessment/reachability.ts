@@ -58,7 +58,10 @@ export class Reachability {
     return Math.max(0, ...voters.map(votesFor));
   }
 
-  /** How many of `voters` may fail, whichever they are. If negative, how many are missing. */
+  /**
+   * How many of `voters` can fail, in the worst case, without losing the quorum. A negative result
+   * is the number of votes missing for a quorum.
+   */
   tolerance(voters: readonly Host[], quorum: number, limit = FAILURES_MAX): number {
     const surplus = this.votesAmong(voters) - quorum;
     const isWhole = voters.every((a) => voters.every((b) => !this.isCut(a, b)));
@@ -102,7 +105,7 @@ export class Reachability {
     });
   }
 
-  /** One finding for each zone of several hosts of which none responds. */
+  /** One finding for each zone that has several hosts, none of which responds. */
   silentZones(place: Place | undefined): Finding[] {
     const all = this.#hosts;
     return [...Map.groupBy(all, ({ zone }) => zone).values()].flatMap((these) => {

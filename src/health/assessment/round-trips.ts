@@ -4,9 +4,15 @@ import { diagnose, type Finding } from "#runbook";
 import { nameOf, placeOf } from "./member-row.ts";
 import type { ClusterReport, ReportedMember } from "./cluster-report.ts";
 
-/** etcd's tuning guide: a heartbeat about every round trip, an election after ten or more. */
+/**
+ * The election timeout should be at least this many round trips. etcd's tuning guide advises that,
+ * and a heartbeat about once per round trip.
+ */
 const ELECTION_ROUND_TRIPS = 10;
-/** The advice leaves a margin and is rounded up, so that jitter does not bring the warning back. */
+/**
+ * Suggested timeouts include this margin and are rounded up, so that jitter does not bring the
+ * warning back.
+ */
 const MARGIN = 1.2;
 const HEARTBEAT_STEP_MS = 50;
 

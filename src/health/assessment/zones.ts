@@ -26,7 +26,8 @@ interface Layout {
 
 export function assessZones(layout: Layout): ZoneAssessment {
   const { voters: voting, available } = layout.quorum;
-  // Without a leader every zone would look fatal, and other findings say what is wrong.
+  // Skip the check without a leader: the loss of any zone would look fatal, and other findings
+  // already report the outage.
   const leader = voting.find(({ role }) => role === "leader");
   if (leader === undefined) return { zones: [], findings: [] };
   // A voter that is cut off only from the current leader can still vote for the next leader.
@@ -72,7 +73,7 @@ function zoneFindings(
     zoneTolerance(voters.map((voter) => ({ ...voter, isAvailable: true }))),
   );
   if (crowded.length > 0) return [crowding(crowded, layout)];
-  // With a tolerance of 0, "no-fault-tolerance" already says more than this would.
+  // Skip this finding at a failure tolerance of 0, where "no-fault-tolerance" covers it.
   if (layout.quorum.failureTolerance === 0 || fatalZones(zones).length === 0) return [];
   return [diagnose("no-zone-tolerance", { name, zones: fatalZones(zones) })];
 }

@@ -1,4 +1,6 @@
-/** Compares the hosts' settings, and tells a rolling change from a difference that stays. Pure. */
+/**
+ * Compares the hosts' settings, and distinguishes rolling changes from lasting differences. Pure.
+ */
 import { diagnose, type Finding } from "#runbook";
 import type { HostHealth } from "./report-routes.ts";
 
@@ -41,7 +43,10 @@ function outdatedAmong(hosts: readonly Host[]): string[] {
   return outdated.map(({ name }) => name).sort();
 }
 
-/** A rotation adds the next secret, makes it the current one, and drops the previous one. */
+/**
+ * Whether the first host is at an earlier step of a secret rotation than the second. The steps are:
+ * add the next secret, make it the current one, and drop the previous one.
+ */
 function isBehind({ secrets: own }: Host, { secrets: other }: Host): boolean {
   if (own === undefined || other === undefined) return false;
   if (own.current !== other.current) {

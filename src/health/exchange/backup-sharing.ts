@@ -1,4 +1,7 @@
-/** Finds a voter whose backup directory is not the one that others share at that path. Pure. */
+/**
+ * Finds a voter that has the same backup path as other voters, but does not see the directory that
+ * they share there. Pure.
+ */
 import { diagnose, type Finding } from "#runbook";
 import type { HostHealth } from "./report-routes.ts";
 
@@ -26,7 +29,8 @@ export function backupSharingFindings(hosts: readonly Host[]): Finding[] {
     const sharedBy = shared.map(({ name }) => name);
     const sharedIds = shared.flatMap(idsAt);
     const cause = `its ${path} is not the directory that ${sharedBy.join(", ")} share at that path`;
-    // Hosts list at slightly different times, so an overlap counts as the same directory.
+    // Hosts list their directories at slightly different times, so any overlap in the member IDs
+    // that they saw is taken to mean the same directory.
     return groups
       .flatMap((group) => (group.length === 1 ? group : []))
       .filter((host) =>

@@ -67,7 +67,7 @@ export class Collector {
     this.#timer = options.timers.every(PERIOD_MS, () => void this.round());
   }
 
-  /** Asks all hosts, and leaves out those that take longer than `waitMs`. */
+  /** Builds a cluster report from fresh host reports, waiting at most `waitMs` for them. */
   async clusterReport(waitMs: number, isRoot: boolean): Promise<ClusterReport> {
     const { own, clock, timers } = this.#options;
     const sinceMs = clock.monotonicMs();
@@ -88,7 +88,7 @@ export class Collector {
     }
   }
 
-  /** Undefined until every member has been asked once. */
+  /** Which peers encrypt their backups. Undefined until every member has been polled once. */
   get encryption(): PeerEncryption | undefined {
     if (!this.#hasAsked) return undefined;
     const { exchange } = this.#options;
@@ -161,7 +161,10 @@ export class Collector {
   }
 }
 
-/** A member that has just joined has no incarnation yet, and a standby has none. */
+/**
+ * Whether two hosts' incarnations match. A missing one matches any, because a standby or a member
+ * that has just joined has none.
+ */
 export function isSameIncarnation(
   a: Pick<HostHealth, "incarnation">,
   b: Pick<HostHealth, "incarnation">,
@@ -203,7 +206,7 @@ function reportFor(health: HostHealth, isRoot: boolean): HealthReport {
   };
 }
 
-/** The number of codes that only root is shown. */
+/** The number of finding codes that are hidden from users other than root. */
 function hiddenCount(healths: readonly HostHealth[]): number {
   const hidden = healths.flatMap(({ findings, findingsForUsers }) =>
     findings.filter(({ state }) => !findingsForUsers.some((shown) => shown.state === state)),

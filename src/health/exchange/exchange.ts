@@ -15,9 +15,14 @@ import {
   REPORT_PATH,
 } from "./report-routes.ts";
 
-/** Enough for the revocations of the largest secret file. A larger response is unreadable. */
+/**
+ * The response size limit, which fits the revocations of the largest secret file. A larger response
+ * is reported as unreadable.
+ */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
-/** Nothing listens at the address, so the host is up and the process is not. */
+/**
+ * Error codes that mean that nothing listens at the address: the host is up, but not the process.
+ */
 const REFUSALS: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT"]);
 
 interface Reported {
@@ -107,7 +112,7 @@ export class Exchange {
       entry.asking = undefined;
       entry.last = { outcome, atMs: this.#options.clock.monotonicMs() };
       if (outcome.health !== undefined) entry.known = outcome.health;
-      // The host has gone back to an earlier release.
+      // Forget the last report: the host was downgraded to a release that provides none.
       else if (outcome.absence.kind === "old") delete entry.known;
     });
     return entry.asking;

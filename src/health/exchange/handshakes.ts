@@ -4,7 +4,10 @@ import type { ExchangeOutcome } from "./exchange.ts";
 
 const DAY_SECONDS = 86_400;
 
-/** `outcome` is the result of the request from the host `peer` to the host `name`. */
+/**
+ * Findings for a failed TLS handshake. `outcome` is the result of the request from the host `peer`
+ * to the host `name`.
+ */
 export function handshakeFindings(name: string, peer: string, outcome: ExchangeOutcome): Finding[] {
   const mismatch = outcome.health === undefined ? outcome.mismatch : undefined;
   if (mismatch === undefined) return [];

@@ -28,15 +28,15 @@ const CLIENT = object({
   /** Its certificates in base64, leaf first. */
   chain: array(string),
   /**
-   * Whether the client wants the cluster report. If not, the host only asks whether the client is
-   * admitted. Other releases read this name.
+   * Whether the client wants the cluster report. If false, the host only asks whether the client is
+   * admitted. The field's name must not change, because other releases read it.
    */
   wantsPicture: boolean,
 });
 const REFUSED = 403;
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 const CONNECT_MS = 1_000;
-/** Longer than a member waits for its peers. */
+/** The timeout for a forwarded report request. It is longer than the member waits for its peers. */
 const ANSWER_MS = 15_000;
 const ADMISSION_MS = 1_000;
 /** The limit on concurrently forwarded requests. Further requests get status 503. */
@@ -114,7 +114,8 @@ export class Relay {
         request.path.startsWith("/fleet/") && this.#chainOf(request.peer).length > 0;
       const [url] = isChecked ? this.#memberUrls() : [];
       if (url === undefined) return next(request);
-      // These pages must work while all members are down. Only this host's TLS files apply then.
+      // Allow the request if the member cannot be reached, because /fleet/ must work while all
+      // members are down. The client is then checked only against this host's TLS files.
       const answer = await this.#ask(url, request, false).catch(() => undefined);
       return answer?.status === REFUSED ? plainResponse(REFUSED, answer.text) : next(request);
     };

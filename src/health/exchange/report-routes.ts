@@ -1,6 +1,6 @@
 /**
- * What a host tells the other hosts about its health. The routes are on the peer port, whose users
- * may read everything anyway, and no log entry is involved, so they work without a leader.
+ * The routes on which a host serves its health report to other hosts. They are on the peer port,
+ * whose users may read all data anyway. They do not use Raft, so they work without a leader.
  */
 import { FINDING, HEALTH_REPORT } from "#assessment";
 import { errorText } from "#base";

@@ -1,4 +1,4 @@
-/** Compares what the hosts' files revoke. Pure. */
+/** Compares the certificate revocations in the hosts' secret files and CRLs. Pure. */
 import { diagnose, type Finding } from "#runbook";
 import { array, count, type Infer, object, string } from "#schema";
 
@@ -6,7 +6,7 @@ import { array, count, type Infer, object, string } from "#schema";
 const NAMED_MAX = 5;
 const FILES = ["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] as const;
 
-/** What the files of the host with the name `host` revoke. */
+/** The certificate revocations in the files of one host, named by `host`. */
 export type Lists = Infer<typeof LISTS>;
 export const LISTS = object({
   host: string,
@@ -46,7 +46,8 @@ export function lacking(
 }
 
 /**
- * Converts `lists` to a state. Lists do not say which files a host has, so `like` supplies that.
+ * Converts `lists` to a RevocationState. `lists` does not say which files the host has, so it is
+ * assumed to have the same ones as `like`.
  */
 export function revocationStateOf(
   lists: Lists | undefined,

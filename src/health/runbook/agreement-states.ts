@@ -4,7 +4,7 @@ import { flagsAt } from "./place.ts";
 import { REFUSAL_EFFECTS, related, type RelationsOf } from "./relations.ts";
 import { type Facts, list, type RunbookRow, warning } from "./row.ts";
 
-/** `groups` has the names of the hosts that agree with each other, one list for each value. */
+/** A setting that differs between hosts. `groups` has one list of host names for each value. */
 type Difference = Facts<{
   setting: string;
   groups: readonly (readonly string[])[];

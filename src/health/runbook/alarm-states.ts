@@ -102,11 +102,7 @@ export const ALARM_STATES = {
             `${enlargeDisk(place)}, and the alarm clears`,
           ),
   ),
-  /**
-   * A member has an alarm, but does not provide a health report that gives the cause.
-   *
-   * For a member that does not say why it raised the alarm.
-   */
+  /** A member has an alarm, but does not provide a health report that gives the cause. */
   "alarm-unexplained": ({ alarm }: Facts<{ alarm: string }>) =>
     error(
       `alarm ${alarm}, and the member does not say why`,
@@ -120,7 +116,8 @@ export const ALARM_STATES = {
       withCommands(
         warning(
           `alarm ${alarm} of removed member ${id}`,
-          // An alarm restored from a snapshot or raised manually may name an ID never removed.
+          // The alarm may still be in effect: one that was restored from a snapshot or raised
+          // manually can have an ID that this cluster never removed.
           alarm === "NOSPACE" || alarm === "CORRUPT"
             ? "writes may be rejected while the alarm is active"
             : "none; the member is gone or is being replaced",

@@ -140,8 +140,8 @@ export const MEMBER_STATES = {
       ),
   ),
   /**
-   * A member has the first writes of a newly bootstrapped cluster, but its peers belong to a
-   * different incarnation. See [Split brain](docs/operating/split-brain.md).
+   * A member stored writes in a newly bootstrapped cluster, but its peers belong to a different
+   * incarnation of the cluster. See [Split brain](docs/operating/split-brain.md).
    */
   stranded: related(
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },

@@ -3,8 +3,9 @@ import { related, VOTER_EFFECTS } from "./relations.ts";
 import { error, withCommands, type Facts, warning } from "./row.ts";
 
 /**
- * `quota` identifies the prefix or user, and `usage` says how much of the limit is in use. `raise`
- * holds the command that raises the limit, or is empty if no such command can be printed.
+ * The facts for a quota finding. `quota` identifies the prefix or user, and `usage` says how much
+ * of the limit is in use. `raise` holds the command that raises the limit, or is empty if no such
+ * command can be printed.
  */
 type QuotaFacts = Facts<{
   quota: string;

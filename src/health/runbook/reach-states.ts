@@ -264,7 +264,7 @@ export const REACH_STATES = {
    * A member responds neither to `holdfast health` nor to its peers. If the agent on its host
    * responds, the parameter `host` is `empty` or `stopped`.
    *
-   * `isSeenByMembers`: the other members do not reach it either.
+   * `isSeenByMembers` is false if only the client that checks health has tried to reach the member.
    */
   unreachable: related(MEMBER_ABSENT, (facts: Facts<Absent & { isSeenByMembers: boolean }>) => {
     if (!facts.isSeenByMembers) {

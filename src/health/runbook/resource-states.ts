@@ -32,7 +32,7 @@ export interface BackupFailure {
   readonly isQuarantined?: boolean;
   /** The last attempt failed because of a quarantine. */
   readonly wasQuarantined?: boolean;
-  /** The members that share another directory at the same path. */
+  /** The members that share a backup directory that this member does not see at the same path. */
   readonly sharedBy?: readonly string[];
 }
 
@@ -247,7 +247,8 @@ export const RESOURCE_STATES = {
    * that directory at the same path. See [Backups](docs/operating/backup.md).
    */
   "backup-failing": related(
-    // A failure due to a quarantine is a symptom of the quarantine's cause, as lag is.
+    // If a quarantine caused the failure, classify it as "lag", so that it is shown as a symptom of
+    // whatever caused the quarantine.
     ({ wasQuarantined }) => (wasQuarantined ? { kind: "lag" } : {}),
     (facts: Facts<BackupFailure>) =>
       warning(

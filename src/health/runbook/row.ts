@@ -47,7 +47,7 @@ export function freeSpace(
 ): Required<Pick<RunbookRow, "action" | "commands">> {
   const rest = `delete keys and check again, or ${otherwise}`;
   const then = after.map((command) => `, then \`${command}\``).join("");
-  // A second compaction to the same revision fails.
+  // Do not advise compacting again: a second compaction to the same revision fails.
   if (isCompacted === true) {
     const first = after.map((command) => `\`${command}\`; if the alarm returns, `).join("");
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };

@@ -69,7 +69,10 @@ function linksOf(metrics: MetricsPage): LinkReport[] {
   );
 }
 
-/** etcd and Holdfast up to 0.2.0 have only a histogram, which gives the mean since their start. */
+/**
+ * The round-trip time to the peer `id`. etcd and Holdfast up to 0.2.0 expose only a histogram, so
+ * for them this is the mean since the process started.
+ */
 function roundTripOf(metrics: MetricsPage, id: string): number | undefined {
   const of = (name: string): number => metrics.sumWhere(name, "To", id);
   const seconds =

@@ -55,7 +55,10 @@ export function healthBy(member: ListedMember, verdict: HealthStatus, why: strin
   return { member, verdict, lines: [`member ${member.id.toString(16)} is ${verdict}: ${why}\n`] };
 }
 
-/** Throws if `body` is not a /health response. Old etcd versions sent a boolean. */
+/**
+ * Whether a /health response says healthy. Also accepts the boolean that old etcd versions sent.
+ * Throws if `body` is not such a response.
+ */
 function isHealthyPage(body: string): boolean {
   const page = parseJson(body);
   if (page === undefined) {

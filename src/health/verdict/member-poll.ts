@@ -1,4 +1,4 @@
-/** Decides who has answered at a member's client URLs, and how healthy it is. Pure. */
+/** Determines which server answered at a member's client URLs, and how healthy it is. Pure. */
 import type { Absence, HealthReport } from "#assessment";
 import { codeOf } from "#base";
 import type { Finding, IncarnationSide } from "#runbook";

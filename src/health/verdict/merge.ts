@@ -32,7 +32,7 @@ export interface Answers {
 export function mergeAnswers(answers: Answers): ClusterReport {
   const { polls, others, alarms, expected } = answers;
   const all = answers.clusterReports.toSorted((a, b) => reportsIn(b) - reportsIn(a));
-  // A member without a leader may not know who has joined, left or been promoted since.
+  // Prefer reports from members with a leader. The others may have an outdated member list.
   const current = all.some(hasLeader) ? all.filter(hasLeader) : all;
   const isListed = ({ collector }: ClusterReportPage) =>
     polls.some(({ member }) => member.id.toString(16) === collector);
@@ -76,7 +76,8 @@ function sidesOfSplit({ polls, others, clusterReports: [ours] }: Answers): strin
   if (theirs === undefined) return [];
   const running = ({ members }: ClusterReportPage) => members.filter(({ report }) => report?.agent);
   const [near, far] = [running(ours), running(theirs)];
-  // Agents that reach each other compare their lineages, and report a fork themselves.
+  // Do not report the split if the two sides' agents reach each other: they compare their lineages
+  // and report the fork themselves.
   const areLinked = near.some(({ report }) =>
     far.some(({ name }) => report?.agent?.reaches.includes(name)),
   );
@@ -187,7 +188,7 @@ function reachFindings(
 ): Finding[] {
   const name = member.name;
   if (absence?.kind === "tls") return [diagnose("tls-rejected", { name, remedy: absence.text })];
-  // Without a report, the assessment says what is wrong.
+  // Skip a member without a report, because the assessment already has a finding for it.
   if (report === undefined || health.verdict !== "unreachable") return [];
   const url = member.clientUrls.find((one) => expected.includes(one));
   // If the URL returned a cluster report, another host responded there. That is reported elsewhere.

@@ -33,7 +33,7 @@ export function assessPoll(poll: ClusterPoll, minor: number): Assessment {
   const verdicts = healths.map(({ verdict }) => verdict);
   const verdict = clusterVerdict(verdicts, minor);
   const isHealthy = verdict === "healthy";
-  // Members of different clusters each pass /health while they have a leader.
+  // Check for a split separately: members on both sides pass /health while each side has a leader.
   const isSplit = found.findings.some((finding) => relationsOf(finding).isSplit);
   if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false, ...found, lines };
   const isUnknown = !isHealthy && verdicts.every((one) => one === "healthy" || one === "unknown");

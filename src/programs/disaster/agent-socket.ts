@@ -32,7 +32,7 @@ export interface AgentReply extends Pick<DisasterCheck, "refusal" | "text"> {
   readonly offer?: Pick<DisasterPlan, "isContested" | "kind"> & { readonly id: number };
 }
 
-/** The caller holds the directory's lock. */
+/** Listens on the socket in `directory`. The caller must hold the directory's lock. */
 export async function serveAgentSocket(
   directory: string,
   handlers: AgentHandlers,
@@ -43,10 +43,11 @@ export async function serveAgentSocket(
     const { plan, ...reply } = isRecovering ? BUSY : await handlers.check();
     if (isRecovering) return BUSY;
     if (plan === undefined) return reply;
-    // The command of an earlier release gives no ID.
+    // Earlier releases of `holdfast disaster` send no offer ID, so default to the latest offer.
     const [verb, id = offered?.id] = request.split(" ");
     if (verb !== "recover") {
-      // Random, because a waiting command may hold an offer of an earlier socket or process.
+      // The ID is random so that it cannot match an offer from an earlier socket or process, which
+      // a command that is waiting at its prompt may still confirm.
       offered = { id: randomInt(2 ** 47), plan };
       return {
         ...reply,
@@ -94,7 +95,7 @@ function refusalOf(error: unknown): DisasterCheck {
   return { text: "", refusal: errorText(error) };
 }
 
-/** Undefined if no agent runs on the directory. */
+/** Sends one request to the agent that runs on `directory`. Undefined if there is none. */
 export async function askAgent(
   directory: string,
   request: "check" | "recover" | `recover ${number}`,

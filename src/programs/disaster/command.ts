@@ -144,14 +144,14 @@ For a stopped member, the command only inspects the data directory. To recover t
   ],
 };
 
-/** `words` follow the verb. Resolves with the exit code. */
+/** Runs `holdfast disaster` with the arguments that follow it. Resolves with the exit code. */
 export function runDisaster(words: readonly string[], io: DisasterIo): Promise<number> {
   // Escape control characters: names, zones and errors come from stored data and other hosts.
   return runProgram(DISASTER, words, {
     env: io.env ?? {},
     isTerminal: io.isTerminal,
     stdout: (text) => io.stdout(printableLines(text)),
-    // Progress begins with a carriage return.
+    // Keep a leading carriage return, which progress lines use to overwrite the previous line.
     stderr: (text) => io.stderr(text.replace(/(?!^\r)[^]+/, printableLines)),
   });
 }
@@ -163,7 +163,10 @@ async function exitWith(work: Promise<number>): Promise<void> {
   if (exitCode !== Exit.SUCCESS) throw new CliExit(exitCode);
 }
 
-/** Resolves with the exit code, or with undefined if the directories are to be read directly. */
+/**
+ * Tries to recover through a running agent or member. Resolves with the exit code, or with
+ * undefined if the caller must read the directories itself.
+ */
 async function withAgent(
   directories: readonly string[],
   flags: Flags,
@@ -171,7 +174,7 @@ async function withAgent(
 ): Promise<number | undefined> {
   if (directories.length > 1) return undefined;
   const directory = resolve(directories[0] ?? (io.env?.["ETCD_DATA_DIR"] || AGENT_DATA_DIRECTORY));
-  // Ending a reader closes stdin, so all questions share one.
+  // All prompts share one line reader, because closing a reader closes stdin.
   let lines: AsyncGenerator<string> | undefined;
   const confirm = async (question: string) =>
     flags.on("yes") || (await askYes(question, io, (lines ??= userLines(process.stdin, "stdin"))));
@@ -191,7 +194,10 @@ async function withAgent(
   );
 }
 
-/** Any other failure to lock the directory is reported when it is read. */
+/**
+ * Whether another process holds the directory's lock. Other errors are ignored here, and reported
+ * when the directory is read.
+ */
 function isInUse(directory: string): Promise<boolean> {
   return takeLock({ directory, walDirectory: undefined }).then(
     (lock) => lock.release().then(() => false),
@@ -255,7 +261,8 @@ async function assessWithBackups(
 }
 
 /**
- * The recover command. It also lists survivors whose writes are discarded, to record that choice.
+ * Builds the recovery command line to suggest. It also lists the survivors whose writes will be
+ * discarded, so that the recovery records that choice.
  */
 function commandFor(...places: SurvivorPaths[]): string {
   const wals = places.flatMap(({ walDirectory: wal }) =>

@@ -14,8 +14,9 @@ import {
 const SCAN_BYTES = 4 * 1024 * 1024;
 
 /**
- * Returns undefined if the hashes agree or cannot be compared (one member has compacted the
- * revision that another ends at). Skips members that their cluster had marked as corrupt.
+ * Returns the survivors' hashes if they differ. Undefined if they agree or cannot be compared (one
+ * member has compacted the revision that another ends at). Skips members that their cluster had
+ * marked as corrupt.
  */
 export async function compareHashes(
   survivors: readonly Survivor[],

@@ -60,7 +60,7 @@ export async function copyStore(
   await hostDisk.syncDirectory(target);
 }
 
-/** Returns false if the file system does not support reflinks. */
+/** Copies the file as a reflink. Returns false if the file system does not support that. */
 function tryReflink(from: string, into: string): boolean {
   try {
     copyFileSync(from, into, constants.COPYFILE_FICLONE_FORCE | constants.COPYFILE_EXCL);

@@ -41,7 +41,10 @@ export function putMark(backend: Backend, mark: RecoveryMark): void {
   backend.put("local", KEY, Buffer.from(JSON.stringify(row)));
 }
 
-/** Undefined if there is no marker, or entries have been applied since it was written. */
+/**
+ * Reads the recovery marker. Undefined if there is none, or if entries have been applied since it
+ * was written.
+ */
 export function readMark(backend: Backend): RecoveryMark | undefined {
   const text = backend.get("local", KEY)?.toString();
   if (text === undefined) return undefined;

@@ -64,8 +64,8 @@ import { pause, type SurvivorPaths, readSurvivor, type Survivor } from "./surviv
 import { type IntactSurvivor, isIntact } from "./verdict.ts";
 
 /**
- * The revision bump, as etcd's documentation advises. No cluster writes this much while one member
- * lags, and 2^53 allows for nine million recoveries.
+ * A recovery adds this to the revision, as etcd's documentation advises. No member lags by this
+ * many writes, and revisions stay below 2^53 for nine million recoveries.
  */
 export const REVISION_BUMP = 1_000_000_000;
 
@@ -118,7 +118,10 @@ export async function readRecovered(place: SurvivorPaths): Promise<IntactSurvivo
   );
 }
 
-/** The caller must hold the directory lock, and must have held it since inspecting `survivor`. */
+/**
+ * Performs the recovery. The caller must have held the directory lock ever since it inspected
+ * `survivor`.
+ */
 export async function recover(survivor: IntactSurvivor, options: RecoverOptions): Promise<void> {
   const { disk, onStep } = options;
   const { directory, walDirectory } = survivor;
@@ -154,8 +157,8 @@ async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
 }
 
 /**
- * Where to keep the old files of a separate WAL directory. They stay inside a mount point or
- * symbolic link, because files cannot be renamed across file systems.
+ * Chooses where to keep the old files of a separate WAL directory. If that directory is a mount
+ * point or symbolic link, they stay inside it, because a rename cannot cross file systems.
  */
 function planWal(place: SurvivorPaths): RecoveryMove["wal"] {
   if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;

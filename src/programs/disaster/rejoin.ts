@@ -21,7 +21,8 @@ export interface RejoinFacts {
 }
 
 /**
- * Uses environment variables instead of flags, because the promote step runs `holdfast ctl` twice.
+ * Instructions for TLS. They use environment variables instead of flags, because the promote step
+ * runs `holdfast ctl` twice.
  */
 const TLS_LINES = [
   "The cluster uses TLS. With a cluster secret, first run this in each shell, with your path:",
@@ -57,7 +58,7 @@ export function rejoinText(facts: RejoinFacts): string {
   const wasReplica = former.some(
     (member) => isAt(member, own.peerUrls) && replicas.includes(member.id),
   );
-  // After a recovery from a replica, the two sites swap their roles.
+  // After a recovery from a replica, former replicas rejoin as voters, and voters as replicas.
   const isReplica = ({ id }: MemberRecord): boolean => replicas.includes(id) !== wasReplica;
   const others = former
     .filter((member) => !isAt(member, own.peerUrls))

@@ -59,7 +59,8 @@ export function openOnRequest(
 /** Runs in the command: requests the socket, and calls `use` once it exists or WAIT_MS is over. */
 export async function withRequestedSocket<T>(directory: string, use: () => Promise<T>): Promise<T> {
   const { socketRequest, agentSocket } = pathsOf(directory);
-  // The directory's owner may be less trusted than the caller, so no link is followed.
+  // Remove the file and create it exclusively, so that no symbolic link is followed. The
+  // directory's owner may be less trusted than the caller.
   rmSync(socketRequest, { force: true });
   const file = openSync(socketRequest, "wx");
   const renewal = setInterval(() => futimesSync(file, new Date(), new Date()), RENEW_MS);

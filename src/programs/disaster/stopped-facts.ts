@@ -3,7 +3,7 @@ import { formatId } from "#datadir";
 import { type HostFacts, lineageFields } from "#recovery";
 import type { Survivor } from "./survivor.ts";
 
-/** The directory takes the place of the host's name. */
+/** Builds a stopped member's HostFacts, using its directory as the host name. */
 export function factsOf({
   directory,
   log,

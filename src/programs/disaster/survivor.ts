@@ -145,7 +145,10 @@ export async function takeLock({ directory, walDirectory }: SurvivorPaths): Prom
   return await lockMemberDirectories({ dataDirectory: directory, walDirectory });
 }
 
-/** Never rejects: errors are returned as faults. No other process may use the directory. */
+/**
+ * Inspects a data directory, which no other process may be using. Never rejects: errors are
+ * returned as faults.
+ */
 export async function readSurvivor(place: SurvivorPaths): Promise<Survivor> {
   const { directory, walDirectory } = place;
   try {
@@ -330,7 +333,10 @@ class Inspection {
     );
   }
 
-  /** Throws if the WAL belongs to a peer. Only the member ID shows this: the entries are equal. */
+  /**
+   * Throws if the WAL belongs to another member. Only its member ID reveals that, since all members
+   * log the same entries.
+   */
   async #checkWalOwner(ownerId: bigint): Promise<void> {
     const known = await readPeers(hostDisk, this.#paths);
     if (known === undefined || known.id === ownerId) return;
@@ -341,7 +347,10 @@ class Inspection {
     );
   }
 
-  /** Ignores a corrupt file of peers' acknowledged indexes: it only refines the loss estimate. */
+  /**
+   * Reads what rollback detection and self-repair have recorded. A corrupt file of the peers'
+   * acknowledged indexes is ignored, since it only refines the estimate of lost writes.
+   */
   async #readRepairFacts(): Promise<void> {
     const { bootEpoch, watermarks } = this.#paths;
     const known = (await readWatermarks(hostDisk, watermarks)) ?? [];

@@ -1,7 +1,7 @@
 /** Suggests a name and client URLs for a member that was lost before it had published its own. */
 import type { MemberRecord } from "#apply";
 
-/** etcd's default ports, for when no member has published. */
+/** URLs with etcd's default ports, used as the model if no member has published client URLs. */
 const DEFAULTS = { peerUrls: ["http://localhost:2380"], clientUrls: ["http://localhost:2379"] };
 
 function partsOf([url = ""]: readonly string[]) {

@@ -141,7 +141,8 @@ export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor |
 
 function isBehind(one: Survivor, other: Survivor): boolean {
   if (standing(one.storedWrites, other.storedWrites) === "behind") return true;
-  // Without lineages, leave the order to the logs: a stopped member's store may lack recent writes.
+  // If the lineages cannot be compared, let the caller order the survivors by their logs. A stopped
+  // member's store may lack recent writes.
   if (coverage(one.storedWrites.logged, other.storedWrites.logged) === "unknown") return false;
   return isAhead(factsOf(other), factsOf(one));
 }

@@ -12,7 +12,7 @@ interface Point {
   readonly revision: number;
 }
 
-/** The JSON form of one timeline. A gap lies between its two points, which are not part of it. */
+/** The JSON form of one timeline. Each gap excludes its `after` and `before` points. */
 interface Listed {
   readonly incarnation: string;
   /** The value of `--incarnation` that selects this timeline. */
@@ -70,7 +70,10 @@ function pointOf(file: { readonly timeMs: number; readonly revision: number }): 
   return { time: new Date(file.timeMs).toISOString(), revision: file.revision };
 }
 
-/** The gaps between single snapshots get no rows: retention leaves them on purpose. */
+/**
+ * The table rows for one timeline. A gap after a lone snapshot gets no row, because retention
+ * leaves such gaps on purpose.
+ */
 function rowsOf({ id, ranges, unreachable }: Listed): string[][] {
   const row = (from: Point | undefined, to: Point, restores: string): string[] => [
     id,

@@ -57,7 +57,7 @@ async function checkVersion(flags: Flags, io: CliOutput): Promise<void> {
   );
 }
 
-/** Throws CliError with etcdutl's words. */
+/** Parses the target version. Throws CliError with the same text as etcdutl. */
 function readTarget(text: string): Minor {
   const parts = text.split(".");
   if (parts.length !== 2) {

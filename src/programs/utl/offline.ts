@@ -50,7 +50,8 @@ export async function withStore<T>(
       : await openLmdbBackend({ directory: paths.store, compresses });
     return await closing(backend, () => work(backend, paths));
   } finally {
-    // Even a read-only open creates files that the member must be able to write.
+    // Restore the ownership: even a read-only open creates files that the member must be able to
+    // write.
     giveOwner(member, `${member}/store`);
     giveOwner(member, `${member}/format`);
     await lock.release();

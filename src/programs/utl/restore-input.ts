@@ -27,10 +27,10 @@ export function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
-/** Throws CliError if `path` is a pipe, since a snapshot is not read from front to back. */
+/** Throws CliError if `path` is a pipe, because reading a snapshot needs random access. */
 export function refusePipe(path: string): void {
   const stats = statSync(path, { throwIfNoEntry: false });
-  // A parent process may connect standard input with a socket pair.
+  // Check for a socket too, because a parent process may pipe standard input through one.
   if (stats?.isFIFO() || stats?.isSocket()) {
     throw new CliError(`${path} is a pipe; save the snapshot to a file, and name that file`);
   }

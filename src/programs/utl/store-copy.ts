@@ -18,7 +18,10 @@ function headOf(path: string): Promise<Buffer> {
   return closing(open(path), async (file) => (await file.read(Buffer.alloc(HEAD_BYTES))).buffer);
 }
 
-/** Writes only the blocks that differ. From the page cache, that is faster than a new copy. */
+/**
+ * Updates `copy` to match `path`, writing only the blocks that differ. While the files are in the
+ * page cache, that is faster than copying again.
+ */
 export function updateCopy(path: string, copy: string): Promise<void> {
   return closing(open(path), (from) => closing(open(copy, "r+"), (to) => copyChanges(from, to)));
 }
@@ -38,9 +41,9 @@ async function copyChanges(from: FileHandle, to: FileHandle): Promise<void> {
 }
 
 /**
- * Calls `use` with a temporary copy of the store's last commit, made beside the path `beside`. LMDB
- * overwrites no page of that commit before the next one, so a copy between two commits is
- * consistent.
+ * Calls `use` with a temporary copy of the store's last commit, created next to the path `beside`.
+ * A copy made between two commits is consistent, because LMDB does not overwrite a commit's pages
+ * before the next commit.
  */
 export async function withStoreCopy<T>(
   dataDirectory: string,

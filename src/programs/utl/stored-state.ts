@@ -56,7 +56,7 @@ export function isFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 }
 
-/** Without `revision`, the state is the snapshot's latest. */
+/** Calls `use` with the snapshot's state at `revision`, or by default its latest state. */
 export function withSnapshotState<T>(
   { flags }: StateAccess,
   path: string,
@@ -125,7 +125,9 @@ export class Backups {
     return segments.at(-1) ?? snapshot;
   }
 
-  /** Needs temporary space for two copies of the store. */
+  /**
+   * Restores the target state and calls `use`. Needs temporary space for two copies of the store.
+   */
   async withState<T>(target: RestoreTarget, use: UseState<T>): Promise<T> {
     const { flags } = this.#access;
     const location = this.#location;

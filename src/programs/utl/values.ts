@@ -36,7 +36,7 @@ export function readTime(flags: Flags, name: string, nowMs: number): number {
   const [, date, time, rest] = TIME.exec(text.toUpperCase()) ?? [];
   if (date === undefined) throw invalidFlag(name, text, TIME_FORMS);
   const timeMs = Date.parse(`${date}T${time}${rest}`);
-  // Date.parse takes February 30 for a day in March.
+  // Reject dates that do not exist. Date.parse would turn February 30 into a day in March.
   const exists =
     !Number.isNaN(timeMs) && new Date(`${date}T${time}Z`).toISOString().startsWith(date);
   if (exists) return timeMs;

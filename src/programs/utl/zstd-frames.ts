@@ -15,7 +15,10 @@ export interface FrameRange {
   readonly end: number;
 }
 
-/** Leaves out skippable frames. Damage is not detected here, but by decompressing the spans. */
+/**
+ * Yields the byte range of each frame, except skippable frames. Corruption is detected only later,
+ * when the ranges are decompressed.
+ */
 export async function* zstdFrames(file: OpenFile, size: number): AsyncGenerator<FrameRange> {
   for (let start = 0; start < size; ) {
     const head = await bytesAt(file, start, 8);
@@ -46,7 +49,8 @@ async function frameEnd(
   let at = start + 5 + windowBytes + dictionaryBytes + contentSizeBytes;
   while (at < size) {
     const header = (await bytesAt(file, at, 3)).readUIntLE(0, 3);
-    // Zeros in a damaged file would be read as empty blocks, three bytes at a time.
+    // Stop at an all-zero header. Otherwise a zeroed region of a damaged file would be read as
+    // empty blocks, three bytes at a time.
     if (header === 0) return size;
     at += 3 + (((header >> 1) & 3) === RLE_BLOCK ? 1 : header >> 3);
     if ((header & 1) === 1) return at + checksumBytes;

@@ -6,7 +6,10 @@ import { codeOf } from "#base";
 import type { Disk } from "#io";
 import { BackupRefused } from "../errors.ts";
 
-/** Whether `text` contains a secret key, as when given in place of a path. Do not log it then. */
+/**
+ * Whether `text` contains a secret key, as when a user passes a key in place of a path. Such text
+ * must not be logged.
+ */
 export function holdsSecretKey(text: string): boolean {
   return /AGE-SECRET-KEY-(PQ-)?1/i.test(text);
 }

@@ -25,7 +25,10 @@ export interface DecodeOptions {
 
 type Chunks = AsyncIterable<Uint8Array>;
 
-/** The caller owns the output chunks. An error of the input is rethrown as it is. */
+/**
+ * Encodes and decodes streams. The caller owns the output chunks. An error thrown by the input
+ * stream is rethrown unchanged.
+ */
 export interface Codec {
   /** Takes ownership of the input chunks. */
   encode(chunks: Chunks, options: EncodeOptions): Chunks;
@@ -55,7 +58,7 @@ const COMPRESSION = {
   params: { [zlib.constants.ZSTD_c_compressionLevel]: 1, [zlib.constants.ZSTD_c_checksumFlag]: 1 },
 };
 
-/** Works on the calling thread. */
+/** A Codec that runs on the calling thread instead of a worker. */
 export const inlineCodec: Codec = { encode, decode, close: () => Promise.resolve() };
 
 function encode(input: Chunks, { addsChecksum, isCompressed, recipients }: EncodeOptions): Chunks {
@@ -90,9 +93,9 @@ function free({ buffer, length }: Uint8Array): void {
 }
 
 /**
- * Pipes `chunks` through `stream`, requesting each chunk once the previous one is consumed. With
- * `owns`, it reads one chunk ahead, so that this thread hashes a chunk while the thread pool
- * compresses another.
+ * Pipes `chunks` through `stream`, requesting each chunk once the previous one is consumed. If
+ * `owns` is true (this function owns the chunks), it reads one chunk ahead, so that this thread
+ * hashes a chunk while the thread pool compresses another.
  */
 async function* through(stream: Transform, chunks: Chunks, owns: boolean): Chunks {
   const write = async (chunk: Uint8Array): Promise<void> => {
@@ -133,7 +136,7 @@ async function* decompress(chunks: Chunks): Chunks {
     }
   }
   yield* through(stream, counted(), false);
-  // Node.js stops silently at the end of a frame.
+  // Detect trailing data: Node.js stops decompressing after the first frame, without an error.
   if (stream.bytesWritten < inputBytes) throw new Error("data follows the first zstd frame");
 }
 
@@ -144,7 +147,10 @@ async function* encrypt(chunks: Chunks, recipients: readonly string[]): Chunks {
   yield* await encrypter.encrypt(ReadableStream.from(chunks));
 }
 
-/** The library buffers a header without limit, so check first that the file begins like this. */
+/**
+ * The first bytes of an age file. They are checked before decrypting, because the library puts no
+ * limit on how much it buffers while it reads a header.
+ */
 const AGE_START = Buffer.from("age-encryption.org/v1\n");
 
 async function* decrypt(chunks: Chunks, identities: readonly string[]): Chunks {

@@ -16,7 +16,7 @@ export function timelineNameOf(directory: string): string {
   return timelineOf(directory.split("/").findLast((part) => part !== "") ?? "");
 }
 
-/** Undefined if the name is not that of a member's directory. */
+/** Parses the member ID from a directory name. Undefined if it is not a member's directory. */
 export function memberIdOf(directory: string): bigint | undefined {
   const id = /-([0-9a-f]{1,16})$/.exec(directory)?.[1];
   return id === undefined ? undefined : BigInt(`0x${id}`);

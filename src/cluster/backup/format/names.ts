@@ -57,7 +57,7 @@ function suffixOf({ isCompressed, isEncrypted }: Encoding): string {
   return (isCompressed ? ".zst" : "") + (isEncrypted ? ".age" : "");
 }
 
-/** Ends the name of a file that is being written. */
+/** The suffix of a file that is still being written. */
 export const PART_SUFFIX = ".part";
 
 const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)_/;

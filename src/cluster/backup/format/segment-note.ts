@@ -15,7 +15,7 @@ export function encodeNote({ incarnation, revision }: SegmentNote): string {
   return JSON.stringify({ format: 1, incarnation, revision });
 }
 
-/** Undefined if the text is malformed or in a format that this version does not know. */
+/** Parses a SegmentNote. Undefined if the text is malformed or in an unknown format. */
 export function decodeNote(text: string): SegmentNote | undefined {
   const { format, incarnation, revision } = parseJsonObject(text) ?? {};
   if (format !== 1 || typeof incarnation !== "string") return undefined;
@@ -24,9 +24,9 @@ export function decodeNote(text: string): SegmentNote | undefined {
 }
 
 /**
- * Tells apart the entries of two timelines at one index, by term, request ID and size. It leaves
- * out the content, because the fingerprint is stored unencrypted and would allow guessing a short
- * value.
+ * A fingerprint of a log entry's term, request ID and size. It tells apart the entries that two
+ * timelines have at the same index. The content is left out, because the fingerprint is stored
+ * unencrypted and would allow guessing a short value.
  */
 export function fingerprintOf(entry: Entry): string {
   const header = entry.type === EntryType.NORMAL ? requestOf(entry)?.header : undefined;

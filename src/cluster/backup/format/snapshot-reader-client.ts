@@ -10,7 +10,7 @@ import {
   type SnapshotSummary,
 } from "./snapshot-reader.ts";
 
-/** A file up to this size is not worth the start of a thread. */
+/** A file up to this size is read on the calling thread, to avoid starting a worker. */
 const SMALL_BYTES = 128 * 1024;
 
 /**
@@ -30,7 +30,10 @@ export class ThreadSnapshotReader implements SnapshotReader {
   readonly #thread: SupervisedThread<ReaderMethods>;
   readonly #rest: (bytes: number) => Promise<void>;
 
-  /** The thread awaits `rest` between reads. If `rest` rejects, so does the call in progress. */
+  /**
+   * The thread awaits `rest` between reads, which lets the caller throttle it. If `rest` rejects,
+   * so does the call in progress.
+   */
   constructor(path: string, rest: (bytes: number) => Promise<void>) {
     this.#rest = rest;
     this.#thread = new SupervisedThread({
@@ -49,7 +52,7 @@ export class ThreadSnapshotReader implements SnapshotReader {
   }
 
   close(): Promise<void> {
-    // The thread may be in a read from a hung file system, which nothing can interrupt.
+    // Do not wait for the thread to exit: it may be stuck reading from a hung file system.
     void this.#thread.close();
     return Promise.resolve();
   }

@@ -70,7 +70,10 @@ export interface RestorePlan {
    * member.
    */
   readonly newestRevision: number;
-  /** Set by `locatePlan` if the newest state was asked for, and later writes cannot be restored. */
+  /**
+   * Describes later writes that cannot be restored. `locatePlan` sets it only if the newest state
+   * was requested.
+   */
   readonly lost?: string;
   /**
    * A warning from `locatePlan`: the restored state is well before the requested time, or the
@@ -171,7 +174,7 @@ export function hasFiles({ snapshots, segments }: Chain): boolean {
   return snapshots.length + segments.length > 0;
 }
 
-/** 0 for an empty chain. */
+/** The highest revision in the chain's files, or 0 for an empty chain. */
 export function newestRevisionOf({ snapshots, segments }: Chain): number {
   return [...snapshots, ...segments].reduce((most, { revision }) => Math.max(most, revision), 0);
 }

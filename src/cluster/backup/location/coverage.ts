@@ -29,7 +29,8 @@ export function coverageOf({
   let next = 0;
   for (const snapshot of snapshots) {
     let range = ranges.at(-1);
-    // A gap between two files of the same revision changed no key, so it does not end the range.
+    // Start a new range only if revisions are missing. If the files on both sides of a gap have the
+    // same revision, the missing log entries changed no key.
     if (range === undefined || snapshot.revision > range.last.revision) {
       range = { first: snapshot, last: snapshot, snapshots: 0 };
       ranges.push(range);

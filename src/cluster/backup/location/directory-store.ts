@@ -41,7 +41,10 @@ export class DirectoryStore implements ObjectStore {
     for (const made of [this.#root, path]) await this.disk.syncDirectory(parentOf(made));
   }
 
-  /** A missing directory is empty, but a broken link rejects: its volume may not be mounted. */
+  /**
+   * Lists a directory, treating a missing one as empty. Rejects for a broken symbolic link, whose
+   * target volume may not be mounted.
+   */
   async list(directory: string, after = ""): Promise<ObjectListing> {
     const objects: { name: string }[] = [];
     const others: string[] = [];
@@ -75,7 +78,10 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** An unreadable entry counts as a directory, so that listing it reports the error. */
+  /**
+   * Whether `path` is a file. An unreadable entry is treated as a directory, so that the later
+   * attempt to list it reports the error.
+   */
   #isFile(path: string): Promise<boolean> {
     // Listing a path below a file fails with ENOTDIR. This avoids reading a large directory.
     return this.disk.list(`${path}/${PART_SUFFIX}`).then(
@@ -92,7 +98,10 @@ export class DirectoryStore implements ObjectStore {
     return this.writeVerified(name, chunks);
   }
 
-  /** `verify` gets the path of the synced temporary file, and replaces the default check. */
+  /**
+   * Writes a file with a custom check in place of the default read-back. `verify` is called with
+   * the path of the synced temporary file.
+   */
   async writeVerified(
     name: string,
     chunks: AsyncIterable<Uint8Array>,
@@ -145,7 +154,10 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
-/** Snapshots share one temporary name and WAL files another, so that leftovers never pile up. */
+/**
+ * The temporary path under which a file is written. All snapshots share one temporary name and all
+ * WAL files another, so that interrupted writes never pile up.
+ */
 function partPathOf(path: string): string {
   const kind = readName(path.slice(path.lastIndexOf("/") + 1))?.kind;
   if (kind === undefined) return path + PART_SUFFIX;

@@ -45,7 +45,7 @@ export function writtenSizesIn({ lineages = [] }: Chain): (file: BackupFile) => 
         ({ path, timeMs }) => timeMs === file.timeMs && parentOf(path) === parentOf(file.path),
       )
       .flatMap(({ written }) => (written?.form === formOf(file.name) ? written.bytes : []));
-    // An upload that was repeated may have been compressed differently.
+    // A retried upload may have been compressed to a different size, so use the smallest.
     return sizes.length === 0 ? undefined : Math.min(...sizes);
   };
 }
@@ -82,7 +82,7 @@ export function outdatedLineageFiles(chains: readonly Chain[]): LineageFile[] {
   const newest = Math.max(0, ...snapshots.map(({ index }) => index));
   return chains.flatMap(({ lineages = [], snapshots: own }) =>
     lineages.filter(
-      // An idle cluster takes snapshots at the same index.
+      // Compare times too, because all snapshots of an idle cluster have the same index.
       ({ index, timeMs }) =>
         index < newest || (index === own.at(-1)?.index && timeMs < (own.at(-1)?.timeMs ?? 0)),
     ),

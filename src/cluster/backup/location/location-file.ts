@@ -21,7 +21,7 @@ export function noteLocation(
   return writeWhole(disk, pathsOf(dataDirectory).backupLocation, Buffer.from(text));
 }
 
-/** Undefined if the member has noted none. Rejects if the file is corrupt. */
+/** Reads the recorded backup location, if there is one. Rejects if the file is corrupt. */
 export async function readNotedLocation(
   disk: Disk,
   dataDirectory: string,

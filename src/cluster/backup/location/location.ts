@@ -10,7 +10,7 @@ import { BackupRefused } from "../errors.ts";
 import { type Encoding, encodingOf, isPlain } from "../format/names.ts";
 import { ThreadCodec } from "../format/codec-client.ts";
 
-/** What the user gave for access to a location. */
+/** The keys and credentials that the user supplied for a backup location. */
 export interface LocationAccess {
   /** Files with age identities, for reading encrypted backups. */
   readonly identityFiles?: readonly string[];
@@ -173,7 +173,7 @@ export async function withLocation<T>(
   return closing(openLocation(text, options), use);
 }
 
-/** The name of `name` in `directory`, relative to the location's root. "" is the root. */
+/** The path of the file `name` in `directory`, relative to the location's root (""). */
 export function pathIn(directory: string, name: string): string {
   return directory === "" ? name : `${directory}/${name}`;
 }

@@ -18,7 +18,7 @@ export interface Marker {
   readonly timeline: string;
 }
 
-/** Returns undefined if `name` is not the name of such a marker file. */
+/** Parses a marker file name of the form `<relation>_<timeline>`. Undefined for any other name. */
 export function readMarker(name: string): Marker | undefined {
   const [, relation, timeline] =
     /^(continues|beside|copies|replaces)_([0-9a-f]+(?:\.\d+)?)$/.exec(name) ?? [];
@@ -27,13 +27,13 @@ export function readMarker(name: string): Marker | undefined {
     : { relation: relation as Marker["relation"], timeline };
 }
 
-/** Returns undefined if `name` is not the name of such a marker file. */
+/** Parses the incarnations from an `ancestors_` file name. Undefined for any other name. */
 export function readAncestorsMarker(name: string): string[] | undefined {
   const list = /^ancestors_(none|[0-9a-f]+(?:-[0-9a-f]+)*)$/.exec(name)?.[1];
   return list === "none" ? [] : list?.split("-");
 }
 
-/** Does nothing for a cluster without a record of its ancestors. */
+/** Writes the `ancestors_` marker file, unless the cluster has no record of its ancestors. */
 export async function writeAncestorsMarker(
   store: ObjectStore,
   directory: string,

@@ -90,7 +90,8 @@ export async function locatePlan(
   const later = refused.filter(
     (one) => one.name === successor?.name || ambiguityBetween(one, chosen) === undefined,
   );
-  // A gap in a later timeline must not silently select an earlier one.
+  // If a later timeline cannot be restored because of a gap, fail instead of silently restoring an
+  // earlier timeline.
   const gap = later.find(({ error }) => error instanceof BackupGap);
   if (gap !== undefined && target.revision === undefined) throw gap.error;
   await refuseMixedLogs(location, chosen.own, chosen.plan);
@@ -136,7 +137,10 @@ async function chooseCandidate(
   return chosen;
 }
 
-/** The writes that `chosen` lacks. `later` is a timeline that reaches further, but has no plan. */
+/**
+ * Returns warnings about writes that restoring `chosen` would leave out. `later` is a timeline that
+ * has newer writes but cannot be restored.
+ */
 function missingFrom(
   chosen: Candidate,
   later: Chain | undefined,
@@ -151,7 +155,8 @@ function missingFrom(
     const shortfall = missingEndOf(lastFileOf(chosen.plan), chosen.chain);
     return shortfall === undefined ? {} : { shortfall };
   }
-  // Not an error: a cluster that is lost again before its first snapshot must still come back.
+  // Only warn: a restored cluster that is lost again before its first snapshot must still be
+  // restorable from the earlier backups.
   const lost =
     `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
     "snapshot, so they cannot be restored";
@@ -262,7 +267,10 @@ export async function chainsIn(
   return chains.sort((a, b) => newestMs(b) - newestMs(a));
 }
 
-/** Ignoring a compressed file that is newer than all others would restore an old state. */
+/**
+ * Throws BackupRefused if the restore needs a file that was compressed afterward (such as `.gz`)
+ * and is newer than all readable files. Ignoring it would restore an old state.
+ */
 function refuseCompressed(chains: readonly Chain[], plainMs: number, target: RestoreTarget): void {
   const isNeeded = ({ timeMs, revision }: SnapshotFileName | SegmentFileName): boolean =>
     timeMs > plainMs &&
@@ -278,7 +286,10 @@ function refuseCompressed(chains: readonly Chain[], plainMs: number, target: Res
   }
 }
 
-/** Throws for an unreadable directory or a broken link, since it may hold the newest backups. */
+/**
+ * Lists the backups in a subdirectory. Throws if it is unreadable or a broken link, since it may
+ * hold the newest backups.
+ */
 async function readSubdirectory(store: ObjectStore, name: string): Promise<Chain> {
   try {
     return await readChain(store, name);

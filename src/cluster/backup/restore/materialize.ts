@@ -144,10 +144,14 @@ class Rebuild {
   readonly #backend: DigestingBackend;
   #entries = 0;
   #digestsCompared = 0;
-  /** Index of a membership change, which replays inexactly: later state digests are not checked. */
+  /**
+   * State digests are not checked from this index on. It is set at a membership change, which a
+   * replay does not reproduce exactly.
+   */
   #uncheckedFrom = Number.POSITIVE_INFINITY;
   /**
-   * Index of the latest membership change. Only a digest from there on reflects all the changes.
+   * The index of the latest membership change. Digest checks can resume only from a digest taken at
+   * or after this index.
    */
   #lastChange = 0;
   #hasMemberChange = false;
@@ -291,7 +295,10 @@ class Rebuild {
     );
   }
 
-  /** If two logs have the same term at an index, they are identical up to that index. */
+  /**
+   * Checks that the file has the store's term at the applied index. In Raft, two logs with the same
+   * term at an index are identical up to that index.
+   */
   #checkSameTerm(file: ReadableFile, { index, term }: LogPoint): void {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;

@@ -29,7 +29,10 @@ export interface RestoreBackupsOptions
   > {
   readonly location: BackupLocation;
   readonly target: RestoreTarget;
-  /** Added to the restored revision. If undefined, the result is SAFE_BUMP above all backups. */
+  /**
+   * Added to the restored revision. By default, the new cluster starts SAFE_BUMP above the highest
+   * revision in the backups.
+   */
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
   /** The backups in another location of the same cluster. */

@@ -18,9 +18,10 @@ export interface LeftOut {
 }
 
 /**
- * With `isChosen`, an operator selected the state, and so agreed to discard the writes that it
- * lacks; the caller must show `leftOut`. Without it, throws BackupRefused if any restorable backup
- * has writes that the state lacks.
+ * Returns the permit to restore a state, and the backups with writes that the state lacks
+ * (`leftOut`). If `isChosen`, an operator selected the state and so agreed to discard those writes;
+ * the caller must show `leftOut`. Otherwise, throws BackupRefused if any restorable backup has such
+ * writes.
  */
 export function permitToRestore(
   restored: Lineage,

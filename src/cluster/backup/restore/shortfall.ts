@@ -2,7 +2,10 @@
 import { type BackupFile, type Chain, endOf } from "../location/chain.ts";
 import { formatTime } from "../format/names.ts";
 
-/** A restore may always stop one log period early. This tolerance covers the default log period. */
+/**
+ * A restore may end this long before the requested time without a warning. It can stop only at the
+ * end of a WAL file, so this covers the default interval between WAL files.
+ */
 const EXPECTED_MS = 15_000;
 
 /**
@@ -28,8 +31,8 @@ export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): 
 }
 
 /**
- * Returns a warning if a backup after `reached` is missing. Its lineage file, which is written
- * first, reveals that.
+ * Returns a warning if a backup file after `reached` is missing. A lineage file is written before
+ * its backup file, so a later lineage file reveals the missing backup.
  */
 export function missingEndOf(reached: BackupFile, { lineages = [] }: Chain): string | undefined {
   const later = lineages.findLast(({ index }) => index > endOf(reached));

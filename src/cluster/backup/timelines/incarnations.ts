@@ -21,11 +21,14 @@ export interface Incarnation {
   readonly lastMs: number;
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** When `lastRevision` was first backed up. An idle cluster goes on taking snapshots. */
+  /**
+   * When `lastRevision` was first backed up. This can be well before `lastMs`, because an idle
+   * cluster keeps taking snapshots.
+   */
   readonly lastWriteMs: number;
 }
 
-/** Oldest first. Each chain must hold a file. */
+/** Groups the chains by incarnation, oldest first. No chain may be empty. */
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
   return groupBy(chains, (chain) => timelineIdOf(chain).incarnation);
 }
@@ -128,7 +131,7 @@ export async function describeIncarnations(
 
 /** Describes the newest snapshot: by its key count if that needs no download, else by its size. */
 async function describeKeys(location: BackupLocation, chains: readonly Chain[]): Promise<string> {
-  // Each member that has uploaded has its own directory, and the last may hold only WAL files.
+  // Search all members' directories, because the latest uploader's may hold only WAL files.
   const snapshots = chains.flatMap((chain) => chain.snapshots);
   const snapshot = snapshots.sort((a, b) => a.revision - b.revision).at(-1);
   if (snapshot === undefined) return "no snapshot";

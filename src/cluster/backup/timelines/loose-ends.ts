@@ -16,8 +16,8 @@ import type { BackupLocation } from "../location/location.ts";
 import { StreamedFile } from "../format/streamed-file.ts";
 
 /**
- * The most loose ends to check, since each may cost a download. Older ones come from changes of
- * uploader, and were checked before.
+ * The most files that `looseEndsOf` returns, since checking each may cost a download. Older ones
+ * date from earlier changes of the uploading member, and were checked before.
  */
 const LOOSE_ENDS_MAX = 8;
 
@@ -89,7 +89,8 @@ export async function refuseMixedLogs(
   for (const end of await looseEndsOf(location.store, chains)) {
     const index = end.last;
     if (end.first > endOf(lastFileOf(plan))) continue;
-    // A copy that stopped before the snapshot matters only if it was the last to write.
+    // Ignore a writer whose log ends before the snapshot, unless it wrote after the plan's last
+    // file.
     if (index < plan.snapshot.index && end.timeMs < lastFileOf(plan).timeMs) continue;
     const covering = segments.filter(
       (file) => file !== end && file.first <= index && index <= file.last,

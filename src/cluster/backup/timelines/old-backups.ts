@@ -4,7 +4,7 @@
  */
 import { SAFE_BUMP } from "../limits.ts";
 
-/** What the names of a timeline's files tell. `Incarnation` explains the fields. */
+/** Facts derived from the names of a timeline's files. `Incarnation` explains the fields. */
 export interface FileFacts {
   /** Its incarnation, and the cluster ID under which it was backed up before it had one. */
   readonly names: readonly string[];
@@ -24,7 +24,8 @@ interface Backups {
 const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /**
- * `ranBeside` means that the other cluster still had a quorum while the successor was backed up.
+ * Returns why the first timeline may not be restored in place of the second, or undefined if it
+ * may. `ranBeside` means that the second cluster still had a quorum while the first was backed up.
  */
 export function inferAmbiguity(
   { files: successor }: Backups,

@@ -60,15 +60,16 @@ export class OtherTimelines {
   }
 
   /**
-   * `directories` lists every directory in the location. Never rejects: the member's backups must
-   * go on.
+   * Checks the other timelines for conflicts, if a check is due. `directories` lists every
+   * directory in the location. Never rejects, so that the member's backups continue.
    */
   async check(directories: readonly string[]): Promise<void> {
     const { source, location, clock, logger } = this.#parts;
     if (clock.monotonicMs() < this.#dueMs) return;
     try {
       await this.#read(directories.filter((name) => this.#isOther(name)));
-      // Without a quorum, the member may lag, or be what is left of a cluster that was replaced.
+      // Report a conflict only after catching up. A member without a quorum may merely lag, or be
+      // left over from a cluster that was replaced.
       if (this.#uncovered().length > 0 && !(await catchUp(source))) return;
       this.#report();
       if (directories.includes(this.#own.directory)) await this.#markDescendants();
@@ -90,7 +91,7 @@ export class OtherTimelines {
     const [timeline, own] = [timelineOf(directory), timelineOf(this.#own.directory)];
     if (memberIdOf(directory) === undefined || timeline === own) return false;
     const { incarnation, clusterId } = this.#parts.source;
-    // The cluster backed up under its ID while it had no incarnation.
+    // Backups under the cluster ID are this cluster's own, from before it had an incarnation.
     return (
       incarnation === undefined || readTimelineName(timeline).incarnation !== formatId(clusterId)
     );
@@ -120,7 +121,10 @@ export class OtherTimelines {
     return true;
   }
 
-  /** A directory of a member that runs as another user counts as empty. */
+  /**
+   * Lists a directory. One that is unreadable because its member runs as another user is treated as
+   * empty.
+   */
   async #list(directory: string, after?: string): Promise<ObjectListing> {
     const { store, local } = this.#parts.location;
     if (local === undefined) return store.list(directory, after);
@@ -148,7 +152,8 @@ export class OtherTimelines {
   #uncovered(): BackupTimeline[] {
     if (this.#timelines.length === 0) return [];
     const self = this.#self();
-    // A restored cluster that was lost before its first snapshot may never have taken a write.
+    // Ignore another incarnation that has neither a snapshot nor writes that this cluster lacks. A
+    // restored cluster that is lost before its first snapshot can leave such backups.
     return uncoveredBy(self, this.#timelines).filter(
       (one) =>
         !one.lacksSnapshot || one.incarnation === self.incarnation || lacked(self, one) !== 0,

@@ -26,7 +26,10 @@ import { writeMarker } from "../location/marker-files.ts";
 import { OtherTimelines } from "./other-timelines.ts";
 import type { BackupMetrics, BackupParts, BackupSettings } from "../types.ts";
 
-/** After this long without a write, the next one is preceded by a listing of all members' files. */
+/**
+ * If the member has written no file for this long, it lists all members' files before it writes the
+ * next one.
+ */
 const PAUSE_MS = 15_000;
 
 type Parts = Pick<
@@ -65,7 +68,10 @@ export class OwnDirectory {
   #scanned: { readonly outlook: Outlook; readonly atMs: number } = { outlook: "settled", atMs: 0 };
   #claimedMs = Number.NEGATIVE_INFINITY;
 
-  /** Create it when the member has published its attributes, and so has replayed its log. */
+  /**
+   * Call this only after the member has published its attributes, which shows that it has replayed
+   * its log.
+   */
   constructor(parts: Parts, metrics: Pick<BackupMetrics, "timelineConflict">) {
     const { applied } = parts.source.position;
     this.#parts = parts;
@@ -114,8 +120,9 @@ export class OwnDirectory {
   }
 
   /**
-   * Lists the timeline like `readTimeline`, and compares it. `chain` is what the member continues:
-   * all members' files if they take turns to upload, and otherwise its own.
+   * Lists the timeline like `readTimeline`, and compares its files with the member's log. The
+   * returned `chain` is the one that new backups extend: all members' files if they take turns to
+   * upload, and otherwise only this member's files.
    */
   async read(
     directory: string,

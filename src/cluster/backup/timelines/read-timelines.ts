@@ -6,7 +6,7 @@ import { groupByTimeline, timelineIdOf, namesOf } from "./incarnations.ts";
 import { readLineage } from "../location/lineage-files.ts";
 import type { BackupTimeline } from "./succession.ts";
 
-/** Each chain must hold a file. */
+/** Groups the chains into timelines, and reads each one's newest state. No chain may be empty. */
 export async function timelinesOf(
   store: ObjectStore,
   all: readonly Chain[],

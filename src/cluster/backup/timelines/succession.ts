@@ -33,7 +33,7 @@ export const AMBIGUITY_REASONS = {
 export type Ambiguity = keyof typeof AMBIGUITY_REASONS;
 const BY_DISTANCE = Object.keys(AMBIGUITY_REASONS) as Ambiguity[];
 
-/** Undefined if `successor` may be restored in place of `other`. */
+/** Why `successor` may not be restored in place of `other`. Undefined if it may. */
 export function ambiguityBetween(
   successor: BackupTimeline,
   other: BackupTimeline,
@@ -72,7 +72,7 @@ function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefin
   return lastShared >= 0 && discardRecord?.by !== successor.spans[lastShared + 1]?.name;
 }
 
-/** Those of `others` that `successor` does not succeed. */
+/** The timelines among `others` that `successor` may not be restored in place of. */
 export function uncoveredBy<T extends BackupTimeline>(
   successor: BackupTimeline,
   others: readonly T[],
@@ -110,8 +110,8 @@ export function chooseTimeline<T extends BackupTimeline>(
       timelines.filter((other) => other !== one),
     );
   const successors = timelines.filter((one) => rivalsOf(one).length === 0);
-  // If there are several successors, they have the same writes, unless one restore was repeated to
-  // undo later ones.
+  // Several successors normally have the same writes. But if a restore was repeated to undo later
+  // writes, skip the timeline whose writes were discarded.
   const isDiscarded = (one: T): boolean =>
     successors.some((other) => coverage(other.lineage, one.lineage) === "discarded");
   const chosen = successors

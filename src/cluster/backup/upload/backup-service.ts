@@ -42,14 +42,17 @@ import { UploadRole } from "./upload-role.ts";
 /** While a member's flags are unknown, the location is listed this often for encrypted files. */
 const RELIST_MS = 60_000;
 
-/** Where the member's backups go. It is replaced when the member moves to another directory. */
+/**
+ * The member's backup directory and the state that belongs to it. The whole object is replaced when
+ * the member switches directories.
+ */
 interface Place {
   readonly own: OwnDirectory;
   readonly directory: string;
   /** Undefined if this member always uploads. */
   readonly role: UploadRole | undefined;
   readonly check: ChainCheck;
-  /** Undefined while the member stands by, or has to start over. */
+  /** Undefined while the member is not uploading, or when the archiver must be recreated. */
   archiver?: LogArchiver | undefined;
   /** The relations for which marker files have been written to the directory, as JSON. */
   marked?: string | undefined;
@@ -88,7 +91,7 @@ export class BackupService {
   #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #hasWarnedOfPlain = false;
-  /** Whether the last failure of each job was a quarantine. */
+  /** For each job, whether it last failed because the member was quarantined. */
   readonly #metQuarantine = { archive: false, snapshot: false };
   readonly #encryption: EncryptionMemory;
   /** The last result of `#othersEncrypt`. */
@@ -98,7 +101,7 @@ export class BackupService {
   /** Changed only by `#snapshotEvent`. */
   #snapshots = SNAPSHOT_START;
   #snapshotTimer: Timer | undefined;
-  /** The latest poll and the latest snapshot, which may have ended. */
+  /** The promises of the latest log poll and the latest snapshot. They may have settled already. */
   #collecting: Promise<void> | undefined;
   #snapshotting: Promise<void> | undefined;
 
@@ -147,10 +150,13 @@ export class BackupService {
     await this.#unlock();
   }
 
-  /** May hang with the backup location, so `close` races it against a timeout. */
+  /**
+   * Archives the remaining entries at shutdown. It hangs if the backup location does, so `close`
+   * races it against a timeout.
+   */
   async #archiveRest(): Promise<undefined> {
     await this.#collecting;
-    // An earlier failure has been logged.
+    // Skip this if archiving is already failing. That failure has been logged.
     if (this.#archive.error !== undefined) return;
     await this.#place?.archiver?.collect();
     await this.#place?.archiver?.finish();
@@ -189,7 +195,9 @@ export class BackupService {
     this.#archiveEvent({ kind: "tick" });
   }
 
-  /** Advances the state of archiving, and starts the poll that it asks for. */
+  /**
+   * Applies an event to the archive state machine, and starts a poll if the new state requires one.
+   */
   #archiveEvent(event: ArchiveEvent): void {
     const { clock, logger, settings } = this.#parts;
     const before = this.#archive;
@@ -231,7 +239,7 @@ export class BackupService {
     return { kind: "succeeded" };
   }
 
-  /** Whether this member must not upload, because it would do so in the clear. */
+  /** Whether uploads are suspended because other members encrypt backups and this one does not. */
   async #isHeld(): Promise<boolean> {
     const { location, logger, peerEncryption } = this.#parts;
     if (location.encoding.isEncrypted) return false;
@@ -351,13 +359,16 @@ export class BackupService {
     return archiver;
   }
 
-  /** Starts over if the member has moved to another directory. Undefined if it is too early. */
+  /**
+   * Returns the current Place, creating a new one if the member has switched directories. Undefined
+   * if no directory can be used yet.
+   */
   async #updatePlace(): Promise<Place | undefined> {
     const own = this.#own;
     const directory = await own?.update();
     if (own === undefined || directory === undefined) return undefined;
     if (directory === this.#place?.directory) return this.#place;
-    // A snapshot for the former directory is about to be canceled.
+    // Wait until the snapshot that is being written to the former directory has been canceled.
     if (this.#isSnapshotting) return undefined;
     const parts = this.#parts;
     const { metrics } = this;
@@ -410,7 +421,10 @@ export class BackupService {
 
   /* Snapshots */
 
-  /** Advances the state of snapshots, and sets the timer or starts the snapshot as it asks. */
+  /**
+   * Applies an event to the snapshot state machine, then sets the timer or starts a snapshot as the
+   * new state requires.
+   */
   #snapshotEvent(event: SnapshotEvent): void {
     const { settings, timers, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -435,7 +449,7 @@ export class BackupService {
     const { settings, logger, location } = this.#parts;
     try {
       place.own.require(place.directory);
-      // The disk may have been replaced by an empty one.
+      // Recreate the directory, in case the backup disk was replaced by an empty one.
       await this.#makeDirectory(place.directory);
       // Prune first: the new snapshot may need the space of expired files.
       await this.#prune(place);

@@ -88,7 +88,7 @@ export class ChainCheck {
     return chain;
   }
 
-  /** A file server that crashes, or a copy that fails, can leave a file without its end. */
+  /** Checks `files` for truncation, which a file server crash or a failed copy can cause. */
   async #checkSizes(files: readonly BackupFile[], chain: Chain): Promise<void> {
     const { location, logger } = this.#parts;
     const sizes = await this.#sizes.all();

@@ -4,9 +4,11 @@ import type { PeerEncryption } from "#exchange";
 import type { BackupParts } from "../types.ts";
 
 /**
- * Why a member that does not encrypt must write no backups; undefined if it may. An operator turns
- * encryption off by removing the flag from all members. `wasEncrypted` stands in for the members
- * whose flags are not known: one was last known to encrypt, or the newest backup is encrypted.
+ * Returns why a member that does not encrypt must suspend its backups, or undefined if it may write
+ * them. An operator turns encryption off by removing the flag from all members.
+ *
+ * Members with unknown flags are assumed to encrypt if `wasEncrypted` is true, which means that a
+ * member was last known to encrypt, or that the newest backup is encrypted.
  */
 export function encryptionHold(
   { encrypting, unknown }: PeerEncryption,
@@ -19,7 +21,10 @@ export function encryptionHold(
   return `backups were encrypted, and the flags of ${names} are not known`;
 }
 
-/** Whether another member was last known to encrypt. An empty file keeps that across restarts. */
+/**
+ * Remembers whether another member was last known to encrypt its backups. An empty marker file
+ * preserves the answer across restarts.
+ */
 export class EncryptionMemory {
   readonly #file: BackupParts["holdFile"];
   #isSet: boolean | undefined;

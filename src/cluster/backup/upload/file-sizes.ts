@@ -15,7 +15,10 @@ export class FileSizes {
   readonly #sizes = new Map<string, number>();
   #loading: Promise<void> | undefined;
   #unsaved = "";
-  /** What the file holds. Undefined if it must be rewritten, as it may end in half a line. */
+  /**
+   * The current length of the sizes file. Undefined if the file must be rewritten, because it may
+   * end in a partial line.
+   */
   #saved: { bytes: number; lines: number } | undefined;
   #isFailing = false;
 
@@ -23,7 +26,7 @@ export class FileSizes {
     this.#parts = parts;
   }
 
-  /** By path in the location. */
+  /** The recorded size of each backup file, by its path in the location. */
   async all(): Promise<ReadonlyMap<string, number>> {
     await (this.#loading ??= this.#load());
     return this.#sizes;
@@ -38,7 +41,7 @@ export class FileSizes {
     this.#sizes.delete(path);
   }
 
-  /** Never rejects. The previous call must have finished. */
+  /** Writes the sizes to disk. Never rejects. Calls must not overlap. */
   async save(): Promise<void> {
     const sizes = await this.all();
     const { sizesFile } = this.#parts;

@@ -14,7 +14,10 @@ export function endsEncrypted(chains: readonly Chain[]): boolean {
   return encodingOf(newest.name).isEncrypted;
 }
 
-/** All backups, unless the member's `directory` exists already. Never rejects. */
+/**
+ * Lists all backups in the location for a member that is new to it. Returns none if the member's
+ * `directory` already exists. Never rejects.
+ */
 export async function listForeignBackups(
   { location: opened, logger, settings: { location } }: BackupParts,
   directory: string,

@@ -30,8 +30,8 @@ import type { BackupMetrics, BackupSource } from "../types.ts";
  */
 const BACKLOG_MS = 5_000;
 /**
- * Each file of a backlog spans up to this many times the duration of an upload, so that archiving
- * catches up.
+ * When archiving a backlog, one file covers a time span of up to this many upload durations.
+ * Archiving thus advances faster than new entries arrive.
  */
 const CATCH_UP_FACTOR = 4;
 
@@ -248,7 +248,8 @@ export class LogArchiver {
   /** Reads and encodes the next entries of the open file. Throws EntriesReleased. */
   async #encodeNext({ writer, end }: OpenSegment): Promise<Buffer> {
     const { source, timers } = this.#options;
-    // Entries in memory arrive without I/O, so a long run of them would block the event loop.
+    // Yield first: entries in memory are read without I/O, so a long run of them would block the
+    // event loop.
     await yieldToLoop(timers);
     const { index } = writer.last;
     const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES);

@@ -32,7 +32,10 @@ export class LogMarks {
     this.#stepMs = periodMs;
   }
 
-  /** Call it several times a period. Forgets the marks up to `archivedIndex`. */
+  /**
+   * Records the current log position, and drops the marks up to `archivedIndex`. Call it several
+   * times per log period.
+   */
   record(now: Mark, archivedIndex: number): void {
     const marks = this.#marks;
     while ((marks[0]?.index ?? Infinity) <= archivedIndex) marks.shift();
@@ -51,8 +54,8 @@ export class LogMarks {
   }
 
   /**
-   * Where the file after `index` must end, if its entries have waited for well over a period: at
-   * the next mark, or at the last one within `spanMs` of that.
+   * If the entries after `index` have waited for well over a period, returns the mark at which
+   * their WAL file must end: the next mark, or the last one within `spanMs` after it.
    */
   overdueAfter(index: number, nowMs: number, spanMs = 0): Mark | undefined {
     const next = this.#marks.find((one) => one.index > index);

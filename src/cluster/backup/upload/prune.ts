@@ -57,7 +57,8 @@ export class Pruner {
     const now = this.#now(chains);
     const expired = expiredFiles(chains, settings, now);
     if (!isShared) {
-      // Each member's directory must be enough for a restore.
+      // Apply retention to this member's files alone, so that its directory is enough for a
+      // restore.
       for (const file of [...chain.snapshots, ...chain.segments]) expired.delete(file);
       for (const file of expiredFiles([chain], settings, now)) expired.add(file);
     }
@@ -107,7 +108,7 @@ export class Pruner {
         if (file.kind !== "lineage") removed.add(file);
         failuresInRow = 0;
       } catch (error) {
-        // The member is stopping, which says nothing about the location.
+        // A cancellation means that the member is stopping, so do not count it as a failed removal.
         if (codeOf(error) === "ECANCELED") throw error;
         failure ??= { path: store.describe(file.path), error: errorText(error) };
         failuresInRow += 1;

@@ -1,10 +1,10 @@
 /**
  * The retention rule: which backup files can be removed. Pure.
  *
- * The time in a file's name is one reading of one clock, so it never expires a file by itself. A
- * snapshot's age is the sum of the steps from it to each later one, and a step counts for at most
- * the period, which a monotonic timer measured. Neither a clock that jumps ahead nor a long time
- * without backups can therefore empty the window.
+ * The time in a file's name may come from a wrong clock, so it is never enough to expire the file.
+ * Instead, a snapshot's age is the sum of the time steps between consecutive snapshots since then.
+ * Each step is capped at the snapshot period, which a monotonic timer measured. So neither a clock
+ * that jumps ahead nor a long time without backups can expire the whole retention window.
  */
 import {
   type BackupFile,
@@ -106,20 +106,25 @@ function windowStart(
   { retentionMs, periodMs }: RetentionPolicy,
   { wallMs, knownMs }: Now,
 ): number {
-  // The last step ends now, so no later snapshot shows that a period has passed.
+  // No later snapshot proves that a period has passed since the newest one, so cap its age at the
+  // time since this process first listed it.
   const limitMs = (at: number): number =>
     at < snapshots.length - 1 ? periodMs : knownMs(snapshots[at] as SnapshotFile);
   const ages = agesOf(snapshots, wallMs, (stepMs, at) =>
     Math.max(0, Math.min(periodMs, limitMs(at), stepMs)),
   );
-  // Files must also expire while no snapshot succeeds, as on a full disk. Both clocks must agree.
+  // Files must also expire while no snapshot succeeds, as on a full disk. So a snapshot is old too
+  // if both the monotonic clock and the wall clock say so.
   const isOld = (snapshot: SnapshotFile, at: number): boolean =>
     (ages[at] as number) >= retentionMs ||
     Math.min(knownMs(snapshot), wallMs - snapshot.timeMs) >= retentionMs;
   return Math.max(0, snapshots.findLastIndex(isOld));
 }
 
-/** The position in `all` of the oldest snapshot from which on `chain` is within the file limits. */
+/**
+ * The position in `all` of the oldest snapshot that can be kept without `chain` exceeding the file
+ * limits.
+ */
 function firstWithinLimits(all: readonly SnapshotFile[], chain: Files): number {
   const excess = chain.segments.at(-SEGMENTS_KEPT_MAX - 1)?.last ?? 0;
   const bySegments = all.findIndex(({ index }) => index >= excess);
@@ -149,7 +154,7 @@ function keptBy(
     const interval = intervalOf(every, snapshot.timeMs);
     if (before !== undefined && intervalOf(every, before.timeMs) === interval) continue;
     kept.push(snapshot);
-    // Like the window, a tier reaches back at least `keepMs`, so it ends with an older snapshot.
+    // Stop after keeping one snapshot older than `keepMs`, so that the tier covers all of `keepMs`.
     if ((ages[at] as number) >= keepMs) break;
   }
   return kept;

@@ -2,7 +2,8 @@
 import type { BackupSettings } from "../types.ts";
 
 /**
- * The period is `periodMs` per STEP_BYTES of store size, rounded up, and at most STEPS_MAX times.
+ * The snapshot period is `periodMs` times the store size in units of STEP_BYTES, rounded up. That
+ * factor is capped at STEPS_MAX.
  */
 const STEP_BYTES = 2 * 1024 ** 3;
 const STEPS_MAX = 24;

@@ -4,7 +4,10 @@ import { GAP_SNAPSHOT_MS, RETRIES_MAX, RETRY_MS } from "../limits.ts";
 import { snapshotDelayMs } from "./snapshot-period.ts";
 import type { BackupSettings } from "../types.ts";
 
-/** Only a snapshot that starts after a gap in the archive closes it. Until then `hasGap` is set. */
+/**
+ * `hasGap` means that the WAL archive has a gap, and that a new snapshot must start to close it. A
+ * snapshot that was already running does not close the gap.
+ */
 type Phase =
   | { readonly kind: "standingBy" | "closed" }
   /**
@@ -20,7 +23,10 @@ export interface SnapshotState {
   readonly phase: Phase;
   /** When the last upload started. */
   readonly uploadMs: number;
-  /** Why the last attempt failed, and which retry is next; 0 if it waits for the next period. */
+  /**
+   * Why the last attempt failed, and the number of the next retry. `retry` is 0 if the next attempt
+   * waits for the regular period.
+   */
   readonly failure?: { readonly error: string; readonly retry: number } | undefined;
 }
 
@@ -36,13 +42,16 @@ export type SnapshotEvent =
 export interface SnapshotInputs {
   readonly settings: Pick<BackupSettings, "periodMs" | "isPeriodBySize">;
   readonly nowMs: number;
-  /** `logBytes` were archived since the last snapshot. Not called once the store may be closed. */
+  /**
+   * Returns the store's size, and the bytes of WAL archived since the last snapshot. It is not
+   * called once the store may be closed.
+   */
   readonly sizes: () => { readonly storeBytes: number; readonly logBytes: number };
 }
 
 export const SNAPSHOT_START: SnapshotState = { phase: { kind: "standingBy" }, uploadMs: -Infinity };
 
-/** Keeps the same `phase` object unless the phase changes. */
+/** Returns the state after `event`. The `phase` object is reused unless the phase changes. */
 export function nextSnapshotState(
   state: SnapshotState,
   event: SnapshotEvent,

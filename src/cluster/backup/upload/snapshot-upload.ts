@@ -24,7 +24,7 @@ import {
 } from "../format/snapshot-file.ts";
 import type { BackupParts, BackupSource } from "../types.ts";
 
-/** What a step of HashKV costs in the pacer. It reads 500 records, or 1 MiB if that is less. */
+/** The bytes charged to the pacer for one HashKV step, which reads at most 500 records or 1 MiB. */
 const HASH_STEP_BYTES = 256 * 1024;
 
 export interface Uploaded {
@@ -50,7 +50,7 @@ export class SnapshotUploader {
     this.#isStopped = true;
   }
 
-  /** If it rejects, no file has appeared. */
+  /** Takes and uploads one snapshot. If it rejects, no snapshot file has been stored. */
   async upload(own: Pick<OwnDirectory, "require" | "claim">, directory: string): Promise<Uploaded> {
     const { source, location, digests, clock } = this.#parts;
     const { local, store, encoding } = location;
@@ -64,7 +64,8 @@ export class SnapshotUploader {
     const path = pathIn(directory, file.name);
     const isVerified = local !== undefined && isPlain(encoding);
     const sent = { bytes: 0 };
-    // A copy of the cluster may turn up in the directory at any time during a long upload.
+    // Recheck the directory while streaming: a copy of the cluster may start writing to it at any
+    // time during a long upload.
     async function* owned(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       const lineage = await lineageAt(source, recorder, before.index, applied.index);
       for await (const chunk of chunks) {
@@ -126,7 +127,8 @@ export class SnapshotUploader {
   async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const task = this.#parts.pacer.begin();
     for await (const chunk of chunks) {
-      // The consumer may move the chunk to another thread, which empties it.
+      // Read the length first: the consumer may transfer the chunk to another thread, which empties
+      // it.
       const { length } = chunk;
       yield chunk;
       await this.#rest(task, length);
@@ -184,7 +186,7 @@ export class SnapshotUploader {
         yield chunk;
         proceed();
       }
-      // The checksum is computed from the chunks, so it would vouch for a truncated file.
+      // The checksum cannot detect a truncated snapshot, because it is computed from these chunks.
       assert(bytes >= snapshot.sizeBytes, "a snapshot must be read to its end", bytes);
       end();
     }

@@ -91,7 +91,7 @@ export class Takeover {
     else this.#isUploading = this.#isOverdue(view, situation);
     if (before === undefined || view.snapshot?.name !== before.snapshot?.name) {
       const ageMs = before === undefined ? 0 : (view.snapshot?.ageMs ?? 0);
-      // The age depends on another member's clock, so it is bounded.
+      // Clamp the age, because it is derived from another member's clock.
       const tookMs = Math.min(Math.max(ageMs, 0), 4 * this.#settings.periodMs);
       this.#snapshot = { seenMs: situation.nowMs, tookMs };
     }
@@ -132,10 +132,13 @@ export class Takeover {
     return nowMs - seenMs >= (this.#settings.periodMs * (3 + rank)) / 2 + tookMs + LIST_MS_MAX;
   }
 
-  /** Whether another member uploads too, keeps up, and is the one to continue. */
+  /**
+   * Whether this member can stop uploading, because another member also uploads, keeps up, and
+   * takes precedence.
+   */
   #isRelieved(before: LocationView, { ends }: LocationView, situation: TakeoverFacts): boolean {
     const { nowMs, appliedIndex, isSnapshotting } = situation;
-    // The other member may be unable to take snapshots.
+    // Finish a running snapshot first, because the other member may be unable to take one.
     if (isSnapshotting) return false;
     const dueIndex = this.#appliedAt(nowMs - this.#timeoutMs(0));
     const isLate = (ends.get(this.#id)?.index ?? 0) < dueIndex;
@@ -148,7 +151,10 @@ export class Takeover {
     );
   }
 
-  /** How long an applied entry may stay without a backup before the member of `rank` acts. */
+  /**
+   * How long an applied entry may lack a backup before a member takes over uploading. `rank` is
+   * that member's position in the takeover order.
+   */
   #timeoutMs(rank: number): number {
     return this.#settings.logPeriodMs + (1 + rank) * this.#graceMs;
   }

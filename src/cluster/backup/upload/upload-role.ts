@@ -101,7 +101,7 @@ export class UploadRole {
     }
   }
 
-  /** Also advances `#snapshot`. */
+  /** Summarizes a listing for takeover.ts, and updates `#snapshot` to the newest snapshot. */
   #viewOf(found: readonly MemberChain[]): LocationView {
     const ends = new Map<bigint, DirectoryEnd>();
     for (const { memberId, chain } of found) {
@@ -118,7 +118,10 @@ export class UploadRole {
     return { ends, snapshot: newest && { name: newest.name, ageMs: nowMs - newest.timeMs } };
   }
 
-  /** The metrics describe the location, so alerts work on members that stand by too. */
+  /**
+   * Updates the metrics from all members' files, so that backup alerts also work on a member that
+   * is not uploading.
+   */
   #report(found: readonly MemberChain[]): void {
     const metrics = this.#metrics;
     metrics.lastSnapshot = this.#snapshot;

@@ -71,7 +71,8 @@ export function decideBootstrap(
   const orphans = [self, ...others].flatMap(({ name, orphanedWal }) =>
     orphanedWal === undefined ? [] : [`${orphanedWal} on ${name}`],
   );
-  // The member of a lone host rebuilds its store from that WAL, or exits.
+  // An orphaned WAL blocks the bootstrap, except on a lone host with no backups to restore. There,
+  // the member rebuilds its store from the WAL, or exits.
   if (orphans.length > 0 && (isRestore || others.length > 0)) {
     return wait(
       "not creating a cluster, because a WAL is left without its data " +
@@ -144,7 +145,9 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   );
 }
 
-/** Explains why unreachable hosts may already have a cluster. Undefined if they are too few. */
+/**
+ * Returns a reason to wait if enough hosts are unreachable that they may already have a cluster.
+ */
 function unseenHosts(self: HostReport, all: readonly HostReport[]): string | undefined {
   const { bootstrapExpect, unresolved = [] } = self;
   // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.

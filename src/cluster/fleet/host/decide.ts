@@ -36,7 +36,10 @@ export type HostDecision =
 
 export type HostStep = HostDecision | Exclude<DataVerdict, { kind: "run" }>;
 
-/** If the host may use its data, calls `propose` with the hosts that have not forked from it. */
+/**
+ * Returns the host's next step. That is the verdict on its data, unless the verdict is "run". Then
+ * `propose` decides, given the other hosts that have not forked from this one.
+ */
 export function nextStep(
   self: HostReport,
   others: readonly HostReport[],

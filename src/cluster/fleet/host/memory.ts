@@ -41,7 +41,7 @@ export class HostMemory {
     return heldBy(this.#copy);
   }
 
-  /** Throws DataDirectoryError. */
+  /** Loads agent.json. Throws DataDirectoryError. */
   async open(): Promise<void> {
     this.#state = await this.#storage.open();
   }
@@ -64,7 +64,8 @@ export class HostMemory {
   /** Looks for this host's cluster at unconfirmed URLs. Finding it suggests that this is a copy. */
   async findOriginal([self, ...others]: Hosts): Promise<Original | undefined> {
     const url = proofOf(this.#copy);
-    // Earlier proof still applies, even if another copy missed the original and started its member.
+    // A host that was proven to be a copy stays one, even if another copied host failed to find the
+    // original and started its member.
     if (url !== undefined) return { url, isProof: true };
     if (!mayBeCopy(self, others)) return undefined;
     return originalAmong(self, await this.#neighbors.peek(this.#copy.unconfirmed));
@@ -101,7 +102,10 @@ export class HostMemory {
     this.#copy = next;
   }
 
-  /** Releases the host after a recovery. Changes only memory, so a disk fault cannot prevent it. */
+  /**
+   * Lets a suspected or proven copy serve again after a recovery. It writes nothing to disk, so a
+   * disk fault cannot prevent it.
+   */
   recovered(): void {
     this.#copy = nextCopyState(this.#copy, { kind: "recovered" });
   }

@@ -27,7 +27,7 @@ export interface NeighborsOptions {
   /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
   readonly fetch: (url: string, withLineage: boolean) => Promise<HostReport>;
-  /** Like `fetch`, but the host there does not learn of this one. */
+  /** Like `fetch`, but does not reveal this host's URL to the other host. */
   readonly peek: (url: string) => Promise<HostReport>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,7 +37,9 @@ export class Neighbors {
   readonly #options: NeighborsOptions;
   /** When each URL was learned or last responded. */
   readonly #learned = new Map<string, number>();
-  /** Each host's latest report, by its first peer URL; a host may respond at several. */
+  /**
+   * Each host's latest report, keyed by its first peer URL, since it may respond at several URLs.
+   */
   readonly #reports = new Map<string, { readonly report: HostReport; readonly askedMs: number }>();
   /** The agent that last responded at each URL, which may be this one. */
   readonly #responders = new Map<string, { readonly boot: string; readonly askedMs: number }>();
@@ -56,8 +58,8 @@ export class Neighbors {
   }
 
   /**
-   * Asks every URL that has no request in flight. Resolves when all have responded or failed.
-   * `needsLineage` gets the last report from a URL.
+   * Fetches a report from every URL that has no request in flight. Resolves when all have responded
+   * or failed. `needsLineage` decides from a URL's previous report whether to request its lineage.
    */
   async poll(urls: readonly string[], needsLineage: (last: HostReport) => boolean): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();

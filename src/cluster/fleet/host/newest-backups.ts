@@ -12,7 +12,10 @@ function isHolder(host: HostReport): host is Holder {
   return host.newest !== undefined;
 }
 
-/** Orders backups with the same writes, and those without a lineage, as hosts of 0.5.0 do. */
+/**
+ * Sorts backups by revision and then index, newest first, as 0.5.0 does. Used for backups that have
+ * the same writes or no lineage.
+ */
 function byState(a: HostBackups, b: HostBackups): number {
   return b.revision - a.revision || b.index - a.index;
 }
@@ -39,8 +42,11 @@ function ofLatestTimeline(sources: readonly Holder[]): Holder[] {
 }
 
 /**
+ * Chooses the host that restores the cluster, or says why none may.
+ *
  * `able` are the hosts that may create the cluster, in an order that all hosts agree on. The first
- * has backups to restore. `all` are the hosts that respond, and `silent` the other listed ones.
+ * of them has backups to restore. `all` are the hosts that respond, and `silent` the --join hosts
+ * that do not.
  */
 export function chooseRestorer(
   able: readonly [HostReport, ...HostReport[]],
@@ -121,7 +127,8 @@ function succeeds(successor: HostBackups, other: HostBackups): boolean {
   const found = coverageOfBackup(successor.lineage, other.lineage);
   if (found === "lacks" || found === "discarded") return found === "discarded";
   if (isSame) return found === "holds" || byState(successor, other) <= 0;
-  // Having the writes is not enough: a copy has them too, but omits its original from `earlier`.
+  // `successor` must also list `other` in `earlier`, unless `other` is empty. Having its writes is
+  // not enough: a copy has its original's writes, but does not replace it.
   const isEmpty = found === "holds" && other.lineage?.spans.length === 0;
   return isEmpty || successor.earlier.includes(other.incarnation);
 }

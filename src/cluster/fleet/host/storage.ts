@@ -39,17 +39,24 @@ const HOST_STATE = object({
   memberUrls: array(string).optional(),
   /** This host's first peer URL in recent runs, the newest last. */
   ownUrls: array(string).optional(),
-  /** Peer URLs that were recorded at another address, and that --join has not led to since. */
+  /**
+   * Peer URLs that this host saved while it had a different address, and has not reached through
+   * --join since. See unconfirmed.ts.
+   */
   unconfirmed: array(string).optional(),
   /** The unconfirmed URL at which another host was found with the data of this host's member. */
   copyOf: string.optional(),
-  /** An operator has replaced `cluster` with this one, so the member stays stopped. */
+  /**
+   * The cluster with which an operator has replaced `cluster`. While set, the member stays stopped.
+   */
   replacedBy: CLUSTER_REF.optional(),
-  /** Absent up to 0.2.0, where the machine ID was the default host id. */
+  /**
+   * Whether the default host ID is the machine ID itself. Absent up to 0.2.0, where it always was.
+   */
   usesMachineId: boolean.optional(),
 });
 
-/** Undefined if no agent has used the directory. Throws DataDirectoryError. */
+/** Reads agent.json. Undefined if no agent has used the directory. Throws DataDirectoryError. */
 async function readState(disk: Disk, dataDirectory: string): Promise<HostState | undefined> {
   const path = pathsOf(dataDirectory).agentState;
   const bytes = await readWhole(disk, path);
@@ -78,7 +85,10 @@ export class HostStorage {
     this.#place = { disk, paths: pathsOf(dataDirectory, walDirectory) };
   }
 
-  /** Also finishes a move that a crash interrupted. Throws DataDirectoryError. */
+  /**
+   * Loads the host's state, after finishing any move of data that a crash interrupted. Throws
+   * DataDirectoryError.
+   */
   async open(): Promise<HostState> {
     await finishInterrupted(this.#place);
     const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
@@ -113,7 +123,7 @@ export class HostStorage {
     );
   }
 
-  /** No member may be running. Returns the directory that holds the data now. */
+  /** Moves the member's data aside, and returns its new directory. The member must be stopped. */
   setAside(
     reason: string,
     incarnation: string | undefined,
@@ -132,7 +142,7 @@ export class HostStorage {
     return names.some((name) => entryAt(`<wal>/${name}`)?.kind === "segment") ? wal : undefined;
   }
 
-  /** Undefined if the WAL is corrupt. */
+  /** Reads the lineage of the writes in the WAL. Undefined if the WAL is corrupt. */
   readWalWrites(): Promise<Lineage | undefined> {
     return readWalWrites(this.#disk, this.#place.paths.wal);
   }

@@ -1,10 +1,10 @@
 /**
  * Keeps a copy of a host away from the cluster that it was copied from. Pure.
  *
- * The peer URLs on a host's disk were recorded at one address. A host that starts at another has
- * moved or is a copy, and cannot tell which. So those URLs become unconfirmed: neither the agent
- * nor its member uses one until --join leads to it, directly or through hosts that respond. A moved
- * host finds its cluster in that way, and a copy finds only the other copies.
+ * A host saves its peers' URLs on disk. If it later starts at a different address, it has either
+ * moved or been copied, and cannot tell which. So the saved URLs become unconfirmed: neither the
+ * agent nor its member uses one until it is rediscovered through --join, directly or from hosts
+ * that respond. A moved host finds its cluster that way, and a copy finds only the other copies.
  */
 import { hasAddress, isSameCluster, leaderAmong, type StoredMember } from "#recovery";
 import type { HostReport } from "../report.ts";
@@ -44,7 +44,10 @@ export function stillUnconfirmed(
   return urls.filter((url) => !isConfirmed(url) && (!areListsKnown || hasAddress(listed, url)));
 }
 
-/** Whether the host must look at its unconfirmed URLs before it takes part in its cluster. */
+/**
+ * Whether the host may be a copy, and so must search its unconfirmed URLs for the original before
+ * it takes part in its cluster.
+ */
 export function mayBeCopy(self: HostReport, others: readonly HostReport[]): boolean {
   const isRunning = ({ cluster, member }: HostReport): boolean =>
     member !== undefined && isSameCluster(cluster, self.cluster);
@@ -57,7 +60,10 @@ export interface Original {
   readonly isProof: boolean;
 }
 
-/** Where this host's cluster runs without it. `found` are the reports at its unconfirmed URLs. */
+/**
+ * Finds the original cluster that this host seems to be copied from. `found` holds the reports
+ * fetched from its unconfirmed URLs.
+ */
 export function originalAmong(
   self: HostReport,
   found: ReadonlyMap<string, HostReport>,
@@ -65,8 +71,9 @@ export function originalAmong(
   const own = [...found].filter(([, { cluster }]) => isSameCluster(cluster, self.cluster));
   const id = self.stored?.memberId;
   const twin = own.find(([, { member, stored }]) => id && (member?.id ?? stored?.memberId) === id);
-  // Leaderless members may be the remainder of a moving cluster, so they are not an original. But
-  // once an original has been found, an election there must not release the copy.
+  // Members without a leader may be the last hosts of a cluster that is moving, so they are not
+  // treated as an original. The exception is an original found earlier: an election there must not
+  // let this copy start.
   const isRunning = ({ member }: HostReport): boolean =>
     member !== undefined && (member.leader !== undefined || self.originalAt !== undefined);
   // A host that has not read its disk yet may turn out to be the original.

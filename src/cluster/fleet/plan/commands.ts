@@ -10,7 +10,9 @@ import { missingStandbys } from "./standbys.ts";
 import { type PlanStep, step } from "./step.ts";
 import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
 
-/** Every write waits for a majority, so more voters only slow the cluster down. */
+/**
+ * The most voters allowed. Every write waits for a majority, so more only slow the cluster down.
+ */
 export const SIZE_MAX = 9;
 
 export type FleetCommand = Infer<typeof FLEET_COMMAND>;
@@ -56,7 +58,7 @@ function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
   const { record, members, standbys } = view;
   const voterZones = [...new Set(zones)].sort();
   const text = `set the voter zones to ${zonesText(voterZones)}`;
-  // A repeated command joins the switchover in progress.
+  // If these zones are already set, succeed without a change. Any switchover in progress continues.
   if (zonesText(record.voterZones?.toSorted() ?? []) === zonesText(voterZones)) return step(text);
   const refusal = outdatedReleaseRefusal(view);
   if (refusal !== undefined) throw new FleetRefusal(refusal);
@@ -87,7 +89,10 @@ function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
   return step(text, undefined, { voterZones });
 }
 
-/** Without voter zones the fleet would spread its voters over the replicas' zones too. */
+/**
+ * Clears the voter zones. Refuses while there are hosts outside them, because the fleet would then
+ * spread its voters over those hosts' zones too.
+ */
 function clearVoterZones(view: FleetView): PlanStep {
   const hosts = [...replicasOf(view), ...view.outsiders];
   if (hosts.length > 0) {
@@ -123,7 +128,8 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
   );
   const [host] = matches;
   if (host === undefined) {
-    // The record has only the id of a drained host, and an id may be confidential.
+    // A stopped, drained host cannot be found by name, because the record has only its ID. The hint
+    // does not list those IDs, since they may be confidential.
     const hint =
       record.drained.length === 0
         ? ""
@@ -153,7 +159,7 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
 }
 
 function restart({ record, hosts }: FleetView): PlanStep {
-  // A repeated command joins the restart in progress, so a client can retry safely.
+  // If a restart is already in progress, succeed without a change, so a client can retry safely.
   if (record.restart?.state === "running") return step("restart all hosts");
   const pending = hosts.map(({ id, name, boot }) => ({ host: id, name, boot }));
   return step("restart all hosts", undefined, { restart: { state: "running", pending } });

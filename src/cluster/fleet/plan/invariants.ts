@@ -8,7 +8,7 @@ import { sharesUrl } from "#recovery";
 import type { Action, PlanStep } from "./step.ts";
 import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";
 
-/** A rolling restart takes a host down only while the cluster can spare it. */
+/** Asserts that a rolling restart takes a host down only while the cluster can spare it. */
 export function assertSafeRestart({ changes }: PlanStep, { members, record }: FleetView): void {
   const host = changes?.restart?.current;
   // A step that sets `revision` only copies another member's newer record, so it is exempt.

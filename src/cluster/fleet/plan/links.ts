@@ -27,7 +27,7 @@ export function cutOffFrom<M extends Linked>(
   );
 }
 
-/** Says which of `members` the host has no connection to; undefined if it has all. */
+/** Describes which of `members` the host has no connection to. Undefined if it reaches them all. */
 export function missingLinks(
   host: HostReport | undefined,
   members: readonly Linked[],

@@ -90,9 +90,9 @@ export function plan(view: FleetView, initialSize: number): FleetPlan {
 }
 
 /**
- * Completes an offline recovery. If the data starts at its member's listed address, it replaces the
- * lost cluster. At another address it is treated as a copy. This rule must run before any step that
- * updates the address.
+ * Completes an offline recovery. If the recovered member runs at its address in the member list,
+ * the new cluster replaces the lost one. Otherwise the new cluster is treated as a copy. This rule
+ * must run before any step that updates the listed address.
  */
 function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
   const leader = members.find(({ isLeader }) => isLeader);
@@ -204,8 +204,8 @@ function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan |
 }
 
 /**
- * Removes a member that lost its data, is drained or is dead. The others have a quorum. A replica
- * that has served is kept while it is down, since its site may only be cut off.
+ * Removes a member that lost its data, is drained or is dead. Assumes that the other members have a
+ * quorum. A replica that has served is kept while it is down, since its site may only be cut off.
  */
 function removeGone(view: FleetView, { all, dead, staying }: Voters): FleetPlan | undefined {
   for (const member of view.members) {
@@ -273,8 +273,8 @@ function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
   if (staying.length === 0) return undefined;
-  // Skip the host that failed last. The plan does not wait for it, so the next invitation would
-  // cancel that host's invitation.
+  // Skip the host whose learner failed last. The plan does not wait for that host to join, so an
+  // invitation to it would be overwritten by the next one.
   const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
   const next = addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
   // Wait for the old site's replicas only if that site is reachable.
@@ -344,7 +344,8 @@ function shrink(view: FleetView, voters: Voters): FleetPlan | undefined {
   // Keep the voter while a missing connection prevents a standby from replacing it.
   const unlinked = staying.length < record.size && requireLinks(view.standbys, voters);
   if (unlinked) return unlinked;
-  // A distant voter may lag for a moment. Removing it would undo the spread, only to redo it.
+  // Wait for a lagging voter outside the fullest zone: a distant voter may lag briefly. If it were
+  // removed, the fleet would have to move a voter back to its zone.
   if (!voter.isDrained && voter.isActive && !isInFullestZone(voter, staying)) {
     return blocked("catching-up", `${voter.name} is catching up`);
   }

@@ -37,7 +37,7 @@ export function seedVoterZones(view: FleetView): FleetPlan | undefined {
   return step(`set the voter zones to ${zonesText(voterZones)}`, undefined, { voterZones });
 }
 
-/** The learners that are receiving their first copy. */
+/** The learners that are receiving their first copy of the store. */
 function joiningOf({ members, hosts }: FleetView): FleetMemberView[] {
   return members.filter(({ isNew, isLearner, peerUrls, agent }) => {
     if (isNew) return hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
@@ -71,7 +71,10 @@ export function awaitReplicas(view: FleetView): FleetPlan | undefined {
   return awaitAll([...leaving, ...joining]);
 }
 
-/** Also waits for replicas whose hosts do not respond, as when a copy saturates their link. */
+/**
+ * Waits until the replicas serve clients. Unlike `awaitReplicas`, it includes those whose hosts do
+ * not respond, as when copying the store saturates their link.
+ */
 export function awaitServingReplicas(view: FleetView): FleetPlan | undefined {
   const isAwaited = (one: FleetMemberView): boolean =>
     one.isOutside && !isServing(one) && !isDead(one, view) && one.hostId !== view.record.failedHost;

@@ -69,7 +69,8 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
       isLeader: member?.isLeader === true,
     });
   };
-  // A host that has restarted since the command, or is down, starts the installed version anyway.
+  // Skip hosts that are down or have restarted since the command. They get the installed version
+  // without another restart.
   const [current, ...pending] = restart.pending
     .filter((run) => reportOf(run) !== undefined)
     .sort((a, b) => rank(a) - rank(b));

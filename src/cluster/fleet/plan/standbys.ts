@@ -30,7 +30,7 @@ function hasMember({ host, peerUrls }: RecordedStandby, { members }: FleetView):
   return members.some((one) => one.hostId === host || sharesUrl(one.peerUrls, peerUrls));
 }
 
-/** The recorded hosts that have neither a member nor been drained. */
+/** The recorded standbys that have no member and are not drained. */
 function expectedOf(view: FleetView): RecordedStandby[] {
   const { standbys = [], drained } = view.record;
   return standbys.filter((one) => !hasMember(one, view) && !drained.includes(one.host));
@@ -41,9 +41,9 @@ export function missingStandbys(view: FleetView): RecordedStandby[] {
 }
 
 /**
- * The free hosts that are not recorded yet and that reach every voter and present standby. A dead
- * host looks present for a while, so a host recorded sooner might not be recognized as its
- * replacement.
+ * The new standbys to record: free hosts that reach every voter and every responding standby. A
+ * dead host appears to respond for a while. A new host that was recorded during that time might not
+ * be recognized as its replacement.
  */
 function arrivalsOf(view: FleetView): HostReport[] {
   const missing = missingStandbys(view);

@@ -30,7 +30,7 @@ export interface FleetMemberView extends MemberRow, ReplicationStatus {
   readonly isNew: boolean;
   /** Its host is outside the voter zones. */
   readonly isOutside: boolean;
-  /** A learner that is neither promoted nor removed. */
+  /** A permanent learner, which the planner neither promotes nor removes as surplus. */
   readonly isReplica: boolean;
   /** Why this learner must not be promoted. */
   readonly unfitness: string | undefined;
@@ -46,7 +46,10 @@ export interface FleetObservation {
   readonly progress: (id: string, agent: HostReport | undefined) => ReplicationStatus;
   /** A member's leader priority. Undefined on a host without a member. */
   readonly priorityOf?: ((id: string) => number) | undefined;
-  /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
+  /**
+   * The IDs of the members with a TIME_TRAVEL alarm. A member raises it while it recovers from a
+   * disk rollback.
+   */
   readonly repairing: readonly string[];
   /** The members that are not known to support voter zones. */
   readonly outdated: readonly { readonly name: string }[];
@@ -95,7 +98,8 @@ export function viewOf(observation: FleetObservation): FleetView {
   const usable = free.filter(
     (host) => host.unfit === undefined && (host.voterZones !== undefined || !hasVoterZones(record)),
   );
-  // Until the fleet has stored its voter zones, a host's own flag keeps it from voting.
+  // Until the fleet has stored its voter zones, each host's own --voter-zones decides whether it
+  // may vote.
   const standbys = usable.filter((host) =>
     mayVoteIn(host.zone, record.voterZones === undefined ? host : record),
   );
@@ -125,7 +129,8 @@ function memberView(
   const hostId = host?.id ?? placement?.host;
   const zone = host?.zone ?? placement?.zone ?? "";
   const { isActive, isCaughtUp, isHung = false, downMs } = progress(row.id, agent);
-  // An empty host with this id at another address may be a clone, while the original only reboots.
+  // An empty host with the member's host ID at another address proves data loss only after
+  // --dead-after. It may be a clone, while the original is only rebooting.
   const isEmptied = (other: HostReport): boolean =>
     !other.hasData &&
     (sharesUrl(row.peerUrls, other.peerUrls) || (other.id === hostId && downMs >= deadAfterMs)) &&

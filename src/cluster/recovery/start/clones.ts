@@ -17,10 +17,12 @@ export function runsMember(
   there: { readonly memberId: bigint; readonly incarnation: string | undefined } | undefined,
 ): boolean | undefined {
   if (there?.memberId && there.memberId !== known.id) return false;
-  // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
+  // Compare incarnations, which are random. Separate clusters with the same flags have the same
+  // IDs.
   if (known.incarnation !== undefined && there?.incarnation !== undefined)
     return known.incarnation === there.incarnation;
-  // Without incarnations, equal IDs may be a coincidence. Allow it if there are no peers to harm.
+  // Without incarnations, equal IDs may be a coincidence. Assume so in a single-member cluster,
+  // where a clone has no peers to harm.
   if (known.members.length < 2) return false;
   return there?.memberId ? true : undefined;
 }

@@ -123,8 +123,8 @@ function decideLostWal(facts: LostWalFacts): StartDecision {
 }
 
 /**
- * Whether a quorum of the member's cluster runs without it, and has not lost its data too. They may
- * still lack a leader: with --rollback-protection=strict, they first wait for this member.
+ * Whether the other members form a running quorum that still has its data. They need not have a
+ * leader: with --rollback-protection=strict, they wait for this member before electing one.
  */
 export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerReport[]): boolean {
   const others = all.filter((report) => report.clusterId === clusterId && report.id !== id);

@@ -1,7 +1,7 @@
 /**
- * Decides how a member with an empty data directory starts. Its flags say how it was first started,
- * which may be long ago; a running cluster that knows its peer URLs takes precedence over them,
- * unless its --initial-cluster-token asks for another cluster.
+ * Decides how a member with an empty data directory starts. Its flags describe its first start, and
+ * may be long out of date. So a running cluster that lists the member's peer URLs overrides the
+ * flags, unless the member's --initial-cluster-token specifies another cluster.
  */
 import type { PeerMember, PeerReport } from "#peer-api";
 import { bestReport, hasServed, holdsData, isRestoredAndAwaits, joinAs, rowAt } from "./reports.ts";
@@ -59,7 +59,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   if (report === undefined || beside !== CONFIGURED) return beside;
   const row = rowAt(report, peerUrls);
   if (row === undefined) {
-    // A non-leader's list may be stale, and a member is briefly unlisted while being replaced.
+    // Trust only a leader with no replacement in progress: a follower's member list may be stale,
+    // and a member is briefly unlisted while being replaced.
     const isRemoved = isOwnCluster(report) && report.isLeader && report.replacing.length === 0;
     return isRemoved ? { kind: "removed", report } : CONFIGURED;
   }
@@ -68,8 +69,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
     if (reports.some(({ isHoldfast }) => isHoldfast)) return join;
     return bootstrap === undefined ? CONFIGURED : { kind: "bootstrapped", row };
   }
-  // Following the flags would bootstrap a second cluster, or ask the restored one for a cluster
-  // version that it has not decided yet.
+  // Join the restored cluster directly. Following the flags would bootstrap a second cluster, or
+  // ask the restored one for a cluster version that it has not decided yet.
   if (awaits(report) && (bootstrap !== undefined || report.incarnation === undefined)) return join;
   const isFirstStart = bootstrap === undefined || row.id === bootstrap.id;
   return isFirstStart && join.replaces === undefined ? CONFIGURED : join;

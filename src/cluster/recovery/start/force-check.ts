@@ -12,7 +12,8 @@ import { bestReport, progressOf } from "./reports.ts";
 /** Whether the peers either have a leader or are too few to elect one. */
 export function isElectionSettled(all: readonly PeerReport[], id: bigint | undefined): boolean {
   const reports = ofCluster(all, id);
-  // A follower still reports its leader for a while after the leader has stopped.
+  // Require a report from the leader itself: followers still report a leader for a while after it
+  // has stopped.
   return reports.some(({ isLeader }) => isLeader) || !mayGetLeader(reports);
 }
 

@@ -44,7 +44,8 @@ export function planJoinIncarnation(
     );
   }
   const join = joinAs(report, row);
-  // Replacing this member takes a quorum. With no leader, it keeps its ID so that it can vote.
+  // Replacing this member takes a quorum. If the cluster has no leader, the member keeps its ID so
+  // that it can vote.
   const isVoteNeeded = join.recovery === "replace" && report.leader === 0n;
   const learner = isVoteNeeded ? learnerAhead(holders) : undefined;
   if (learner !== undefined) {

@@ -1,4 +1,4 @@
-/** Decides which cluster a member that has never stored anything joins instead. Pure. */
+/** Decides whether a member that has never stored data leaves its cluster for another. Pure. */
 import type { PeerCaller, PeerReport } from "#peer-api";
 import { bestReport, holdsData, isRestoredAndAwaits, rowAt } from "./reports.ts";
 

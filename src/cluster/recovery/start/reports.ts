@@ -5,7 +5,10 @@ import type { PeerMember, PeerReport } from "#peer-api";
 import { quorumSize } from "#quorum";
 import type { JoinMode } from "./start-mode.ts";
 
-/** The report whose member list is most likely current: a leader's, else the newest data's. */
+/**
+ * The report whose member list is most likely current: that of a leader, or else that of the member
+ * with the newest data.
+ */
 export function bestReport(reports: readonly PeerReport[]): PeerReport | undefined {
   const revision = ({ data }: PeerReport): number => data?.revision ?? 0;
   return reports.toSorted(
@@ -31,7 +34,7 @@ export function rowAt(report: PeerReport, urls: readonly string[]): PeerMember |
   return report.members.find(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
 }
 
-/** A member publishes its client URLs once it has taken part in Raft. */
+/** Whether the member has ever taken part in Raft. It publishes its client URLs only then. */
 export function hasServed({ clientUrls }: PeerMember): boolean {
   return clientUrls.length > 0;
 }

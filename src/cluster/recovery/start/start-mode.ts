@@ -21,7 +21,9 @@ export interface JoinMode {
   readonly recovery?: "replace" | "accept-loss";
   /** The member is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
-  /** Whether the cluster began empty or from a backup. Peers that began otherwise are refused. */
+  /**
+   * Whether the cluster began empty or from a backup. Peers with a different origin are refused.
+   */
   readonly origin?: ClusterOrigin | undefined;
   /** The minor version of the etcd from which the cluster's data was converted. */
   readonly keptMinorVersion?: number;

@@ -7,7 +7,7 @@ const HEX = /^([0-9a-fA-F]{2})+$/;
 
 const implementation = () => import("./commands.ts");
 
-/** By default a command takes one file and no flags. */
+/** Defines a `bbolt` command. By default it takes one file and no flags. */
 function entry(
   name: string,
   summary: string,

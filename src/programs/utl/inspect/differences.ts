@@ -13,7 +13,7 @@ import { pairsOf } from "./local-state.ts";
 /** Who changed a key: only the old side, only the new side, or both. */
 export type ChangedSide = "lost" | "later" | "both";
 
-/** A key whose value or lease differs. Undefined = that side lacks it. */
+/** A key whose value or lease differs. `old` or `now` is undefined if that side lacks the key. */
 export interface Difference {
   readonly key: Key;
   readonly old: KeyValue | undefined;
@@ -53,7 +53,7 @@ export async function compare(
   return { differences, sharedRevision, forkedRevision };
 }
 
-/** `since` is the last revision that both sides have. */
+/** Decides which side changed the key after `since`, the last revision that both sides share. */
 export function verdictOf({ old, now }: Difference, since: number): ChangedSide {
   // A missing key counts as changed if the other side shows that it existed at `since`.
   const isChanged = (own: Pair | undefined, other: Pair | undefined): boolean =>

@@ -34,7 +34,10 @@ const BATCH = { records: 1_000, bytes: 4 * 1024 * 1024 };
 
 export interface LocalState {
   readonly store: Store;
-  /** Later revisions come from WAL entries that the member did not know to be committed. */
+  /**
+   * The last revision known to be committed. Later ones come from WAL entries that the member did
+   * not know to be committed.
+   */
   readonly committedRevision: number;
 }
 
@@ -46,7 +49,7 @@ export function inScratch<T>(use: (scratch: string) => Promise<T>): Promise<T> {
   return withScratch({ parent: tmpdir(), name: "inspect", remedy }, use);
 }
 
-/** The state is valid until the returned promise settles. */
+/** Loads the state of `source` and calls `use`. The state is valid until that call settles. */
 export function withLocalState<T>(
   source: Source,
   use: (state: LocalState) => Promise<T>,
@@ -92,7 +95,7 @@ function refuseEmptied({ member }: DataDirectory): void {
   );
 }
 
-/** A file without a checksum is accepted, because etcd's member/snap/db has none. */
+/** Imports a snapshot into `copy`. It may lack a checksum, as etcd's member/snap/db does. */
 function copySnapshot(path: string, copy: DataDirectory): Promise<void> {
   refusePipe(path);
   return withPlainSnapshot(path, copy.root, async (snapshotPath) => {
@@ -126,7 +129,7 @@ async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
   let committedRevision = replay.revision;
   for await (const batch of reader.batches()) {
     await replay.apply(batch);
-    // A batch is committed as a whole, or not at all.
+    // Advance the committed revision only if every entry of this batch is committed.
     if (replay.backend.applied.index <= reader.hardState.commit)
       committedRevision = replay.revision;
   }

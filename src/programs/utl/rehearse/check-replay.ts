@@ -94,7 +94,8 @@ async function scanWal(shop: Workshop, { paths, walBytes, state, etcd }: EtcdFil
   const firstIndex = log.lastIndex < storedIndex ? storedIndex + 1 : log.firstIndex;
   scan.stopAt(firstIndex - 1, "is no longer in the WAL");
   for (const { index, term } of log.snapshots) {
-    // No leader has term 1: only a restore writes such a snapshot, on top of existing data.
+    // No leader has term 1, so a snapshot with that term comes from a restore. The WAL does not
+    // contain the restored data, so a replay must begin after it.
     if (term === 1) scan.stopAt(index, "ends a restore from a snapshot");
     const logged = terms.findLast((run) => run.index <= index)?.term ?? term;
     if (logged !== term) scan.stopAt(index, "was replaced by the leader's snapshot");

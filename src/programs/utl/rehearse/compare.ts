@@ -45,7 +45,7 @@ export const IMPORTED: Rules = {
   lease: sameBytes,
 };
 
-/** The time that a lease has left is not compared: etcd stores it only with a flag. */
+/** Compares two lease rows. Ignores the remaining TTL, which etcd stores only if a flag is set. */
 export const sameLease: RowRule = (ours, etcds) => {
   if (ours === undefined || etcds === undefined) return ours === etcds;
   const [ttl, wanted] = [decodeLeaseRecord(ours).ttlSeconds, decodeLeaseRecord(etcds).ttlSeconds];
@@ -66,7 +66,7 @@ export function authRules(withPasswords: boolean): Rules {
       const { roles, options, password } = decodeMessage(AuthUserRowSchema, row);
       return [roles, options?.noPassword === true, withPasswords && password];
     }),
-    // etcd's order of permissions with the same key is not fixed.
+    // Sort the permissions, because etcd stores those with the same key in no fixed order.
     authRoles: sameView((row) =>
       decodeMessage(AuthRoleRowSchema, row)
         .keyPermission.map((permission) => JSON.stringify(permission))

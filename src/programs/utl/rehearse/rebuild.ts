@@ -1,8 +1,9 @@
 /**
- * Rebuilds the state that etcd had before an entry of its WAL, from its stored history.
+ * Uses the key history in etcd's store to rebuild the state before a given WAL entry.
  *
- * The WAL holds no revisions, and counting them would trust the code under test. Instead, a value
- * that only one entry writes to its key ties that entry to the revision of the stored record.
+ * That needs the entry's revision. The WAL holds no revisions, and counting them in a replay would
+ * rely on the code under test. Instead, if only one entry writes a certain value to a key, the
+ * stored record with that key and value gives the entry's revision.
  */
 import { importStore } from "#datadir";
 import { decodeKeyValue, encodeLeaseRecord, marshal } from "#wire";
@@ -11,8 +12,9 @@ import type { WalScan } from "./wal-scan.ts";
 import type { Workshop } from "./workshop.ts";
 
 /**
- * A tie matches a stored record to the WAL entry that wrote it. The first ties are not trusted: the
- * record may be older than the WAL, and the entry only a failed retry of the same write.
+ * How many initial ties to ignore. A tie matches a stored record to the WAL entry that wrote it.
+ * The first ties may be false: the record may be older than the WAL, and the entry only a failed
+ * retry of the same write.
  */
 const TIES_SKIPPED = 2;
 
@@ -24,7 +26,10 @@ export interface Start {
 
 export const EMPTY_START: Start = { index: 1, revision: 1 };
 
-/** The earliest start after the entry `after`, or undefined if none is certain. */
+/**
+ * Finds the earliest point after the entry `after` at which a replay can begin. Undefined if no
+ * entry's revision is known for certain.
+ */
 export async function findStart(
   {
     db,
@@ -55,7 +60,8 @@ export async function findStart(
 }
 
 /**
- * Creates the store in `directory` as it was at `start`, which must be after the scan's barriers.
+ * Creates the store in `directory` as it was at `start`. `start` must be after the scan's `limit`
+ * and `rebuildLimit`.
  */
 export async function rebuild(
   shop: Workshop,

@@ -22,8 +22,8 @@ import { sleep } from "#io";
 import { isStoreFile } from "../restore-input.ts";
 
 /**
- * The wait before copying. It exceeds the resolution of file times, so any later write changes
- * them.
+ * How long to wait before copying. It exceeds the resolution of file timestamps, so any write
+ * during the copy changes a timestamp.
  */
 const TICK_MS = 20;
 /** Covers bbolt's two meta pages at any page size. Each commit rewrites one of them. */
@@ -95,7 +95,7 @@ function filesOf(path: string, paths: DataDirectory | undefined): SourceFile[] {
   return [...list("snapshots", /^db$|\.snap(\.db)?$/), ...list("wal", /\.wal$/)];
 }
 
-/** Empty if etcd has purged the file since it was listed. */
+/** Describes one file. Returns an empty list if etcd has purged the file since it was listed. */
 function describe(path: string, area: SourceFile["area"], name: string): SourceFile[] {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
   if (found === undefined) return [];
@@ -114,7 +114,10 @@ function checksumOfHead(path: string): number {
   }
 }
 
-/** Throws CliError if any file changes meanwhile, since the copy would then mix two states. */
+/**
+ * Copies etcd's files to `to`. Throws CliError if any file changes meanwhile, since the copy would
+ * then mix two states.
+ */
 export async function copySource(
   source: Source,
   to: DataDirectory,

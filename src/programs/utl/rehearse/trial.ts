@@ -182,7 +182,7 @@ interface Imported {
   /** Whether every record was copied. False after a restore, which drops compacted records. */
   readonly isCopy: boolean;
   readonly elapsed: Stopwatch;
-  /** What a member applies when it starts on the imported store. */
+  /** The WAL entries that a member applies when it starts on the imported store. */
   readonly entries: EtcdState["entries"];
 }
 

@@ -31,7 +31,7 @@ const AUTH_READS = /^(authenticate|status|(user|role)(Get|List))$/;
 /** A replay must begin after `index`. */
 export interface Barrier {
   readonly index: number;
-  /** Completes "entry N ...". */
+  /** The reason, worded to follow "entry N" in a message. */
   readonly reason: string;
 }
 
@@ -40,7 +40,10 @@ export interface WalScanOptions {
   readonly storedIndex: number;
   readonly compactRevision: number;
   readonly isAuthEnabled: boolean;
-  /** The store may hold later entries too: etcd 3.4 records its index only with a revision. */
+  /**
+   * Whether the store may include entries after `storedIndex`. etcd 3.4 updates that index only for
+   * entries that create a revision.
+   */
   readonly mayBeAhead: boolean;
 }
 
@@ -55,7 +58,9 @@ export class WalScan {
   readonly grants = new Map<bigint, number>();
   /** The index of the last entry that refers to each lease. */
   readonly mentions = new Map<bigint, number>();
-  /** What the entries after `storedIndex` may have changed in the store, if it may be ahead. */
+  /**
+   * With `mayBeAhead`: the parts of the store that entries after `storedIndex` may have changed.
+   */
   readonly ahead = { leases: new Set<bigint>(), auth: false, alarms: false, compaction: false };
   /**
    * Whether an entry has a plaintext password. Each member salts it itself, so the hashes differ.
@@ -91,7 +96,7 @@ export class WalScan {
   take(entry: Entry): void {
     const { index } = entry;
     const { storedIndex, mayBeAhead } = this.#options;
-    // --force-new-cluster replaces even entries that etcd has applied.
+    // The WAL overwrites applied entries here, which --force-new-cluster can do.
     if (index <= Math.min(this.#lastIndex, storedIndex)) {
       this.stopAt(this.#lastIndex, "was replaced after a change of leader or --force-new-cluster");
     }
@@ -239,7 +244,7 @@ export class WalScan {
   }
 }
 
-/** Whether this is the condition of an update that follows a read, as in Kubernetes. */
+/** Whether the comparison requires a specific mod revision, as in Kubernetes' read-then-update. */
 function namesRevision({ target, result, operand }: Compare): boolean {
   const isModEqual = target === CompareTarget.MOD && result === CompareResult.EQUAL;
   return isModEqual && operand?.kind === "modRevision" && operand.value > 0;
