@@ -45,7 +45,10 @@ export class Comparison {
     this.#compare(compared, digest);
   }
 
-  /** Records a response without a digest, and drops the member's reports: its store has changed. */
+  /**
+   * Records a response that carried no state digest. Drops the member's earlier digests, because
+   * its store has changed since it reported them.
+   */
   answered(id: bigint): void {
     this.#members.set(id, { ...UNKNOWN, reports: [] });
   }
@@ -64,7 +67,8 @@ export class Comparison {
       compared.differedAt ??= index;
       return;
     }
-    // Ignore a digest match below the mismatch's index: append responses report older indexes.
+    // Ignore a digest match at an index before a known mismatch. Such a match can arrive after the
+    // mismatch, because append responses report older indexes than heartbeat responses.
     if (compared.differedAt !== undefined && index < compared.differedAt) return;
     compared.agrees = true;
     compared.agreedAt = Math.max(compared.agreedAt, index);
@@ -84,7 +88,10 @@ export class Comparison {
     return false;
   }
 
-  /** Compares each member's last report again: it may have been ahead of the applied index. */
+  /**
+   * Compares each member's last reported digest again. When the report arrived, this member may not
+   * yet have applied the log up to the report's index.
+   */
   review(): void {
     for (const compared of this.#members.values()) {
       const last = compared.reports.at(-1);
@@ -93,8 +100,9 @@ export class Comparison {
   }
 
   /**
-   * Whether a member's digest matches ours, for `verdictOf`. A match counts only at or after the
-   * index of every known mismatch: before that, correct and divergent states were equal.
+   * Returns whether a member's digest matches ours, as input to `verdictOf`. A match counts only at
+   * or after the index of every known mismatch. An earlier match does not show which side the
+   * member is on, because both sides still had the same state then.
    */
   agreementOf(id: bigint, isVoter: boolean): PeerAgreement {
     const { agrees, agreedAt, differedAt, reports } = this.#members.get(id) ?? UNKNOWN;

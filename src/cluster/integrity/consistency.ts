@@ -77,11 +77,14 @@ export class Consistency {
   /** Members found divergent and not yet repaired. */
   readonly #differing = new Set<bigint>();
   #quarantined: readonly bigint[] = [];
-  /** For each member that was sent the store, when to retry. */
+  /** When to resend the store to each member that was sent it and is still quarantined. */
   readonly #resyncs = new Map<bigint, { dueAtMs: number; retries: number }>();
   #undecidedSinceMs: number | undefined;
   #hasEntryMismatch = false;
-  /** Newest index at which a leader's digest, carried on an entry, matched the local one. */
+  /**
+   * The newest log index at which the local digest matched a digest that a leader attached to an
+   * entry.
+   */
   #entryMatchedAt = 0;
   #isSplitReported = false;
   /** The applied index at which this leader first saw the cluster-wide CORRUPT alarm. */
@@ -118,7 +121,7 @@ export class Consistency {
     const chain = this.#options.chain();
     if (!chain.isKnown) return void chain.adopt(entryDigest);
     const agrees = chain.agrees(entryDigest);
-    // A leader matching the digest that it attached itself proves nothing.
+    // Record the match only on a follower. A leader would be comparing its digest with itself.
     if (agrees === true && !this.#options.isLeader()) this.#entryMatchedAt = entryDigest.index;
     if (agrees !== false || this.#hasEntryMismatch) return;
     this.#hasEntryMismatch = true;
@@ -149,7 +152,10 @@ export class Consistency {
 
   /* Other members' digests */
 
-  /** Handles a follower's response. `digest` is undefined if it has none, or runs etcd. */
+  /**
+   * Records the state digest in a follower's response. `digest` is undefined if the follower does
+   * not know its digest, or runs etcd.
+   */
   reported(from: bigint, digest: StateDigest | undefined): void {
     if (!this.#options.isLeader()) return;
     if (digest !== undefined) this.#comparison.reported(from, digest);
@@ -157,8 +163,9 @@ export class Consistency {
   }
 
   /**
-   * Whether a quorum has confirmed this member's digest at or after `index`. `to`, the recipient of
-   * the store, does not count. If the other voters are fewer than a quorum, all of them suffice.
+   * Whether a quorum of voters has confirmed this member's digest at or after `index`. Member `to`,
+   * which is about to be sent this member's store, is not counted. If too few voters remain to form
+   * a quorum without `to`, agreement among all remaining voters is enough.
    */
   isAttested(index: number, to: bigint): boolean {
     const { id, members, chain } = this.#options;
@@ -217,8 +224,9 @@ export class Consistency {
       const isMember = others.some((other) => other.id === id);
       if (id !== SOME_LEADER && !isMember) unresolvedMismatches.forget(id);
     }
-    // The record does not say which leader wrote the mismatching digest. But if no voter can
-    // contradict our state, that leader must now agree, be quarantined, or have been removed.
+    // A SOME_LEADER mismatch came from a log entry, and does not identify the leader that wrote it.
+    // Treat it as resolved once no voter can contradict our state: that former leader must then
+    // agree with us, be quarantined, or have been removed.
     const isNobodyLeft = (id: bigint, index: number): boolean =>
       id === SOME_LEADER && this.isUncontested(index, NOBODY);
     unresolvedMismatches.settle(
@@ -265,9 +273,10 @@ export class Consistency {
   }
 
   /**
-   * Gives a digest to a leader that has none. The leader adopts the majority digest among the
-   * members that have one, or starts a new chain if there is no such majority. It first waits for
-   * all voters to respond, because an absent voter's digest would differ from a new chain forever.
+   * Initializes the state digest on a leader that has none. The leader adopts the majority digest
+   * among the members that have one, or starts a new digest chain if there is no majority. It first
+   * waits for all voters to respond, because an absent voter's digest would never match a new
+   * chain.
    */
   #establishDigest(): void {
     const chain = this.#options.chain();
@@ -366,7 +375,8 @@ export class Consistency {
         done: "quarantining this member, transferring leadership and waiting for a peer's store",
       });
     }
-    // This member's CORRUPT alarm makes the next leader send it a store without comparing digests.
+    // Raise this member's own CORRUPT alarm first, so that the next leader sends it a replacement
+    // store without having to compare digests.
     if (!this.#quarantined.includes(this.#options.id)) this.#options.raise(this.#options.id);
     this.#options.transferLeadership(right);
   }

@@ -53,7 +53,10 @@ function isOptional(table: Table, key: Buffer): boolean {
 export class DigestingBackend implements Backend {
   readonly chain: StateChain;
   readonly effects = new EffectLog();
-  /** Writes other rows that describe the applied index, in the same batch as the digest. */
+  /**
+   * A hook called before each commit, to write rows that must be in the same batch as the digest
+   * because they also describe the state at the applied index.
+   */
   beforeCommit: (() => void) | undefined;
   readonly #inner: Backend;
   readonly openBboltSnapshot?: NonNullable<Backend["openBboltSnapshot"]>;
@@ -116,7 +119,8 @@ export class DigestingBackend implements Backend {
   delete(table: Table, key: Buffer): void {
     this.#inner.delete(table, key);
     const seed = SEEDS.get(table);
-    // Only compaction deletes from table `key`. A client's delete writes a tombstone instead.
+    // Leave deletions from table `key` out of the digest. Only compaction deletes there, and its
+    // timing differs between members. A client's delete writes a tombstone instead.
     if (seed === undefined || table === "key" || isOptional(table, key)) return;
     this.#effect(table, key, ~xxh32(seed, key), key.length);
   }
@@ -145,7 +149,7 @@ export class DigestingBackend implements Backend {
     return this.#inner.close();
   }
 
-  /** An unknown digest is not stored, because any stored digest is trusted when it is read. */
+  /** Stores the digest, but only if it is known, because a stored digest is always trusted. */
   #writeDigest(): void {
     const { chain } = this;
     // The next start would ignore a digest stored for another index, and so miss a divergence.

@@ -17,7 +17,10 @@ export interface DiskSpaceOptions {
   /** The WAL and store directories, which may be on different disks. */
   readonly paths: readonly string[];
   readonly timers: Timers;
-  /** Space may have been low before the restart: call `onRecovered` once there is enough. */
+  /**
+   * Whether to assume that space was low before the restart. If so, `onRecovered` is called once
+   * there is enough space, even without a call to `onLow`.
+   */
   readonly wasLow: boolean;
   /** Called on every check for each path whose free space is below the reserve. */
   readonly onLow: (path: string, freeBytes: number, reserveBytes: number) => void;
@@ -49,7 +52,10 @@ export class DiskSpace {
     this.#timer = this.#options.timers.after(CHECK_INTERVAL_MS, () => void this.#check());
   }
 
-  /** Never rejects. Free space that cannot be read counts as neither low nor recovered. */
+  /**
+   * Checks the free space of each path. A path whose free space cannot be read counts as neither
+   * low nor recovered. Never rejects.
+   */
   async #check(): Promise<void> {
     const { disk, paths, onLow, onRecovered } = this.#options;
     let hasRecovered = true;
@@ -74,7 +80,10 @@ export class DiskSpace {
   }
 }
 
-/** 5% of the disk, clamped to between 32 MiB and 1 GiB, but at most a quarter of the disk. */
+/**
+ * The disk space to keep free: 5% of the disk, clamped to between 32 MiB and 1 GiB, but at most a
+ * quarter of the disk.
+ */
 export function diskReserveOf(totalBytes: number): number {
   const share = Math.min(RESERVE_BYTES_MAX, RESERVE_SHARE * totalBytes);
   return Math.min(totalBytes / 4, Math.max(RESERVE_BYTES_MIN, share));

@@ -26,7 +26,7 @@ export interface Divergence extends DivergenceRange {
 const FILES_MAX = 10;
 const NAME = /^diverge-(\d+)-[0-9a-f]+\.json$/;
 
-/** Resolves to the report's path. `directory` must exist. */
+/** Writes a divergence report into `directory`, which must exist. Resolves to the file's path. */
 export async function writeDivergence(
   disk: Disk,
   directory: string,

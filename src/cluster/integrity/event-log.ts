@@ -87,7 +87,7 @@ export class EventLog {
   /** The file's current size; undefined if the file must be rewritten. */
   #file: { bytes: number; rows: number } | undefined;
 
-  /** Rows that cannot be read are dropped. */
+  /** Loads the event log from its file, dropping rows that cannot be parsed. */
   static async open(options: EventLogOptions): Promise<EventLog> {
     const { disk, path } = options;
     const bytes = (await readWhole(disk, path)) ?? Buffer.alloc(0);
@@ -140,7 +140,7 @@ export class EventLog {
     await this.#writing;
   }
 
-  /** Never rejects: failing to write the event log must not stop the member. */
+  /** Writes pending events to the file. Never rejects: a failure must not stop the member. */
   async #write(): Promise<void> {
     while (this.#unwritten.length > 0) {
       const rows = this.#unwritten;

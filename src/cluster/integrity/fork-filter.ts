@@ -1,17 +1,18 @@
 /**
- * Blocks Raft traffic between two timelines of one incarnation. Such a fork arises when a majority
- * of the disks is rolled back and then accepts writes. The two logs can have different entries at
- * the same term and index, which Raft would not notice.
+ * Blocks Raft traffic between the two sides (timelines) of a forked cluster. A fork arises when a
+ * majority of the members have their disks rolled back and then accept writes. The two logs can
+ * have different entries at the same term and index, which Raft would not notice.
  *
  * Handshakes, votes and snapshots carry the sender's lineage (a summary of its writes), and entries
  * are accepted only after a handshake (rollback-detector.ts). A forked peer's messages are hidden
  * from the rollback detector too, because their watermarks would quarantine a working cluster.
  *
- * A member that crashed may not know that its last entries were committed. If the cluster lacks
- * these entries and was rolled back, it may have acknowledged them, so this is treated as a fork.
+ * A member that crashed may not know that its last entries were committed. If a rolled-back cluster
+ * lacks these entries, that also counts as a fork, because the cluster may have acknowledged them
+ * to clients before the rollback.
  *
- * A returning member may prove that its peers were rolled back although they lost no client write.
- * Peers that have a leader block this member too, and it is replaced, because its log may differ.
+ * A returning member may prove that its peers were rolled back although no client write was lost.
+ * Its log may still differ from theirs, so peers that have a leader block it, and it is replaced.
  */
 import { abridged, areForked, coverage, LINEAGE, type Lineage } from "#lineage";
 import { boolean, type Infer, object, parseAs } from "#schema";
@@ -23,8 +24,8 @@ const VOTING: ReadonlySet<number> = new Set([PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE
 /** Limit on the lineage spans in a vote message, which must fit into one network round trip. */
 const VOTE_SPANS_MAX = 64;
 /**
- * Election timeouts for which a member that rolled-back peers have blocked waits before it reports
- * a fork. If only a minority was rolled back, the member finds a leader in this time, and the
+ * How many election timeouts a member waits before reporting a fork, when rolled-back peers block
+ * its messages. If only a minority was rolled back, the member finds a leader in this time, and the
  * minority is repaired instead.
  */
 const APART_TIMEOUTS = 4;
@@ -35,7 +36,10 @@ const TIMELINE_REPORT = object({
   /** The writes that the sender knows to be committed. */
   lineage: LINEAGE,
   hasLeader: boolean,
-  /** All writes in the sender's log. Set only if it has no leader and they exceed `lineage`. */
+  /**
+   * All writes in the sender's log, committed or not. Set only if the sender has no leader and its
+   * log has more writes than `lineage`.
+   */
   logged: LINEAGE.optional(),
   /** In a handshake response: the request proved that the responder's disk was rolled back. */
   wasRolledBack: boolean.optional(),
@@ -91,7 +95,8 @@ export class ForkFilter {
     const theirs = parseTimelineReport(timeline);
     const lineage = theirs && this.#forkIn(message, theirs);
     if (theirs === undefined || lineage === undefined) {
-      // A handshake without a fork unblocks the peer, which must have restarted with other data.
+      // A handshake that shows no fork unblocks a previously forked peer, since the peer must have
+      // restarted with different data.
       if (type === HELLO || type === HELLO_RESP) this.#forked.delete(from);
       return !this.#isForked(from);
     }
@@ -105,7 +110,7 @@ export class ForkFilter {
     return false;
   }
 
-  /** The sender's writes, if they are forked from this member's. */
+  /** Returns the sender's lineage if the sender is forked from this member, else undefined. */
   #forkIn(message: Message, theirs: TimelineReport): Lineage | undefined {
     const { lineage, logged = lineage, hasLeader } = this.#options.own();
     if (areForked(theirs.wasRolledBack ? logged : lineage, theirs.lineage)) return theirs.lineage;

@@ -71,7 +71,7 @@ export class IncarnationFilter {
     return appliedIn(this.#claims.get(id));
   }
 
-  /** Peers that have applied an incarnation which this member has not. */
+  /** The peers that have applied a cluster incarnation ID that this member has not applied. */
   get others(): bigint[] {
     const own = this.#own();
     return [...this.#claims.keys()].filter((id) => (this.of(id) ?? own) !== own);
@@ -90,8 +90,9 @@ export class IncarnationFilter {
   takes(message: Message): boolean {
     const { type, from } = message;
     if (CLAIMING.has(type)) this.#record(from, message.incarnation);
-    // A forwarded request can be the first message from a peer, so it carries an incarnation claim.
-    // The claim is not recorded for `from`, because it may belong to a member that relayed it.
+    // Prefer the incarnation claim in the message to the sender's recorded claim. A forwarded
+    // request carries its own claim, since it can be the first message from a peer. That claim is
+    // not recorded for `from`, because it may belong to a member that relayed the request.
     const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
@@ -101,7 +102,8 @@ export class IncarnationFilter {
     }
     if (claim === undefined || claim === own) return true;
     if (claim.startsWith(APPLIED)) return false;
-    // Any legitimate leader has the committed incarnation in its log, applied or not.
+    // Accept a leader's or candidate's message only if its log proposes our incarnation ID. That ID
+    // is committed, so any legitimate leader has it in its log.
     return !LEADING.has(type) || claim.includes(own.slice(1));
   }
 
@@ -109,7 +111,8 @@ export class IncarnationFilter {
   admits(id: bigint, incarnation: string | undefined): boolean {
     const own = this.#own();
     if (incarnation !== undefined) this.#record(id, APPLIED + incarnation);
-    // The peer stopped sending its different incarnation ID, so it has moved that data aside.
+    // The peer used to send a different incarnation ID and now sends none, so it has moved its old
+    // data aside. Forget the old ID.
     else if ((this.of(id) ?? own) !== own) this.#record(id, UNDECIDED);
     return own === undefined || incarnation === undefined || incarnation === own;
   }
@@ -136,7 +139,7 @@ export class IncarnationFilter {
     this.#record(from, UNDECIDED + this.#proposed.join(","));
   }
 
-  /** Whether one of the entries proposes an incarnation. */
+  /** Remembers the incarnation IDs that `entries` propose, and returns whether there were any. */
   #scan(entries: readonly Entry[]): boolean {
     let isFound = false;
     for (const entry of entries) {

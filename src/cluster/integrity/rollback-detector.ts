@@ -34,7 +34,10 @@ import {
   type EpochComparison,
 } from "./watermarks.ts";
 
-/** Before voting, `detect` waits up to `waitMs` for unreachable peers; `strict` has no timeout. */
+/**
+ * How long a starting member waits for unreachable peers before it votes: up to `waitMs` with
+ * `detect`, and indefinitely with `strict`.
+ */
 export type RollbackProtection = "detect" | "strict";
 
 /** This member's current Raft state. */
@@ -61,19 +64,19 @@ export interface RollbackDetectorOptions {
   readonly protection: RollbackProtection;
   /** Start time, on the monotonic clock that `tick` receives. */
   readonly nowMs: number;
-  /** How long `detect` waits for this peer to answer, counted from the start. */
+  /** How long after startup to wait for this peer's handshake response, in `detect` mode. */
   readonly waitMs: (id: bigint) => number;
   readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
-  /** The other voters as the peers listed them, for a member whose log is empty. */
+  /** The other voters according to this member's peers. Used while its own log is empty. */
   readonly listedVoters?: readonly bigint[];
   /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
   readonly send: (message: Message) => void;
   /** Persists the watermarks and resolves to whether that succeeded. Never rejects. */
   readonly save: () => Promise<boolean>;
-  /** `id` has a new boot epoch: what it acknowledged in earlier epochs must no longer count. */
+  /** Called when peer `id` has restarted, so its earlier acknowledgements must no longer count. */
   readonly onNewBootEpoch: (id: bigint) => void;
   /** This member has responded to a peer's handshake, so the peer will accept its heartbeats. */
   readonly onAnswered?: () => void;
@@ -147,7 +150,10 @@ export class RollbackDetector {
   /** Peers that have sent a boot epoch since startup, and so are known to run Holdfast. */
   readonly #holdfastPeers = new Set<bigint>();
   readonly #compared = new Map<bigint, Position>();
-  /** Each peer's last processed note that held only boot epochs, so that repeats are skipped. */
+  /**
+   * The last `Message.note` from each peer that held only boot epochs. An identical note is not
+   * processed again.
+   */
   readonly #heard = new Map<bigint, Heard>();
   #isQuarantined = false;
   /** The commit index when this member last learned that an operator had accepted a data loss. */
@@ -174,8 +180,9 @@ export class RollbackDetector {
   }
 
   /**
-   * An operator has accepted the loss of writes, here or on a peer, and this member has committed
-   * nothing since. A conflict with the leader's log is then what the operator chose.
+   * Whether an operator has accepted the loss of writes, here or on a peer, and this member has
+   * committed nothing since. If so, a conflict with the leader's log is an expected result of that
+   * decision.
    */
   get isLossAccepted(): boolean {
     return this.#acceptedAtCommit === this.#options.view().committed;
@@ -229,7 +236,10 @@ export class RollbackDetector {
     return earlier === undefined ? undefined : { reason: "forked", evidence: earlier };
   }
 
-  /** Whether `takes` would quarantine this member for the message. Changes nothing. */
+  /**
+   * Whether the message proves that this member's disk was rolled back. Unlike `takes`, this does
+   * not quarantine the member.
+   */
   showsRollback({ note }: Message): boolean {
     const watermarks = (note && decodePeerNote(note))?.watermarks ?? [];
     return watermarks.some((one) => one.id === this.#options.id && this.#lossBy(one) !== undefined);
@@ -280,12 +290,15 @@ export class RollbackDetector {
   }
 
   /**
-   * Whether a candidate at this position is safe to vote for, even if some voters are missing.
-   * Every committed entry is on a quorum, so of n voters any n - quorum + 1 others together hold
-   * all of them and know every term that had a leader. It suffices to have a later term than those
-   * peers had, and a log at least as up to date. This must hold for other candidates too, or a
-   * lagging member would wait for a peer that has since been removed, while the others wait for its
-   * vote.
+   * Whether a candidate with this term and log position is safe to vote for, even though some
+   * voters have not completed their handshake.
+   *
+   * Every committed entry is stored on a quorum. With n voters, any n - quorum + 1 peers therefore
+   * together hold every committed entry and know every term that had a leader. A candidate is safe
+   * if it has a later term than that many peers, and a log at least as up to date.
+   *
+   * The rule applies to any candidate, not only to this member. Otherwise a lagging member would
+   * wait for a peer that has since been removed, while the other members wait for its vote.
    */
   #isCovered(candidate: Position): boolean {
     const voters = this.#otherVoters();
@@ -345,7 +358,10 @@ export class RollbackDetector {
     return true;
   }
 
-  /** A leader that counts an acknowledgement must learn every boot epoch its sender knows. */
+  /**
+   * The note attached to acknowledgements. It lists every boot epoch that this member knows, since
+   * a leader must learn of those restarts before it counts the acknowledgement.
+   */
   #ackNoteNow(): Buffer {
     const { bootEpoch } = this.#options;
     this.#ackNote ??= encodePeerNote({
@@ -486,7 +502,10 @@ export class RollbackDetector {
 
   /* Handshakes */
 
-  /** Sends the first handshakes. After a crash, the store may not list the members yet. */
+  /**
+   * Sends the first handshakes. Includes `listedVoters`, because after a crash the store may not
+   * list the members yet.
+   */
   start(): void {
     const { others, listedVoters = [] } = this.#options;
     const ids = new Set([...others().map(({ id }) => id), ...listedVoters]);
@@ -498,7 +517,7 @@ export class RollbackDetector {
     this.#ticks += 1;
     if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
-    // A joining member hears from peers before it knows the membership.
+    // Include peers that have contacted us, since a joining member has no member list yet.
     const ids = new Set([...this.#holdfastPeers, ...this.#survivors()]);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
     for (const id of ids) if (!this.#compared.has(id)) this.#sendHandshake(HELLO, id);

@@ -74,7 +74,7 @@ export class Scrubber {
     });
   }
 
-  /** Never rejects. */
+  /** Runs one pass over the store and the WAL. Never rejects. */
   async #run(): Promise<void> {
     const { clock, pacer } = this.#options;
     const beganMs = clock.monotonicMs();

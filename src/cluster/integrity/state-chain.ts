@@ -36,7 +36,7 @@ export class StateChain {
   readonly #ringA = new Int32Array(CHAIN_ENTRIES);
   readonly #ringB = new Int32Array(CHAIN_ENTRIES);
 
-  /** Continues from `digest`, or from an unknown digest at `index`. */
+  /** Starts the chain at `index` with `digest`. Without one, the chain is marked as unknown. */
   constructor(index: number, digest: StateDigest | undefined) {
     assert(
       digest === undefined || digest.index === index,
@@ -93,7 +93,8 @@ export class StateChain {
 
   /**
    * Adopts a peer's digest at `digest.index` and carries it forward to the applied index. Returns
-   * false if that index is not in the ring; the caller must then wait for another digest.
+   * false if that index is not among the recent ones kept; the caller must then wait for another
+   * digest.
    */
   adopt(digest: StateDigest): boolean {
     const slot = digest.index & SLOT_MASK;

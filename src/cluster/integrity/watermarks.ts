@@ -28,7 +28,10 @@ export interface DurableState {
   readonly lastIndex: number;
 }
 
-/** How a message's boot epoch compares. `stale`: from an earlier boot, or from a running clone. */
+/**
+ * How a message's boot epoch compares with the sender's last known epoch. A `stale` message was
+ * sent before the sender's latest restart, or by a running clone of the sender.
+ */
 export type EpochComparison = "known" | "new" | "stale";
 
 /** Limit on tracked members, far above the size of any real cluster. */
@@ -101,7 +104,8 @@ export class Watermarks {
   observeEpoch(id: bigint, bootEpoch: BootEpoch): EpochComparison {
     const row = this.of(id);
     if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
-    // Other peers may have reported this boot epoch's number already, but not its random nonce.
+    // If we learned this boot epoch from other peers, we may know its number but not its random
+    // nonce. The same number is then not stale.
     const isNamed = bootEpoch.epoch === row.epoch && row.nonce === 0;
     if (bootEpoch.epoch <= row.epoch && !isNamed) return "stale";
     this.#set({ ...row, ...(bootEpoch.base > row.base ? NO_PROMISE : {}), ...bootEpoch });
@@ -129,8 +133,8 @@ export class Watermarks {
   }
 
   /**
-   * Records that the leader of `term` has committed `index`. Followers do not acknowledge commits,
-   * so their `stable` indexes are raised here.
+   * Records that the leader of `term` has committed `index`, by raising each member's `stable`
+   * index (acknowledged and committed). Followers send no acknowledgement for a commit.
    */
   committed(term: number, index: number): void {
     for (const { id, ackTerm, match, stable } of this.#rows.values()) {
@@ -139,7 +143,7 @@ export class Watermarks {
     }
   }
 
-  /** Merges a peer's watermark of a third member. Returns whether the boot epoch rose. */
+  /** Merges a watermark received from a peer. Returns whether the member's boot epoch rose. */
   merge(other: Watermark): boolean {
     const row = this.of(other.id);
     const merged = merge(row, other);

@@ -81,8 +81,9 @@ export function memberFacts(running: Running, { isPublished, record, others }: K
 }
 
 /**
- * Whether the cluster was restored and has had no write since. A restore's lineage span is at the
- * start of the log, unlike the span added when an operator later chooses a timeline.
+ * Whether the cluster was restored and has had no write since. Both a restore and an operator's
+ * choice of a timeline add a lineage span without writes, but only a restore adds it at the start
+ * of the log.
  */
 function isJustRestored(running: Running, record: Known["record"]): boolean {
   const { fleet } = running;

@@ -261,8 +261,8 @@ class RunningMember implements CoreMember {
   }
 
   reportCorruption(error: Error): void {
-    // A read of a store that was just replaced may hit the corruption that caused the replacement.
-    // Corruption in the new store is found again by the next read or by the scrubber.
+    // Ignore the error while a replaced store is still being read, since it may come from that
+    // store. If the new store is corrupt, a later read or the scrubber will find that.
     if (!this.core.snapshots.isOldStoreRead) this.core.stateRepair.report(error);
   }
 

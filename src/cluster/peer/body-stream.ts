@@ -31,7 +31,7 @@ export class BodyStream {
     body.start(events, silenceMs);
   }
 
-  /** Undefined until the body has ended and all chunks have been consumed. */
+  /** The HTTP trailers; undefined until the body has ended and all chunks are consumed. */
   get trailers(): HttpHeaders | undefined {
     return this.#queue.length === 0 ? this.#trailers : undefined;
   }

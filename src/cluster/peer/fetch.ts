@@ -48,7 +48,7 @@ export async function fetchVersions(options: FetchOptions, url: string): Promise
   return decodeVersions(text);
 }
 
-/** Who runs at a peer URL. The member ID is 0 if it sends none (etcd never does). */
+/** Identifies the process at a peer URL. The member ID is 0 if none is sent, as with etcd. */
 export async function fetchIdentity(
   options: FetchOptions,
   url: string,
@@ -69,8 +69,9 @@ export async function fetchDowngradeEnabled(options: FetchOptions, url: string):
 }
 
 /**
- * Whether a member is the leader, for members that do not report one. It is asked to renew lease 0,
- * which never exists: a follower rejects the request, and only a leader looks the lease up.
+ * Whether the member at `url` is the leader, for members that do not report their leader. Asks it
+ * to renew lease 0, which never exists: a follower rejects the request, and only a leader looks the
+ * lease up.
  */
 export async function fetchIsLeader(options: FetchOptions, url: string): Promise<boolean> {
   const { status, text } = await ask(options, url, "POST", "/leases");

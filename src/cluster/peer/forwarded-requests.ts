@@ -151,7 +151,7 @@ export class ForwardedRequests {
     return answer.status === 404 ? undefined : expected(answer).toString("utf8");
   }
 
-  /** Holdfast only: etcd has no such route. */
+  /** Asks the peer to replace a member that has lost data. etcd does not have this route. */
   async replace(lost: LostMember): Promise<readonly PeerMember[]> {
     const row = { ...lost, name: "", clientUrls: [] };
     const request = {
@@ -168,7 +168,8 @@ export class ForwardedRequests {
 
   async prepareRemoval(): Promise<void> {
     const answer = await this.#request({ method: "POST", target: PREPARE_REMOVAL_TARGET });
-    // etcd and releases up to 0.5.0 lack this route, and are removed unprepared.
+    // Accept a 404: etcd and releases up to 0.5.0 lack this route, so they are removed without
+    // first finishing their writes.
     if (answer.status !== 200 && answer.status !== 404) throw unexpected(answer);
   }
 
@@ -211,8 +212,9 @@ export class ForwardedRequests {
   }
 
   /**
-   * Sends once a slot is free. If it fails and the member has responded to nothing meanwhile, the
-   * queued requests fail too, so that their callers can turn to a new leader.
+   * Sends a request once a concurrency slot is free. If the request fails and the peer has sent no
+   * other response meanwhile, the queued requests fail too, so that their callers can try a new
+   * leader.
    */
   async #request(request: PeerRequest): Promise<Answer> {
     if (this.#isFull()) {

@@ -43,7 +43,7 @@ export interface FrameDecoderOptions {
   /** Sender and receiver of the stream. Compact append frames omit them. */
   readonly from: bigint;
   readonly to: bigint;
-  /** Not called for link heartbeats. */
+  /** Called for each decoded message, except link heartbeats. */
   readonly onMessage: (message: Message) => void;
 }
 

@@ -35,7 +35,10 @@ const MESSAGE_ENCODER: FrameEncoder = {
   encodeLinkHeartbeat: (writer) => encodeSized(writer, LINK_HEARTBEAT),
 };
 
-/** msgappv2: an append that follows on the previous one sends only entries and commit (PE-32). */
+/**
+ * Encodes a msgappv2 stream. An append that directly continues the previous one is sent in a
+ * compact form, with only its entries and commit index (PE-32).
+ */
 class AppendEncoder implements FrameEncoder {
   #term = 0;
   #index = 0;

@@ -25,9 +25,9 @@ export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
 /** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
 export const TRUSTED_BYTES = 1024 * 1024;
-/** The Raft message that precedes a snapshot file (PE-04). If exceeded: 400. */
+/** Size limit of the Raft message before a snapshot file (PE-04). Larger ones get HTTP 400. */
 export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
-/** Body of a lease request (PE-09) and of other small peer RPCs. If exceeded: 400. */
+/** Body size limit of lease requests (PE-09) and other small RPCs. Larger ones get HTTP 400. */
 export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 /** A response that lists all keys of a lease (PE-10). If exceeded: the request fails. */
@@ -56,16 +56,20 @@ export const ROUND_TRIP_PROBES = 15;
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
 /**
- * The most consecutive attempts without progress. Each resumes where the last one was interrupted.
+ * Limit on consecutive attempts to send a snapshot that make no progress. Each attempt resumes
+ * where the previous one was interrupted.
  */
 export const SNAPSHOT_ATTEMPTS_MAX = 5;
 export const SNAPSHOT_RETRY_MS = 250;
 /** Idle timeout of a snapshot transfer, at both sender and receiver. */
 export const SNAPSHOT_SILENCE_MS = 30_000;
-/** Wait for the response while the receiver installs the file; longer for a large one. */
+/**
+ * How long the sender waits for a response while the receiver installs a snapshot. The wait is
+ * longer for a large snapshot.
+ */
 export const SNAPSHOT_KEEP_MS = 5 * 60_000;
 
-/** Remotes: senders that are not in the local membership but have advertised their peer URLs. */
+/** Limit on remotes: senders outside the local member list that advertised their peer URLs. */
 export const REMOTES_MAX = 64;
 /** Time allowed for sending queued messages when the transport closes. */
 export const CLOSE_MS = 200;

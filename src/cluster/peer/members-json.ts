@@ -22,7 +22,7 @@ function encodeMember(member: PeerMember): string {
   return `{"id":${id},${rest.slice(1)}`;
 }
 
-/** Throws an Error that says what is wrong. */
+/** Parses a JSON member list. Throws a descriptive error if it is malformed. */
 export function decodeMembers(text: string): PeerMember[] {
   const rows: unknown = JSON.parse(text, (_key, value: unknown, context?: { source?: string }) =>
     typeof value === "number" && context?.source !== undefined && /^\d+$/.test(context.source)

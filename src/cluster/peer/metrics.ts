@@ -37,7 +37,7 @@ export class TransportMetrics implements PeerMetrics, PeerTraffic {
   }
 
   get baseRoundTripMs(): number | undefined {
-    // The first probe includes the time to connect.
+    // Require more than one probe, because the first includes the time to connect.
     return this.isActive && this.#recentMs.length > 1 ? Math.min(...this.#recentMs) : undefined;
   }
 

@@ -4,8 +4,8 @@
  */
 
 /**
- * A link is lossy while this many separate runs of timeouts began within the last SAMPLES_KEPT
- * samples.
+ * A link counts as lossy if at least this many separate runs of TCP retransmission timeouts began
+ * within the last SAMPLES_KEPT samples.
  */
 const RUNS_MIN = 2;
 const SAMPLES_KEPT = 40;
@@ -16,7 +16,10 @@ export class PacketLoss {
   /** The samples at which the last runs began, oldest first. */
   #runs: number[] = [];
 
-  /** `isRetransmitting`: TCP's timer has expired since data was last acknowledged. */
+  /**
+   * Records one sample. `isRetransmitting` is whether TCP's retransmission timer has expired since
+   * data was last acknowledged.
+   */
   sample(isRetransmitting: boolean): void {
     this.#samples += 1;
     if (isRetransmitting && !this.#wasRetransmitting)

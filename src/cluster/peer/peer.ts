@@ -48,7 +48,7 @@ export class Peer {
   readonly requests: ForwardedRequests;
   /** Monotonic time since which at least one inbound stream has been up. */
   activeSinceMs: number | undefined;
-  /** Undefined until a stream has been established. */
+  /** The release that the peer runs; undefined until a stream has been established. */
   release: PeerRelease | undefined;
   /** Whether the peer accepts snapshots as Holdfast store files, and not only as bbolt files. */
   takesStores = false;
@@ -243,7 +243,10 @@ export class Peer {
     this.#snapshots.send(message, source);
   }
 
-  /** Deferred and coalesced per event-loop iteration, so that `send` does not re-enter Raft. */
+  /**
+   * Reports the peer as unreachable. The report is deferred so that `send` does not re-enter Raft,
+   * and is made at most once per event-loop iteration.
+   */
   #reportUnreachable(): void {
     if (this.#isReporting || this.#isStopped) return;
     this.#isReporting = true;

@@ -1,9 +1,10 @@
 /**
  * Sends messages as single POSTs (PE-03) when there is no stream to the peer (PE-36).
  *
- * A second connection is opened only if the peer is known to run. A proxy in front of a member that
- * is down may accept connections and leave them waiting. A running peer needs several: etcd answers
- * a proposal only when it has a leader, so votes must be able to overtake a waiting proposal.
+ * Only one connection is used until the peer is known to be running, because a proxy in front of a
+ * stopped member may accept connections and leave them waiting. A running peer needs several
+ * connections: etcd answers a proposal only when it has a leader, so votes must be able to overtake
+ * a waiting proposal.
  */
 import { assert, type Counter } from "#base";
 import { formatId } from "#datadir";
@@ -43,7 +44,8 @@ interface Queued {
   readonly bytes: Buffer;
   readonly isProposal: boolean;
   /**
-   * For a cumulative response, its type. A later response of that type replaces it in the queue.
+   * The message's type, if it is a response that a later one of the same type makes redundant. The
+   * later response then replaces it in the queue.
    */
   readonly supersededBy: number | undefined;
 }
@@ -64,7 +66,7 @@ export class Pipeline {
     this.#options = options;
   }
 
-  /** False when the queue is full: the message was not taken. */
+  /** Queues a message to be POSTed. Returns false, and drops it, if the queue is full. */
   send(message: Message): boolean {
     if (this.#queue.length >= PIPELINE_QUEUE_MAX || this.#bytes >= PIPELINE_BYTES_MAX) return false;
     const bytes = marshal(encodeRaftMessage, message);
@@ -140,7 +142,8 @@ export class Pipeline {
         connectTimeoutMs: dialTimeoutMs,
         answerTimeoutMs: readTimeoutMs,
         signal: this.#stop.signal,
-        // A proposal that arrived before the connection broke would be applied twice.
+        // Never retry the POST: a proposal that arrived before the connection broke would be
+        // applied twice.
         isSentOnce: true,
       });
       const text = await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs);

@@ -13,9 +13,10 @@ export interface ProberOptions {
 }
 
 /**
- * `aheadMs` is the time in a peer's response minus the time of its arrival. The peer may have read
- * its clock at any moment of the round trip, so an estimate above the limit is reduced to the
- * smallest difference that fits the measurement.
+ * Estimates how far a peer's clock is ahead of ours. `aheadMs` is the timestamp in the peer's
+ * response minus the local time of its arrival. The peer may have read its clock at any point in
+ * the round trip, so an estimate above the warning threshold is reduced to the smallest difference
+ * consistent with the measurement.
  */
 export function clockDifferenceSeconds(aheadMs: number, roundTripMs: number): number {
   const estimate = (aheadMs + roundTripMs / 2) / 1000;

@@ -14,7 +14,10 @@ import { HEADER } from "./versions.ts";
 
 const PROBE_MS = 500;
 
-/** `unsure`: the member's URL did not respond, but a stream from it is still open. */
+/**
+ * Whether a request came from the real member or a clone. `unsure` means that the member's URL did
+ * not respond, although a stream from it is still open.
+ */
 export type ProcessVerdict = "member" | "duplicate" | "unsure";
 
 export interface ProcessCheckOptions {
@@ -42,7 +45,10 @@ export class ProcessCheck {
     this.#admitted = headers[HEADER.process];
   }
 
-  /** Undefined if the sender is known to be the member, or sends no process id, like etcd. */
+  /**
+   * Checks whether a request's sender is the real member or a clone. Returns undefined if no check
+   * is needed: the process is already verified, or sends no process ID, like etcd.
+   */
   verify(headers: HttpHeaders): Promise<ProcessVerdict> | undefined {
     const process = headers[HEADER.process];
     if (process === undefined || process === this.#admitted) return undefined;

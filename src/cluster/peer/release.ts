@@ -16,9 +16,9 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
 }
 
 /**
- * Why this member must not exchange Raft messages with the peer; undefined if it may. etcd has its
- * own rules (versions.ts). A later major release decides by itself which earlier ones it accepts.
- * 0.2.0 reports itself as 0.1.0.
+ * Returns an error message if the peer's Holdfast release is too far from ours to exchange Raft
+ * messages, else undefined. etcd peers are checked in versions.ts. A peer on a later major release
+ * decides for itself whether to accept us. Note that release 0.2.0 reports itself as 0.1.0.
  */
 export function skewError(ownVersion: string, headers: HttpHeaders): string | undefined {
   const version = headers[HEADER.holdfastVersion] ?? "";

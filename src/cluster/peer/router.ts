@@ -223,7 +223,8 @@ export class Router {
   }
 
   /**
-   * Like a proposal, a forwarded call states its user without proof, so only members may send one.
+   * Accepts a connection for forwarded client calls. Only members may open one, because a forwarded
+   * call, like a proposal, states its user without proof.
    */
   #calls(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");

@@ -7,22 +7,28 @@ import { freeBuffer, MalformedError } from "#base";
 import type { Clock, Compressor } from "#io";
 
 const HEAD_BYTES = 8;
-/** The most plain bytes in a block, which bounds the receiver's memory. If exceeded: 500. */
+/**
+ * Limit on a block's uncompressed size, which bounds the receiver's memory. A larger block fails
+ * the transfer with HTTP 500.
+ */
 const BLOCK_BYTES_MAX = 1024 * 1024;
-/** A link that takes this many bytes a millisecond is faster than compression. */
+/** The link speed, in bytes per millisecond, above which compression would slow a transfer. */
 const FAST_BYTES_PER_MS = 256 * 1024;
-/** The most that compression may run ahead of, or behind, the time spent waiting for the link. */
+/**
+ * Cap, in both directions, on the time budget for compression. The budget is the time spent waiting
+ * for the link minus the time spent compressing.
+ */
 const CREDIT_MS_MAX = 100;
 /** After a block that shrank by less than a quarter, this many are sent plain. */
 const SKIPPED_BLOCKS = 32;
 const USEFUL_RATIO = 0.75;
-/** A decompressed block of this size has a buffer to itself. */
+/** From this size on, a decompressed block does not share its buffer, so it can be freed. */
 const UNPOOLED_BYTES = 128 * 1024;
 
 /**
- * Spends at most as much time on compression as it has spent waiting for the link. So a slow link
- * gets every block compressed, and a fast one is not held up. Chunks, given and yielded, are valid
- * only until the next is requested.
+ * Encodes a snapshot file as blocks. It spends at most as much time compressing as it has spent
+ * waiting for the link, so every block is compressed on a slow link, and a fast link is not slowed
+ * down. Input and output chunks are valid only until the next chunk is requested.
  */
 export async function* encodeBlocks(
   chunks: AsyncIterable<Buffer>,
@@ -57,15 +63,15 @@ export async function* encodeBlocks(
 }
 
 /**
- * Yields the plain bytes. Chunks, given and yielded, are valid only until the next is requested.
- * Throws MalformedError, or the compressor's error for a bad frame.
+ * Decodes blocks into the original file. Input and output chunks are valid only until the next
+ * chunk is requested. Throws MalformedError, or the compressor's error for a bad frame.
  */
 export async function* decodeBlocks(
   chunks: AsyncIterable<Buffer>,
   compressor: Compressor,
 ): AsyncGenerator<Buffer> {
   const gathered = Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX);
-  /** Undefined while a head is read. */
+  /** The block being read; undefined while its header is still being read. */
   let block: Block | undefined;
   let filled = 0;
   for await (const chunk of chunks) {

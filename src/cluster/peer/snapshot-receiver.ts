@@ -40,7 +40,10 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The sender has abandoned the older transfer, even if its connection still looks open. */
+  /**
+   * Aborts any earlier transfer from the same sender. The sender has abandoned it, even if its
+   * connection still looks open.
+   */
   async #endOlder(from: bigint): Promise<void> {
     const older = this.#arriving.get(from);
     if (older === undefined) return;
@@ -63,7 +66,8 @@ export class SnapshotReceiver {
     const encoding = request.headers[HEADER.snapshotEncoding];
     const compressor = encoding === BLOCK_ENCODING ? this.#context.compressor : undefined;
     if (encoding !== undefined && !compressor) return refuse(400, "unsupported snapshot encoding");
-    // To resume a bbolt file, the sender first generates it again up to the offset.
+    // Allow extra idle time for a resumed bbolt file: the sender must first regenerate the file up
+    // to the offset.
     const resumeMs = format === "bbolt" ? storePassMsMax(offset) : 0;
     const stream = new BodyStream(request.body, SNAPSHOT_SILENCE_MS + resumeMs);
     let message: Message;

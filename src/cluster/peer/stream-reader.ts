@@ -39,7 +39,7 @@ export interface StreamReaderEvents {
   /** The peer accepted the stream with these headers. */
   onKnown(headers: HttpHeaders): void;
   onRemoved(): void;
-  /** The peer reaches another process at this member's URL. */
+  /** Called when the peer reports that a different process responds at this member's URL. */
   onDuplicate(): void;
 }
 
@@ -96,9 +96,9 @@ export class StreamReader {
   }
 
   /**
-   * Skips the delay after a failed dial, because the peer is known to be running. This works only
-   * once until a stream is up: two members whose dials arrive and then fail would otherwise redial
-   * without any pause.
+   * Redials at once after a failed dial, because the peer is known to be running. Only the first
+   * call has an effect until a stream is up. Otherwise, two members that reject each other's dials
+   * would keep triggering each other's redials without a pause.
    */
   hurry(): void {
     if (!this.#isPausedByFailure || this.#wasHurried) return;

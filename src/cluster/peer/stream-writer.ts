@@ -65,7 +65,7 @@ export class StreamWriter {
     };
   }
 
-  /** False when the queue is full: the message was not taken. */
+  /** Queues a message. Returns false, and drops it, if the queue is full or the stream closed. */
   send(message: Message): boolean {
     if (this.#isClosed) return false;
     if (this.#queueMessages + this.#messages >= STREAM_QUEUE_MESSAGES_MAX) return false;

@@ -16,7 +16,7 @@ export interface PeerOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly digests: Digests;
-  /** Without one, snapshots are sent and received uncompressed. */
+  /** Compresses snapshots. If unset, they are sent and received uncompressed. */
   readonly compressor?: Compressor | undefined;
   /** This member accepts a store file with compressed values. */
   readonly compressesValues?: boolean;
@@ -32,7 +32,7 @@ export interface PeerOptions {
   readonly isReplica?: boolean;
   /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
-  /** Connecting may take 1 s longer than this (PE-35). */
+  /** The Raft election timeout. The dial timeout is 1 s longer (PE-35). */
   readonly electionTimeoutMs: number;
   /** Idle timeout of a stream. Link heartbeats are sent at a third of it (PE-34). */
   readonly readTimeoutMs?: number;

@@ -7,7 +7,7 @@ export class UrlPicker {
     this.#urls = urls;
   }
 
-  /** undefined when the member has no URL. */
+  /** The current URL; undefined if the member has none. */
   pick(): string | undefined {
     return this.#urls[this.#picked];
   }

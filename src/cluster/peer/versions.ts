@@ -28,7 +28,7 @@ export const HEADER = {
   replica: "x-holdfast-replica",
   /** The ID of the responding member. */
   memberId: "x-holdfast-member-id",
-  /** Random for each process, in requests and responses (process-check.ts). */
+  /** A random ID of the sending process, used to detect clones (process-check.ts). */
   process: "x-holdfast-process",
   /** Set when a request is refused because it comes from a clone of a running member. */
   duplicate: "x-holdfast-duplicate",
@@ -54,7 +54,10 @@ export const HEADER = {
   snapshotFormat: "x-holdfast-format",
   /** Set by a member with --value-compression: the format of compressed records that it accepts. */
   compressedRecords: "x-holdfast-records",
-  /** The encoding that the response with a snapshot's offset offers, or that a transfer uses. */
+  /**
+   * A snapshot encoding. The receiver offers it in its response to the offset request, and the
+   * sender sets it on a transfer that uses it.
+   */
   snapshotEncoding: "x-holdfast-encoding",
 } as const;
 
@@ -99,7 +102,10 @@ export function areCompatible(headers: HttpHeaders, serverVersion: string): bool
   return compare(theirs, ourMin) >= 0 && compare(ours, theirMin) >= 0;
 }
 
-/** Whether a dialed peer supports Raft streams. Older versions must be known to support them. */
+/**
+ * Whether a dialed peer supports Raft streams. This is assumed if its version is at least ours. An
+ * older version must be in the range known to support them.
+ */
 export function supportsStreams(headers: HttpHeaders, serverVersion: string): boolean {
   const theirs = parseVersion(headers[HEADER.serverVersion] ?? DEFAULT_VERSION);
   const ours = parseVersion(serverVersion);

@@ -113,8 +113,8 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     const recentSyncMs = wal.metrics.recentFsyncMs;
     return { syncs: count, syncMs: sum * 1_000, recentSyncMs, reads: reads.ranges };
   });
-  // WAL segments are discarded only while the store is trusted, as they may be needed to rebuild
-  // it.
+  // Discard WAL segments only while the store is trusted: a damaged store may have to be rebuilt
+  // from them.
   const isTrusted = (): boolean =>
     !repair.isQuarantined && !state.current.alarmSet.isCorrupt && !snapshots.isInstalling;
   const durable = () => (isTrusted() ? state.current.backend.durable : undefined);

@@ -71,7 +71,7 @@ export class EntryApplier implements Applier {
     this.#batchListeners.push(listener);
   }
 
-  /** Call it whenever the store was replaced. */
+  /** Subscribes to the current store's key changes. Call it whenever the store is replaced. */
   followStore(): void {
     this.#options.state.current.machine.onChanges = (changes) => this.#onChanges(changes);
   }
@@ -177,9 +177,10 @@ export class EntryApplier implements Applier {
     state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
     if (raft.isLeader && entry.term === raft.term) this.#becamePrimary();
-    // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
-    // the log by now, and only those bound to a term are retried. Fail the rest after a grace
-    // period. It is longer if the old leader is alive, since it may still forward them.
+    // An empty entry marks the start of a new term. A proposal sent to an earlier leader is lost if
+    // it is not in the log by now. Only proposals bound to a term are retried, so fail the others
+    // after a grace period. The period is longer if the old leader is alive, since that leader may
+    // still forward them.
     const { electionTimeoutMs, heartbeatMs } = settings;
     const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
     timers.after(graceMs, () =>

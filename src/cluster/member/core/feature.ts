@@ -12,8 +12,8 @@ import type { MemoryLimit } from "./replication/proposer.ts";
 import type { LocalStore } from "./store/local-store.ts";
 
 /**
- * A feature's hooks. Those up to `metrics` are required so that none is forgotten; a feature sets a
- * hook that it does not need to `undefined`.
+ * A feature's hooks. The fields from `service` to `metrics` are required so that none is forgotten.
+ * A feature sets those that it does not need to `undefined`.
  */
 export interface Feature<Service = unknown> {
   /** What the API layer may call, as `member.NAME`. */
@@ -61,7 +61,7 @@ export interface Ports {
 export interface LeasePort {
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean;
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean;
-  /** Takes a RENEW or a RENEW_RESP. */
+  /** Handles a lease renewal message from a peer (RENEW or RENEW_RESP). */
   receive(message: Message): void;
 }
 

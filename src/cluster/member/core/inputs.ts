@@ -18,9 +18,9 @@ import type { Discovery } from "./cluster/discovery.ts";
 export interface RecoveredMember {
   readonly paths: DataDirectory;
   readonly local: LocalStore;
-  /** Already in use by `local`, which resumes an interrupted compaction. */
+  /** Rate-limits maintenance. `local` already uses it to resume an interrupted compaction. */
   readonly maintenancePacer: MaintenancePacer;
-  /** Set when `local` is empty because the store was lost, and a peer must send its own. */
+  /** Why the store was lost, if it was. `local` is then empty until a peer sends a replacement. */
   readonly storeLoss: Error | undefined;
   readonly wal: Wal;
   readonly log: StoredLog;
@@ -35,7 +35,7 @@ export interface RecoveredMember {
   readonly incarnation: string | undefined;
   /** Whether the cluster was bootstrapped empty or from a backup. Used while the store is empty. */
   readonly origin: ClusterOrigin | undefined;
-  /** When this member, as a replica, last had every committed write, by the wall clock. */
+  /** The wall-clock time at which this replica was last known to have every committed write. */
   readonly currentAtMs: number | undefined;
 }
 

@@ -100,11 +100,13 @@ export class PeerSide implements PeerHandler {
   }
 
   receive(message: Message): Receipt {
-    // Check the incarnation before removal: the same ID in another incarnation is another member.
+    // Check the sender's cluster incarnation before checking whether it was removed. In another
+    // incarnation, the same ID belongs to a different member.
     if (!this.#core.repair.filter.takes(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
     if (!this.#core.repair.forks.takes(message)) return "taken";
-    // A snapshot message without its data would make Raft restore a state that never arrived.
+    // Refuse a snapshot message on this path, which carries no snapshot data. Raft would otherwise
+    // restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
     const isRenewal = message.type === MessageType.RENEW || message.type === MessageType.RENEW_RESP;
     if (!isRenewal || message.to !== this.id) return this.#loop.receive(message);

@@ -192,7 +192,8 @@ export class Runner {
 
   #timedOut({ atMs, isLeaders, term }: Proposal): EtcdError {
     this.#core.proposer.failed += 1;
-    // leader-leases.ts takes TooManyRequests to mean that the proposal never reached the log.
+    // Report a leader-only proposal that timed out in the queue as TooManyRequests. This tells
+    // leader-leases.ts that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
     // The proposal is still queued, so it cannot commit. This code tells etcd clients that a retry
     // is safe.
@@ -238,7 +239,7 @@ export class Runner {
   }
 }
 
-/** Each feature's `applied`, by the kinds of entry that it declares. */
+/** Maps each kind of log entry to the `applied` hook of the feature that declares it. */
 function listenersOf(features: readonly Feature[]): Map<string, Feature["applied"]> {
   const listeners = new Map<string, Feature["applied"]>();
   for (const { stored, applied } of features) {

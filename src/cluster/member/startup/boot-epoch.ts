@@ -16,7 +16,7 @@ import type { BootState } from "../core/repair/rollback-recovery.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 import type { Opening, Recovery } from "./options.ts";
 
-/** The new epoch is durable before any peer is told of it. */
+/** Starts a new boot epoch, and makes it durable before any peer can learn of it. */
 export async function beginBootEpoch(
   opening: Recovery,
   log: RaftLogFound | undefined,
@@ -59,7 +59,7 @@ export async function beginBootEpoch(
 }
 
 /**
- * The writes in a WAL that predates the data directory's first start, as when only the WAL's volume
+ * Returns the writes in a WAL that is older than its data directory, as when only the WAL's volume
  * survived. They are returned at every start until a leader has appended to that WAL.
  */
 async function orphanedWrites(

@@ -34,8 +34,8 @@ export async function unusedConsent(options: Options, paths: DataDirectory): Pro
 }
 
 /**
- * Records the flags as used. Call it before the member runs. After a start without a flag, that
- * flag can take effect again.
+ * Records the flags as used, so that later starts ignore them. Call it before the member runs.
+ * Starting once without a flag clears its record, so the flag can then be used again.
  */
 export function markConsentUsed(options: Options, paths: DataDirectory): Promise<void> {
   return writeUsedFlags({ disk: options.disk, paths }, flagsOf(options));

@@ -8,7 +8,7 @@ import type { Opening } from "./options.ts";
 
 type NewLog = KnownPeers & Pick<CreateWalOptions, "bootstrap">;
 
-/** Resolves with the member's identity and its cluster's members. */
+/** Creates the WAL. Resolves to the member's identity and its cluster's members. */
 export async function createLog(opening: Opening, startMode: StartMode): Promise<KnownPeers> {
   const { disk, paths, walOptions, logger } = opening;
   const { clusterId, id, members, bootstrap }: NewLog =
@@ -24,7 +24,10 @@ export async function createLog(opening: Opening, startMode: StartMode): Promise
   return { clusterId, id, members };
 }
 
-/** All bootstrap members write the same entries: one per member, by ID, as committed (RA-06). */
+/**
+ * Plans a new cluster's first log entries, which are identical on all members: one committed entry
+ * that adds each member, in order of ID (RA-06).
+ */
 function planBootstrap(listed: readonly BootstrapMember[], opening: Opening): NewLog {
   const { clusterId, members, own } = deriveCluster(listed, opening);
   if (own === undefined) {

@@ -21,7 +21,7 @@ export interface ForceNewClusterOptions {
   readonly logger: Logger;
 }
 
-/** Resolves to the resulting log, once it is durable. */
+/** Appends the entries that remove the other members. Resolves to the log once it is durable. */
 export async function forceNewCluster(
   options: ForceNewClusterOptions,
 ): Promise<Pick<RaftLogFound, "entries" | "hardState" | "terms">> {

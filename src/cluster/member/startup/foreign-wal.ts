@@ -15,14 +15,18 @@ export class ForeignWal extends DataDirectoryError {
   }
 }
 
-/** Rejects with ForeignWal, DataDirectoryError or WalCorrupt. Changes nothing. */
+/**
+ * Checks that the WAL belongs to `store`, without changing anything. Rejects with ForeignWal,
+ * DataDirectoryError or WalCorrupt.
+ */
 export async function refuseForeignWal(place: DataPlace, store: Backend): Promise<void> {
   const { disk, paths } = place;
   const known = await readPeers(disk, paths);
   const lineage = LineageRecorder.open(store).current;
   if (known === undefined) {
-    // IDs cannot tell an old WAL from a restored one: a restore with the same flags yields the same
-    // IDs, and a log position that the old WAL also contains. So check where the WAL ends.
+    // For a newly restored store, require the WAL to end at the store's applied index. Comparing
+    // IDs would not detect a WAL from before the restore: a restore with the same flags yields the
+    // same IDs, and a log position that the old WAL also contains.
     const mark = lineage.spans.at(-1);
     const isRestored = mark?.writes === 0 && mark.index === store.applied.index;
     if (!isRestored || (await disk.exists(paths.bootEpoch)) || (await endsAt(place, store))) return;

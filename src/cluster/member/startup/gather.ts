@@ -99,7 +99,8 @@ export async function gather(
   const recordedLoss = await knownLoss(disk, paths);
   let recovery: Recovery | undefined;
   try {
-    // A start that crashed while it replaced the WAL must not be followed by a bootstrap.
+    // An earlier start crashed while replacing the WAL. Treat the WAL as lost, so that the member
+    // does not bootstrap a new cluster.
     if (recordedLoss !== undefined && !(await walExists(disk, paths.wal)))
       throw new LogLost(recordedLoss);
     // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
@@ -121,8 +122,8 @@ export async function gather(
     // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
     const isLeftover = cause instanceof StoreBehindLog && recordedLoss !== undefined;
     if (!(isLeftover || cause instanceof WalCorrupt || cause instanceof LogLost)) throw cause;
-    // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
-    // rollback must keep the data that it has.
+    // Do not replace the member under --force-new-cluster, which leaves no cluster to rejoin, or
+    // under --accept-rollback, which must keep the existing data.
     const mayReplace = !opening.forceNewCluster && !opening.acceptsRollback && !isWalNew;
     const known = await readPeers(disk, paths);
     const wanted = opening.joinIncarnation ?? known?.incarnation;
@@ -137,8 +138,8 @@ export async function gather(
 }
 
 /**
- * Whether this is the first start of a restored multi-member cluster. A member that has run has
- * peers.json, and only a restored store lists members of which none has ever served.
+ * Whether this is the first start of a restored multi-member cluster. It is if peers.json is
+ * missing, so this member has never run, and none of the members in the store has ever served.
  */
 function isFirstRunOfRestore({ known, knownMembers }: DiskFacts): boolean {
   return known === undefined && knownMembers.length > 1 && !knownMembers.some(hasServed);

@@ -46,7 +46,7 @@ export interface RaftLogFound {
   resume(options: WalOptions): Promise<Wal>;
 }
 
-/** Changes nothing on disk. Throws DataDirectoryError, WalCorrupt or an I/O error. */
+/** Reads the WAL without changing it. Throws DataDirectoryError, WalCorrupt or an I/O error. */
 export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogFound> {
   const { disk, walDirectory, applied, catchUpEntries, logger } = options;
   await checkStoreReachesWal(disk, walDirectory, applied.index);

@@ -1,9 +1,9 @@
 /**
  * Lets a removed member rejoin under a new ID that the cluster has registered for its peer URL.
  *
- * Some etcd start scripts remove and re-add a member unless `member/snap/db` is a regular file,
- * which under Holdfast they do at every start. A member also finds a new ID at its URL if its host
- * once started without the data volume.
+ * This happens in two cases. Some etcd start scripts remove and re-add a member unless
+ * `member/snap/db` is a regular file, so with Holdfast they do it at every start. A new ID is also
+ * registered if the member's host once started without its data volume.
  */
 import { formatId, writeRejoin } from "#datadir";
 import { planNewRegistration } from "#recovery";

@@ -120,8 +120,8 @@ async function act(
 }
 
 /**
- * Waits until the peers no longer block this start. A peer that misses one query may still be
- * running, so the start must be unblocked for several election timeouts.
+ * Waits until the peers' reports no longer give a reason to delay this start. That must hold for
+ * several election timeouts, because a peer that misses one query may still be running.
  */
 async function waitForPeers(facts: Gathered, reason: string): Promise<void> {
   const { logger, timers, settings } = facts.recovery;

@@ -28,7 +28,10 @@ import type { Loss, OpenedStore, Opening } from "./options.ts";
 
 type OpenStoreOptions = Opening & Pick<MemberOwner, "openStore">;
 
-/** If the state cannot be rebuilt, rejects with the original error and changes nothing. */
+/**
+ * Opens the store, or replaces an unusable store with an empty one. If the state could not be
+ * rebuilt, rejects with the original error instead and changes nothing.
+ */
 export async function openStore(options: OpenStoreOptions): Promise<OpenedStore> {
   const { disk, paths, openBackend, eventLog } = options;
   try {
@@ -72,8 +75,9 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
 }
 
 /**
- * Refuses to start with a WAL that has outlived its data directory and has no lineage spans. The
- * member would be replaced and the WAL moved aside, with no proof that the cluster has its writes.
+ * Refuses to start if only the WAL has survived and it has no lineage spans, so that its writes
+ * cannot be compared with the cluster's. Starting would replace the member and move the WAL aside,
+ * with no proof that the cluster has those writes.
  */
 async function refuseUncomparableWal({ disk, paths }: OpenStoreOptions): Promise<void> {
   if ((await disk.exists(paths.bootEpoch)) || (await disk.exists(paths.peers))) return;
@@ -104,9 +108,9 @@ async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): P
 }
 
 /**
- * Detects that an earlier start replaced the store with an empty one that is still empty. The WAL
- * may begin at the first entry and yet be incomplete, because a snapshot was installed in it. WAL
- * corruption is left for log recovery to report.
+ * Detects that an earlier start replaced a lost store with an empty one, which has not been
+ * refilled and cannot be rebuilt from the WAL. Even a WAL that begins at the first entry is
+ * incomplete if a snapshot was installed later. WAL corruption is left for log recovery to report.
  */
 async function earlierLoss(
   options: OpenStoreOptions,

@@ -15,7 +15,10 @@ export class AlarmRaiser {
   readonly #options: AlarmRaiserOptions;
   /** Alarms with a proposal in flight, keyed by type and member. */
   readonly #raising = new Set<string>();
-  /** NOSPACE was last raised for the quota or by hand: an operator disarms it, as in etcd. */
+  /**
+   * Whether NOSPACE was last raised for the quota or by hand, rather than for a full disk. Only an
+   * operator may disarm such an alarm, as in etcd.
+   */
   #needsOperator = false;
   /** A proposal to raise NOSPACE for a full disk failed, but may still be committed. */
   #mayRaiseLate = false;
@@ -48,8 +51,8 @@ export class AlarmRaiser {
   }
 
   /**
-   * The disk is nearly full. `isScoped` limits the alarm to this member, for when the others can
-   * continue without it. May be called repeatedly.
+   * Raises NOSPACE because the disk is nearly full. `isScoped` limits the alarm to this member, for
+   * when the other members can continue without it. May be called repeatedly.
    */
   diskLow(isScoped: boolean): void {
     const { id } = this.#options;
@@ -66,7 +69,10 @@ export class AlarmRaiser {
     else raise();
   }
 
-  /** Called for each applied alarm entry, except those this member proposed before a restart. */
+  /**
+   * Tracks whether this member's NOSPACE alarm was raised by hand. Called for each applied alarm
+   * entry, except those that this member proposed before a restart.
+   */
   applied({ action, alarm, memberId }: AlarmRequest): void {
     const isOwn = alarm === AlarmType.NOSPACE && memberId === this.#options.id;
     if (!isOwn || this.#isRaising(alarm, memberId)) return;
@@ -74,7 +80,7 @@ export class AlarmRaiser {
     if (action === AlarmAction.ACTIVATE && !this.#mayRaiseLate) this.#needsOperator = true;
   }
 
-  /** This member's NOSPACE is active, and free disk space does not clear it. */
+  /** Whether this member has a NOSPACE alarm that only an operator can clear. */
   get needsOperator(): boolean {
     return this.#needsOperator && this.hasNoSpace;
   }
@@ -94,7 +100,7 @@ export class AlarmRaiser {
   diskRecovered(): boolean {
     const { id } = this.#options;
     if (this.#needsOperator) return true;
-    // A proposal in flight could activate the alarm after it was reported gone.
+    // Do not report the alarm as cleared while a proposal in flight could still activate it.
     if (this.#isRaising(AlarmType.NOSPACE, id)) return false;
     if (!this.hasNoSpace) return true;
     this.#clearNoSpace(id);
@@ -129,7 +135,10 @@ export class AlarmRaiser {
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });
   }
 
-  /** Raises CORRUPT again, since it may have been disarmed in an entry not applied here. */
+  /**
+   * Raises CORRUPT even if the alarm appears to be active. A quarantined member applies no entries,
+   * so it would not know that the alarm was disarmed.
+   */
   repeat(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });

@@ -207,12 +207,16 @@ export class ClusterChanges {
     pending.waiter.done({ member, members });
   }
 
-  /** Passes to Raft a change whose effects are already in a store received from a peer. */
+  /**
+   * Applies a membership change to Raft only. The store already contains the change's effects,
+   * because it was received from a peer.
+   */
   #applyToRaftOnly(entry: Entry): void {
     const change = decodeChange(entry);
     if (change === undefined) return;
     const isV1 = entry.type === EntryType.CONF_CHANGE;
-    // An addition that was rejected when the peer applied it is not in the store's configuration.
+    // Skip an added member that the store's configuration does not list: the peer that sent the
+    // store rejected that addition.
     const { state, confStates } = this.#options;
     const known = configOf(state.current.machine.confState() ?? confStates.current);
     const changes = change.changes.filter(
@@ -224,7 +228,7 @@ export class ClusterChanges {
     const { id } = decodeConfChange(entry.data);
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
-    // The change's effects came with a peer's store, so whether it succeeded is unknown here.
+    // Report a timeout: a peer applied the change, so this member does not know its result.
     pending?.waiter.refused(errors.Timeout);
   }
 

@@ -56,7 +56,10 @@ export class ClusterService implements MemberCluster {
   readonly #options: ClusterServiceOptions;
   readonly #transfers: LeadershipTransfers;
   #isRemoved = false;
-  /** Confirmation of this member's own removal, which its exit and the client's response await. */
+  /**
+   * Settles when the wait for a quorum to apply this member's own removal ends. The member's exit
+   * and the response to the client both wait for it.
+   */
   #ownConfirmation: Promise<boolean> | undefined;
   #isRemovalReported = false;
   #isStopped = false;
@@ -194,7 +197,7 @@ export class ClusterService implements MemberCluster {
     void this.departures.prepare(id).then(() => this.changes.remove(id, confirming));
   }
 
-  /** Waits until a quorum has applied a removal; undefined if the cluster's size needs no wait. */
+  /** Waits until a quorum has applied a removal. Returns undefined if no wait is needed. */
   #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
     const { id, state, queryPeers, settings, clock, timers } = this.#options;
     const members = state.current.machine.members();
@@ -270,7 +273,8 @@ export class ClusterService implements MemberCluster {
         !quarantined.includes(id) &&
         network.connectedSinceMs(id) !== undefined,
     );
-    // CheckQuorum resets `isRecentlyActive`, so right after it no follower counts as active.
+    // Prefer active followers, but fall back to all of them: right after CheckQuorum resets
+    // `isRecentlyActive`, no follower is marked as active.
     const active = others.filter(([, { isRecentlyActive }]) => isRecentlyActive);
     const candidates = active.length > 0 ? active : others;
     return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0];
@@ -319,7 +323,10 @@ export class ClusterService implements MemberCluster {
     this.versions.wake();
   }
 
-  /** A new member will likely need a snapshot, so checkpoint the key index while it starts. */
+  /**
+   * Connects to a new member. It will likely need a snapshot, so the key index is checkpointed
+   * while it starts.
+   */
   #prepareForMember(id: bigint, peerUrls: readonly string[]): void {
     const { network, raft, state } = this.#options;
     network.add(id, peerUrls);
@@ -327,8 +334,9 @@ export class ClusterService implements MemberCluster {
   }
 
   /**
-   * This member has applied its own removal. If another member leads, that leader knows that the
-   * removal is committed. Otherwise the others may not know yet, and still need this member's vote.
+   * Leaves the cluster after this member has applied its own removal. It can leave at once if
+   * another member leads, since that leader knows that the removal is committed. Otherwise the
+   * other members may not know yet, and may still need this member's vote.
    */
   #leave(): void {
     const { id, raft, logger } = this.#options;

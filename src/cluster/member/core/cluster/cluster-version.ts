@@ -51,8 +51,9 @@ export interface VersionFacts {
 }
 
 /**
- * The cluster version to propose; undefined = leave it. It only rises (PV-01), and not while a
- * member's version is unknown (PV-02), except down by one minor version to a downgrade's target.
+ * Returns the cluster version to propose, or undefined to keep the current one. Normally the
+ * version only rises (PV-01), and only when every member's version is known (PV-02). A downgrade is
+ * the exception: it lowers the version by one minor version.
  */
 export function decideClusterVersion(facts: VersionFacts): string | undefined {
   const lowest = lowestOf(facts.versions);
@@ -213,7 +214,10 @@ export class ClusterVersionMonitor {
     return { incarnation: entropy.bytes(8).toString("hex") };
   }
 
-  /** A new cluster's members start at about the same time, so wait once for late ones. */
+  /**
+   * Whether to postpone choosing the first cluster version because a member has not responded. A
+   * new cluster's members start at about the same time, so the leader waits once for late ones.
+   */
   #delaysFirstDecision(facts: VersionFacts): boolean {
     const isFirst = facts.clusterVersion === undefined && facts.versions.includes(undefined);
     if (!isFirst || this.#hasWaited) return false;
@@ -222,7 +226,7 @@ export class ClusterVersionMonitor {
     return true;
   }
 
-  /** Applies a timeout, so that a silent peer cannot block the next poll. */
+  /** Asks all members for their versions, with a timeout so that no peer blocks the next poll. */
   #askAll(): Promise<(PeerVersions | undefined)[]> {
     const { members, selfId, serverVersion, clusterVersion, network, timers } = this.#options;
     const timeoutMs = clusterVersion() === undefined ? FIRST_ANSWER_TIMEOUT_MS : ANSWER_TIMEOUT_MS;

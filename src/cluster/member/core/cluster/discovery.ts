@@ -1,4 +1,4 @@
-/** Finds a member's place in a running cluster by asking peers, before it is part of it. */
+/** Queries peers about a running cluster, for a member that has not joined it yet. */
 import type { PeerMember, PeerReport, PeerQuery } from "#peer-api";
 
 export interface Discovery {

@@ -39,7 +39,7 @@ const STAGGER_ROUND_TRIPS = 2;
 /** The first retry waits for the longer of these two delays. Each further retry doubles it. */
 const RETRY_MS = 100;
 const RETRY_ROUND_TRIPS = 3;
-/** Early campaigns in a row. Then the normal election timeout applies. */
+/** Limit on consecutive early campaigns, after which the normal election timeout applies. */
 const TRIES_MAX = 4;
 /** Ticks of the first election timeout that remain after fast-forwarding. */
 const TICKS_LEFT = 2;

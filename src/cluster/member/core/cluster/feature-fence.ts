@@ -47,7 +47,7 @@ export class FeatureFence {
       const isSupported = negotiation.supports(to, name);
       if (isSupported === true) continue;
       if (type === MessageType.SNAP) timers.soon(() => driver.snapshotSent(to, true));
-      // A member that has not connected yet may turn out to have the feature.
+      // If support is unknown, only hold the message: the member may connect and have the feature.
       if (isSupported === undefined) return false;
       if (isUsed) this.#logRefusal(to, fence.message);
       else timers.soon(() => storage.release(lastIndex));

@@ -19,7 +19,10 @@ type Releases = readonly (readonly [id: bigint, release: PeerRelease | undefined
 export interface ReleaseFacts {
   /** The release that the member announced on its latest Raft stream to this process. */
   readonly announced: PeerRelease | undefined;
-  /** `announced` is up to date: the member is connected, or its recorded release is no newer. */
+  /**
+   * Whether `announced` is up to date: the member is connected, or its row in the feature record
+   * has not changed since the announcement.
+   */
   readonly isCurrent: boolean;
   readonly recorded: PeerRelease | undefined;
 }

@@ -23,7 +23,10 @@ export class Leadership {
   #electedAtMs = Number.NEGATIVE_INFINITY;
   /** etcd_server_leader_changes_seen_total. */
   changes = 0;
-  /** The previous leader was connected when the leader changed, so it forwards late proposals. */
+  /**
+   * Whether the previous leader was still connected when leadership changed. If so, it can forward
+   * proposals that reach it late to the new leader.
+   */
   isHandedOver = false;
 
   constructor(options: LeadershipOptions) {

@@ -174,7 +174,10 @@ interface ChangeContext {
   readonly learnersMax: number;
 }
 
-/** Undefined if the context is not a valid member record, or names a different member. */
+/**
+ * Decodes the member record in a change's context. Returns undefined if the record is invalid or
+ * has a different member ID.
+ */
 function readContext(change: ConfChange): ChangeContext | undefined {
   const text = change.context.toString("utf8");
   const record = decodeMemberRecord(text);

@@ -48,7 +48,10 @@ export class Negotiation implements MemberNegotiation {
   #record = EMPTY;
   /** Whether the stored feature record was decoded without dropping any unknown fields. */
   #isExact = false;
-  /** Releases that members announced before their entry in the feature record last changed. */
+  /**
+   * Release announcements that may be outdated, because the member's row in the feature record has
+   * changed since.
+   */
   readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
   #isProposing = false;
@@ -80,7 +83,8 @@ export class Negotiation implements MemberNegotiation {
     for (const { id, name } of machine.members()) {
       if (id === this.#options.id) continue;
       const isSupported = this.supports(id, feature);
-      // A member that was added and has not started yet must not stop a feature that is in use.
+      // A member whose release is unknown, because it has not started yet, blocks a feature only if
+      // the feature is not in use already.
       if (isSupported ?? negotiated.isInUse(machine.stored[feature])) continue;
       blockingMembers.push({ id, name, release: this.releaseOf(id) });
     }

@@ -20,7 +20,7 @@ export interface CallingPeer {
 type Acceptor = (connection: Connection, peer: CallingPeer) => void;
 
 export class PeerCalls {
-  /** Set by the API layer. Until then, connections are closed. */
+  /** Accepts a peer's connection. Until the API layer sets it, incoming connections are closed. */
   onConnection: Acceptor | undefined;
   /** The member to which client calls are currently forwarded. Set by the API layer. */
   forwardsTo: bigint | undefined;
@@ -39,7 +39,7 @@ export class PeerCalls {
     return this.#options.network.isLossy?.(id) === true;
   }
 
-  /** As `PeerNetwork.connectForCalls`. */
+  /** Connects to member `id` to forward client calls. See `PeerNetwork.connectForCalls`. */
   connect(id: bigint, accept: (connection: Connection) => void): Promise<boolean> {
     return this.#options.network.connectForCalls(id, accept);
   }

@@ -22,7 +22,7 @@ export interface PublishOptions {
 
 const RETRY_MS = 100;
 
-/** Never rejects; resolves to false if the member stops first. */
+/** Publishes the member's attributes. Resolves to false if it stops first. Never rejects. */
 export async function publish(options: PublishOptions): Promise<boolean> {
   const { id, clusterId, attributes, tokenId, proposer, snapshots, logger, timers } = options;
   const operation = {
@@ -37,7 +37,8 @@ export async function publish(options: PublishOptions): Promise<boolean> {
     );
     if (error === undefined) break;
     if (error === errors.Stopped) return false;
-    // A joining member's attributes entry may time out because it is inside the incoming snapshot.
+    // A timeout is expected while joining: the published entry may reach this member inside a
+    // snapshot, so that the proposal never gets a result.
     const isExpected = snapshots.isArriving || (isFirst && error === errors.Timeout);
     if (!isExpected) {
       logger.warn("could not publish this member to the cluster yet", { error: error.message });

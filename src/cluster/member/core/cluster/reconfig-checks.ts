@@ -9,7 +9,7 @@ import type { ClusterMember } from "../common/types.ts";
 
 /** A member counts as healthy once it has been connected for this long. */
 export const HEALTHY_AFTER_MS = 5_000;
-/** A learner below this share of the leader's log is not in sync. */
+/** The fraction of the leader's log that a learner must have before it can be promoted. */
 const READY_SHARE = 0.9;
 
 export interface ReconfigView {
@@ -27,7 +27,7 @@ function votersOf(members: readonly ClusterMember[]): readonly ClusterMember[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
-/** A member is started once it has published its name. */
+/** Counts the members that have started, that is, have published their name. */
 function startedOf(members: readonly ClusterMember[]): number {
   return members.filter(({ name }) => name !== "").length;
 }

@@ -2,8 +2,9 @@
  * Waits until a quorum of the remaining voters has applied a removal.
  *
  * Removing one of four voters lowers the quorum from three to two, but only on members that know
- * the removal to be committed. If the leader is lost before the others know, they need the removed
- * member's vote. So that member does not exit, and its operator is not told to stop it, until then.
+ * that the removal is committed. If the leader is lost before the other voters know, they need the
+ * removed member's vote. The removed member therefore keeps running during this wait, and the
+ * operator is not yet told to stop it.
  */
 import type { Clock, Timers } from "#io";
 import type { PeerMember, PeerQuery } from "#peer-api";
@@ -27,7 +28,10 @@ export function needsConfirmation(remaining: number): boolean {
   return remaining > 1 && quorumSize(remaining) < quorumSize(remaining + 1);
 }
 
-/** Resolves to false if the time is up first. This member must have applied the removal. */
+/**
+ * Resolves to true once a quorum has applied the removal, or to false on timeout. This member must
+ * have applied the removal already.
+ */
 export function confirmRemoval(
   options: RemovalConfirmationOptions,
   removed: bigint,

@@ -15,36 +15,35 @@ export interface MemoryBudgets {
   /** Measured use at which the member reclaims memory, and then refuses requests. */
   readonly high: number;
   /**
-   * For the key index, leases and v2 keys, which cannot be evicted. An equal amount is left free
-   * for the tombstones of a large delete, or for the index of a snapshot that replaces the store.
+   * The budget for the key index, leases and v2 keys, which cannot be evicted. An equal amount is
+   * left free for the tombstones of a large delete, or for the index of an incoming snapshot.
    */
   readonly state: number;
   /** The V8 heap available to leases, and to the key-value pairs of one response. */
   readonly heap: number;
-  /** A transaction's or a delete's response, which is built in memory and then copied twice. */
+  /** The budget for a transaction or delete response, which is built in memory and copied twice. */
   readonly response: number;
-  /**
-   * Applies separately to waiting requests, proposals in Raft, and appends sent to one follower.
-   */
+  /** The budget for each of: waiting requests, proposals in Raft, and appends to one follower. */
   readonly queue: number;
   /**
-   * Applies separately to pending writes, forwarded writes, uncommitted entries, and entries queued
-   * for the WAL.
+   * The budget for each of: pending writes, forwarded writes, uncommitted entries, and entries
+   * queued for the WAL.
    */
   readonly writes: number;
-  /** Applied changes that are not committed to the store. A commit copies them once more. */
+  /** The budget for applied changes not yet committed to the store. A commit copies them again. */
   readonly overlay: number;
-  /** Entries that wait to be applied. */
+  /** The budget for log entries waiting to be applied. */
   readonly log: number;
   /**
-   * Applies separately to cached log entries, each of three watch event buffers, v2 events, and the
+   * The budget for each of: cached log entries, the three watch event buffers, v2 events, and the
    * WAL backup being written.
    */
   readonly cache: number;
-  /** Records that were prefetched for large reads. */
+  /** The budget for records prefetched for large reads. */
   readonly prefetch: number;
   /**
-   * Applies separately to all client connections, and to their watches, streams and waiting calls.
+   * The budget for all client connections together. Their watches, streams and waiting calls have a
+   * separate budget of the same size.
    */
   readonly clients: number;
   /** One connection's unread responses. */
@@ -57,7 +56,7 @@ export interface MemoryBudgets {
   readonly connectionsKept: number;
 }
 
-/** `requestBytesMax` is the largest request, which must fit into every queue. */
+/** Splits `limitBytes` into budgets. Every queue can hold a request of `requestBytesMax`. */
 export function memoryBudgetsOf(limitBytes: number, requestBytesMax: number): MemoryBudgets {
   const base = Math.max(limitBytes, MEMORY_LIMIT_BYTES_MIN);
   const share = (divisor: number): number => Math.floor(base / divisor);

@@ -4,14 +4,14 @@ import type { PeerInfo } from "#io";
 import type { RevisionChanges } from "#mvcc";
 import type { RaftRequest } from "#wire";
 
-/** Valid only during the call that it is passed to. */
+/** An applied log entry, as passed to the observer. Valid only during that call. */
 export interface AppliedEntry {
   readonly index: number;
   readonly request: RaftRequest;
   readonly outcome: ApplyOutcome;
   /** Undefined if no key changed. */
   readonly changes: RevisionChanges | undefined;
-  /** For a transaction that ran: `Machine.lastTxnPath`. */
+  /** The branches that a transaction took, if the entry ran one. See `Machine.lastTxnPath`. */
   readonly txnPath: readonly boolean[];
 }
 

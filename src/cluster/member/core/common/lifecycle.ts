@@ -1,6 +1,9 @@
 /** Whether the member still accepts work: running, then closing or failed. */
 export class Lifecycle {
-  /** The cluster has applied this member's attributes, so the member has caught up once. */
+  /**
+   * Whether this member's name and client URLs have been published through Raft, which shows that
+   * it has caught up at least once.
+   */
   isPublished = false;
   /** Called once, with the first fatal error, or with undefined after `halt`. */
   onFailed: ((error: Error | undefined) => void) | undefined;

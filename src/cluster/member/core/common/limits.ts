@@ -1,6 +1,9 @@
 /** Limits on a member's queues and work per step; base/limits.ts has those that clients see. */
 
-/** Unanswered proposals. If exceeded: `too many requests` for the client with the most queued. */
+/**
+ * Limit on unanswered proposals. Above it, the client with the most queued proposals gets `too many
+ * requests`.
+ */
 export const PROPOSALS_MAX = 20_000;
 /** Bytes of proposals that wait for a batch. Exceeding it has the same effect as PROPOSALS_MAX. */
 export const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
@@ -21,13 +24,14 @@ export const LEASE_SCAN_INTERVAL_MS = 200;
 export const LEASES_EXPIRED_MAX = 1_000;
 /** The most leases whose remaining TTL one LeaseCheckpoint entry records. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
-/** The work of one step of watch event delivery. The clock is read between steps. */
+/** Units of work in one step of watch event delivery. Elapsed time is checked between steps. */
 export const WATCH_STEP_WORK = 125;
 /** Steps after which delivery yields to the event loop, even if its time is not used up. */
 export const WATCH_STEPS_MAX = 16;
 /**
- * Interval of the coarse timer that drives timeouts and progress notifications. It shares its
- * wake-up with the default heartbeat. With a shorter heartbeat it is halved.
+ * Interval of the coarse timer that drives timeouts and progress notifications. It equals the
+ * default heartbeat interval, so both timers share one wake-up. It is halved if the heartbeat
+ * interval is shorter.
  */
 export const TICK_INTERVAL_MS = 100;
 /** The round trips to the peers are summarized this often, and when leader or members change. */
@@ -43,7 +47,7 @@ export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
 /** A peer whose round trip takes no longer than this counts as being on the local network. */
 export const LOCAL_ROUND_TRIP_MS_MAX = 5;
-/** A request to the leader counts as lost after this many round trips at the earliest. */
+/** Minimum number of round trips before an unanswered request to the leader is presumed lost. */
 export const LOST_AFTER_ROUND_TRIPS = 8;
 /** An unanswered ReadIndex request is resent after at least this long, as in etcd. */
 export const READ_RETRY_MS = 500;
@@ -57,7 +61,7 @@ export const READS_WAITING_MAX = 50_000;
 export const READS_SHED = 5_000;
 /**
  * While applying a large entry, a member passes health probes only if it has at most this many
- * unapplied entries. If exceeded: it is catching up, and probes wait like other reads.
+ * unapplied entries. With more, the member is catching up, and probes wait like other reads.
  */
 export const PROBE_LAG_ENTRIES_MAX = 5_000;
 /** Bytes of committed entries handed to the machine and not yet applied. */
@@ -72,7 +76,7 @@ export const INFLIGHT_APPENDS_PER_MS = 10;
 export const INFLIGHT_APPENDS_MAX = 3_072;
 /** Bytes queued for the WAL. If exceeded: a follower drops appends, as if lost in transit. */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
-/** Pending membership changes and leadership transfers. If exceeded: refused. */
+/** Limits on pending membership changes and leadership transfers. Further ones are refused. */
 export const CHANGES_WAITING_MAX = 1_000;
 export const TRANSFERS_WAITING_MAX = 1_000;
 /** Unanswered requests that only the leader can serve. If exceeded: `too many requests`. */
@@ -87,14 +91,20 @@ export const OLD_STORE_KEPT_MS = 10_000;
 export const READY_RUNS_MAX = 4;
 /** Entries above this size carry no state digest, since appending the digest copies the entry. */
 export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
-/** A quarantined member raises its CORRUPT alarm again this often, to be sent a peer's store. */
+/**
+ * How often a quarantined member repeats its CORRUPT alarm, which makes the leader send it a
+ * replacement store.
+ */
 export const QUARANTINE_REPEAT_MS = 10_000;
-/** A repair snapshot waits this long for the local log to reach its index. */
+/** How long a store received for a repair waits for the local log to reach its applied index. */
 export const RESYNC_WAIT_MS = 10_000;
 /** The leader waits for its followers' digests at least this long, and for this many heartbeats. */
 export const DIGEST_WAIT_MS_MIN = 2_000;
 export const DIGEST_WAIT_HEARTBEATS = 4;
-/** At startup, heartbeats to wait for unreachable voters before voting (`detect` mode). */
+/**
+ * How many heartbeat intervals a starting member waits for unreachable voters before it votes, with
+ * rollback protection set to `detect`.
+ */
 export const CONTACT_HEARTBEATS = 3;
 /** The terms, votes and log indexes seen from peers are persisted within this time. */
 export const WATERMARKS_SAVE_MS = 1_000;

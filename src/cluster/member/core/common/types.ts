@@ -11,7 +11,7 @@ import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
-  /** The client's call, if any. A change is not proposed once that client has gone. */
+  /** The client's call, if any. If the client has gone, its request is not proposed. */
   readonly call?: Presence | undefined;
   done(result: T): void;
   refused(error: EtcdError): void;
@@ -27,7 +27,7 @@ export interface MembershipChange {
   readonly members: readonly ClusterMember[];
 }
 
-/** The store as one bbolt file, made while it is read, with its SHA-256 as last chunk (MA-07). */
+/** Streams the store as a bbolt file generated on the fly, followed by its SHA-256 (MA-07). */
 export interface SnapshotStream {
   /** Storage version, such as "3.7.0". */
   readonly version: string;
@@ -51,7 +51,7 @@ export interface MemberKv {
    * Prepares the data for `range`. Await the result so that `range` does not block the event loop.
    */
   prepareRange(request: RangeRequest): Wait;
-  /** Only for one key or a count (`isShortRange`). */
+  /** Serves a request for a single key or a count (`isShortRange`). Others use `openRange`. */
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
   /** A transaction that only reads (TX-12). A large one returns a task to finish or cancel. */
@@ -93,7 +93,7 @@ export interface BlockingMember {
 }
 
 export interface MemberNegotiation {
-  /** What a member runs, also while it is down; undefined if that is not known. */
+  /** The release that a member runs, or last ran if it is down; undefined if unknown. */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** The members that may not support `feature`. Propose its entries only if there are none. */
   blockingMembers(feature: FeatureName): BlockingMember[];

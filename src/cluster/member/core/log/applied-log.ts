@@ -36,9 +36,9 @@ export class AppliedLog {
   }
 
   /**
-   * Returns at least one entry of [lo, hi), and beyond the first at most about `bytesMax`, or
-   * "released" if the WAL files start after `lo`. The entries are shared and must not be modified.
-   * `hi` is at most the applied index plus one. Rejects if a WAL file is corrupt.
+   * Reads entries of [lo, hi): at least one, and more up to about `bytesMax`. Returns "released" if
+   * the WAL no longer has entry `lo`. The entries are shared and must not be modified. `hi` is at
+   * most the applied index plus one. Rejects if a WAL file is corrupt.
    */
   async read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released"> {
     const storage = this.#storage;

@@ -27,7 +27,7 @@ export class DataBlocks {
     return this.#blocks.length === 0;
   }
 
-  /** A copy that is valid until it is released, or undefined if `data` is too long. */
+  /** Copies `data` into a block, valid until released. Returns undefined if it is too long. */
   copy(data: Buffer): Buffer | undefined {
     const { length } = data;
     if (length > DATA_BYTES_MAX) return undefined;

@@ -53,7 +53,10 @@ export interface SentSnapshot {
   readonly sizeBytes: number;
 }
 
-/** The log is kept this long after a snapshot was sent (RA-05); then its receiver is checked. */
+/**
+ * How long the log is kept after a snapshot was sent, before the receiver's progress is checked
+ * (RA-05).
+ */
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 /**
  * The log is no longer kept for a snapshot's receiver whose lag has not shrunk in this many checks.
@@ -62,7 +65,7 @@ const STALLED_CHECKS_MAX = 4;
 /** How many WAL segments stay available to replicas if `walsMax` is 0 (never purge). */
 const REPLICA_SEGMENTS = 5;
 
-/** A snapshot's receiver for which the log is still kept. */
+/** A follower that received a snapshot, and for which the log is kept until it catches up. */
 interface Receiver {
   readonly nextCheck: Timer;
   /** The receiver's match index at the previous check; 0 until it is past the snapshot. */
@@ -104,14 +107,15 @@ export class LogReleaser {
   }
 
   /**
-   * Removes the segments before the one that begins at `firstIndex`, whatever the settings would
-   * keep. The store must hold their entries at `durable`. Does nothing while other work is running.
+   * Removes the WAL segments before the one that begins at `firstIndex`, regardless of retention
+   * settings. `durable`, the store's durable position, must cover their entries. Does nothing while
+   * other work on the WAL files is running.
    */
   discardBefore(firstIndex: number, durable: AppliedPoint): void {
     if (this.#running === undefined) this.#run(this.#discardBefore(firstIndex, durable));
   }
 
-  /** The store holds everything up to `point`. */
+  /** Called when the store has made all entries up to `point` durable. */
   durable(point: AppliedPoint): void {
     this.#durableIndex = point.index;
     if (this.#running !== undefined || this.#isClosed) return;
@@ -129,8 +133,9 @@ export class LogReleaser {
   }
 
   /**
-   * Ends a `hold`. The log is kept a while longer only for a `delivered` snapshot: a failed one
-   * is retried at once, so repeated failures would grow the log until the disk is full.
+   * Ends a `hold`. If the snapshot was `delivered`, the log is kept a while longer for its
+   * receiver. This is not done after a failed transfer, which is retried at once: repeated failures
+   * would grow the log until the disk is full.
    */
   unhold(delivered: SentSnapshot | undefined): void {
     this.#holds -= 1;
@@ -216,7 +221,10 @@ export class LogReleaser {
     this.#running = running;
   }
 
-  /** Order: the store is durable, the record is written, then the log is released (WL-09). */
+  /**
+   * Writes a snapshot record to the WAL, then releases the log. The store must already be durable
+   * at `point` (WL-09).
+   */
   async #record(point: AppliedPoint): Promise<void> {
     const { wal, confState, settings } = this.#options;
     await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });

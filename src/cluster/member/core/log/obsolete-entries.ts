@@ -1,10 +1,11 @@
 /**
- * Removes from the WAL the entries of features that are no longer in use. After a downgrade, a
- * release without the feature would send them to a new member, which cannot apply them. That
- * release cannot be changed, and any member may become its leader, so every member does this.
+ * Removes from the WAL the entries of features that are no longer in use. Otherwise, after a
+ * downgrade, a leader on the older release would send these entries to a new member, which cannot
+ * apply them. The older release cannot be fixed, and any member may become leader, so every member
+ * removes them in advance.
  *
- * It starts a new segment after the last such entry. The older segments go after a grace period,
- * or when the member stops. A follower that still needs them gets a snapshot.
+ * A new segment is started after the last obsolete entry. The older segments are deleted after a
+ * grace period, or when the member stops. A follower that still needs them gets a snapshot.
  */
 import type { AppliedPoint } from "#backend";
 import type { Logger } from "#io";
@@ -18,7 +19,7 @@ export interface ObsoleteEntriesOptions {
   readonly wal: Pick<Wal, "lastIndex" | "segments">;
   readonly releaser: Pick<LogReleaser, "cut" | "discardBefore" | "idle" | "isHeld">;
   readonly negotiation: { readonly lastObsoleteIndex: number };
-  /** What the store holds durably. Undefined while it is damaged or being replaced. */
+  /** The store's durable log position. Undefined while the store is damaged or being replaced. */
   readonly durable: () => AppliedPoint | undefined;
   readonly logger: Logger;
 }
@@ -39,7 +40,10 @@ export class ObsoleteEntries {
     if (nowMs >= this.#grace.endMs && !this.#options.releaser.isHeld) this.#discardThrough(index);
   }
 
-  /** Call it when the store is flushed and closed, and the WAL is still open. */
+  /**
+   * Removes obsolete entries at shutdown. Call it after the store is flushed and closed, while the
+   * WAL is still open.
+   */
   async finish(): Promise<void> {
     const { releaser, logger } = this.#options;
     const index = this.#lastIndex();

@@ -73,9 +73,9 @@ export interface RaftStorageOptions {
 const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * Followers further behind are served from the OS page cache. A larger cache would keep entries
- * alive long enough to be promoted to V8's old generation, where they are costlier to collect
- * (docs/internals/runtime.md).
+ * Limit on the log entries cached in memory. Followers that lag further are served from the WAL
+ * files, through the OS page cache. A larger cache would keep entries alive long enough to reach
+ * V8's old generation, where they are costlier to collect (docs/internals/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
 /**
@@ -113,7 +113,10 @@ interface MovedEntry extends Entry {
 }
 
 export class RaftStorage implements Storage {
-  /** Entries that were `pending` are now loaded or `compacted`: call `resumeSending`. */
+  /**
+   * Called when a WAL read ends, so that entries reported as `pending` are now available or
+   * `compacted`. The listener should call `resumeSending`.
+   */
   onLoaded: ((lo: number) => void) | undefined;
   readonly #options: RaftStorageOptions;
   /** The entries' terms, including some before `#baseIndex`: see `retainedTerm`. */
@@ -260,7 +263,7 @@ export class RaftStorage implements Storage {
     this.#cachedBytes += costBytes(entry);
   }
 
-  /** Everything up to `index` is applied: it may leave memory. */
+  /** Records that all entries up to `index` are applied, so they may be evicted from memory. */
   setApplied(index: number): void {
     if (index <= this.#applied) return;
     assert(index <= this.lastIndex(), "raft storage: the applied index must be within the log");
@@ -358,7 +361,7 @@ export class RaftStorage implements Storage {
     this.#isLoading = false;
   }
 
-  /** Resolves to the error if the page cannot be read. */
+  /** Reads the page that starts at `lo` from the WAL. Resolves to the error if that fails. */
   async #loadPage(lo: number, generation: number): Promise<Error | undefined> {
     const hi = this.#cachedFrom;
     if (lo < this.firstIndex() || lo >= hi) return undefined;

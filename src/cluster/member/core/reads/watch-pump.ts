@@ -36,7 +36,8 @@ export class WatchPump {
   readonly hub: WatchHub;
   readonly #options: WatchPumpOptions;
   /**
-   * Delivery is scheduled as one requester, because each pass serves the watches of many clients.
+   * The scheduler treats all watch delivery as one requester, because each pass serves the watches
+   * of many clients.
    */
   readonly #requester = internalRequester("watch delivery");
   #isScheduled = false;

@@ -37,7 +37,8 @@ export interface DiskMonitorOptions {
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
   /**
-   * Replicas do not raise NOSPACE, since etcd's tools treat any alarm as a fault of every member.
+   * Whether this member is a replica. Replicas do not raise NOSPACE, since etcd's tools treat any
+   * alarm as a fault of every member.
    */
   readonly replicas: { readonly includesSelf: boolean };
   readonly tryTransferLeadership: () => Promise<void>;
@@ -93,7 +94,8 @@ export class DiskMonitor {
 
   #clear(nowMs: number): void {
     const { alarms, raft } = this.#options;
-    // Without a leader, a pending alarm proposal can stay uncommitted indefinitely.
+    // Restart the wait if there is no leader: a proposal to raise the alarm could stay uncommitted
+    // until a leader is elected.
     if (!alarms.diskRecovered() || raft.leader === NONE) {
       this.#goneSinceMs = undefined;
       return;
@@ -152,7 +154,7 @@ export class DiskMonitor {
     return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
   }
 
-  /** The result of the last check; undefined before the first, or if it failed. */
+  /** The disk space at `path` as of the last check; undefined if it failed or has not run yet. */
   spaceAt(path: string): DiskSpaceFound | undefined {
     return this.#space.found.get(path);
   }
@@ -186,7 +188,10 @@ export class DiskMonitor {
     if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();
   }
 
-  /** Clears a NOSPACE alarm from before a restart that committed after the first disk check. */
+  /**
+   * Clears a stale NOSPACE alarm, which was proposed before a restart but committed only after the
+   * first disk check had found enough space.
+   */
   oldAlarm(): void {
     const { alarms, hasQuota } = this.#options;
     if (this.#hasSpace && alarms.hasNoSpace) this.#startClearing(hasQuota());

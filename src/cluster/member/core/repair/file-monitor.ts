@@ -1,7 +1,7 @@
 /**
  * Watches a running member's own files. Runs the scrubber and the disk monitor, passes store
- * corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy of the member list
- * outside the store, for when that is lost.
+ * corruption to state-repair.ts, and discards corrupt WAL segments. It also keeps a copy of the
+ * member list outside the store, in case the store is lost.
  */
 import { errorText, toError } from "#base";
 import { type EventLog, Scrubber } from "#integrity";
@@ -78,7 +78,10 @@ export class FileMonitor {
     });
   }
 
-  /** A NOSPACE alarm proposed before a restart may have arrived, in an entry or in a snapshot. */
+  /**
+   * Clears this member's NOSPACE alarm if it is stale. Called when an entry or a snapshot may have
+   * delivered an alarm that was proposed before a restart.
+   */
   recheckSpaceAlarm(): void {
     this.#disk.oldAlarm();
   }
@@ -101,7 +104,10 @@ export class FileMonitor {
     return others.length >= quorumSize(cluster.voters.length);
   }
 
-  /** Starts a new WAL segment, and proposes a no-op: applying it lets the old ones be removed. */
+  /**
+   * Discards a corrupt WAL by starting a new segment and proposing a no-op. The old segments can be
+   * removed once an entry of the new segment has been applied.
+   */
   async #rotateCorruptWal(error: Error): Promise<void> {
     const { eventLog, releaser, proposer, stateRepair } = this.#options;
     eventLog.note({

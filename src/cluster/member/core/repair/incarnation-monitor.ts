@@ -1,10 +1,12 @@
 /**
- * Queries peers of another incarnation, whose messages integrity/incarnation-filter.ts drops. Until
- * both sides have an incarnation, it also keeps a restored cluster apart from an empty one.
+ * Queries peers that belong to another cluster incarnation, whose messages
+ * integrity/incarnation-filter.ts drops. It also keeps a restored cluster apart from an empty one
+ * until both have an incarnation ID.
  *
- * If this member holds data, the conflict is reported and an operator decides. If it has never
- * stored anything, it bootstrapped only because it could not reach its cluster, and it rejoins that
- * cluster as soon as it finds its leader, or a restored member that is waiting for it.
+ * If this member holds data, the conflict is reported and an operator decides. If this member has
+ * never stored anything, it bootstrapped a new cluster only because its real cluster was
+ * unreachable. It then rejoins the real cluster as soon as it finds that cluster's leader, or a
+ * restored member that is waiting for it to join.
  */
 import { mayChangeData } from "#apply";
 import { errorText } from "#base";
@@ -63,7 +65,10 @@ export interface IncarnationMonitorOptions extends MemberEnvironment {
 export interface IncarnationConflict {
   readonly ours: IncarnationSide;
   readonly theirs: IncarnationSide;
-  /** Our cluster has no leader, or was bootstrapped while a member of the other one was down. */
+  /**
+   * Whether clients should use another member. True if our cluster has no leader, or was
+   * bootstrapped while a member of the other incarnation was down.
+   */
   readonly isBlocking: boolean;
   /** The members of the other incarnation, according to its own member list. */
   readonly peers: readonly PeerMember[];
@@ -79,7 +84,10 @@ export class IncarnationMonitor {
   #afterQuery: (() => void) | undefined;
   /** The ID of another cluster incarnation that lists, or will list, our URLs as a new member. */
   #relistedBy: string | undefined;
-  /** Whether a peer was refused since the last query because only one side began from a backup. */
+  /**
+   * Whether a peer was refused since the last query because one of our two clusters was restored
+   * from a backup and the other started empty.
+   */
   #hasRefusedOrigin = false;
   #isLeaving = false;
   #isDone = false;
@@ -221,8 +229,9 @@ export class IncarnationMonitor {
   }
 
   /**
-   * The ID of another cluster incarnation that lists this member, if this member holds only a new
-   * cluster's first writes and has no incarnation ID. Other cases are reported as conflicts.
+   * If this member was left behind in a newly bootstrapped cluster, the incarnation ID of the other
+   * cluster, which lists it as a member. This applies only if the member has no leader, no
+   * incarnation ID, and just the new cluster's first writes. Other cases are reported as conflicts.
    */
   get strandedFrom(): string | undefined {
     const { own, origin, raft, state, isBeingReplaced } = this.#options;
@@ -266,7 +275,8 @@ export class IncarnationMonitor {
       const urls = reports.flatMap((one) => ownRow(one)?.peerUrls ?? []);
       return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
     };
-    // Clusters that began empty with different tokens only conflict if each lists the other.
+    // Two clusters that started empty with different cluster tokens conflict only if each has the
+    // other's members in its member list.
     const isStranger = (one: PeerReport): boolean =>
       !isRelated(this.#options, one) &&
       one.origin === "empty" &&

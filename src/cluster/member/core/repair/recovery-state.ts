@@ -11,7 +11,10 @@
 import { assert } from "#base";
 import type { Loss } from "#datadir";
 
-/** Why requests to be replaced fail. "uncovered": the leader lacks writes of this member. */
+/**
+ * Why this member's requests to be replaced fail. "uncovered" means that it has writes that the
+ * leader lacks.
+ */
 export type Blockage = "no-quorum" | "duplicate" | "uncovered";
 
 export interface Refused {
@@ -24,12 +27,15 @@ export interface Refused {
 
 export type RecoveryState =
   | { readonly name: "healthy" }
-  /** The loss is being written to disk. Until it is there, a restart would forget it. */
+  /** A record of the data loss is being written to disk, so that it survives a restart. */
   | { readonly name: "recording"; readonly loss: Loss }
   /** The member may hold the only copy of acknowledged writes, so it requests no replacement. */
   | { readonly name: "awaiting-operator"; readonly loss: Loss }
   | { readonly name: "requesting"; readonly loss: Loss; readonly refused?: Refused }
-  /** The leader does not list this member, which requests replacement until told it was removed. */
+  /**
+   * This member is not in the leader's member list. It keeps requesting replacement until it is
+   * told that it was removed.
+   */
   | { readonly name: "unknown-to-leader"; readonly loss: Loss }
   /** Final: the owner reopens the member under its new id. */
   | { readonly name: "replaced"; readonly loss: Loss }

@@ -56,7 +56,7 @@ export class RejoinCompletion {
     return row?.staysLearner === true || settings.isReplica === true;
   }
 
-  /** Takes the next step, if one is left and possible. Not to be called while one is running. */
+  /** Runs the next step of the rejoin, if there is one that can run now. Calls must not overlap. */
   async step(): Promise<void> {
     const { id, cluster, confStates, disk, dataDirectory, eventLog } = this.#options;
     const rejoin = this.#rejoin;

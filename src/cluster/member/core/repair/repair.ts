@@ -43,7 +43,8 @@ export class Repair {
   readonly files: FileMonitor;
   readonly witness: Pick<WitnessFile, "problem"> | undefined;
   /**
-   * Why this member is fenced. #recovery sets it while the other side of a split cluster serves.
+   * Why this member is fenced, if it is. The #recovery module sets this while the other side of a
+   * split cluster is serving clients.
    */
   fenceReason: string | undefined;
   readonly #options: RepairOptions;
@@ -141,8 +142,8 @@ export class Repair {
     const successor = parseTimelineReport(message.timeline)?.lineage;
     // Committed entries after the snapshot's index stay in the log, so it need not contain them.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
-    // etcd and earlier releases do not send a lineage. Trust Raft that their snapshot has our
-    // writes.
+    // Allow a snapshot without a lineage, as sent by etcd and earlier releases. In that case, rely
+    // on Raft's guarantee that the snapshot contains our writes.
     const permit = permitToDiscard(own, successor, "allow");
     // Installing a snapshot deletes the old store. If that would lose writes, even writes that an
     // operator chose to discard, rejoin instead, which moves the old data aside.

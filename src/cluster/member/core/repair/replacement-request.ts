@@ -7,7 +7,7 @@ import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } fr
 import type { Blockage } from "./recovery-state.ts";
 
 export type ReplacementOutcome =
-  /** `members` lists first the new learner that replaces the requester. */
+  /** The request succeeded. The first of `members` is the learner that replaces the requester. */
   | { readonly kind: "granted"; readonly members: readonly PeerMember[]; readonly permit: Permit }
   | { readonly kind: "unknown-member" }
   /** The requester's disk says that it is a learner, but the cluster had since promoted it. */
@@ -17,8 +17,9 @@ export type ReplacementOutcome =
   | { readonly kind: "refused"; readonly blockage: Blockage; readonly messages: readonly string[] };
 
 /**
- * Asks `peers` in turn, because a quarantined member does not know the leader. A peer is asked only
- * if `permitFor` allows discarding this member's data in favor of that peer's. Never rejects.
+ * Asks the cluster to replace this member. Tries `peers` in turn, because a quarantined member does
+ * not know the leader. A peer is asked only if `permitFor` allows discarding this member's data in
+ * favor of that peer's data. Never rejects.
  */
 export async function requestReplacement(
   network: Pick<PeerNetwork, "timeline" | "replace">,
@@ -34,8 +35,9 @@ export async function requestReplacement(
   );
   let blockage: Blockage = isUncovered ? "uncovered" : "no-quorum";
   for (const [peer, theirs] of timelines) {
-    // The peer will forward the request to its leader, so skip peers whose writes say nothing about
-    // the leader's writes.
+    // The peer forwards the request to its leader, so it is the leader that must have our writes.
+    // Skip a peer without a leader. Also skip a peer that sent no report, if another report
+    // suggests that the leader lacks our writes.
     if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
     const permit = permitFor(theirs?.lineage);
     if (permit === undefined) continue;

@@ -1,9 +1,10 @@
 /**
- * The leader's side of replacing a member that lost acknowledged state: the old id is removed, and
+ * The leader's side of replacing a member that lost acknowledged state: the old ID is removed, and
  * a learner with the same peer URLs is added.
  *
- * The old id's TIME_TRAVEL alarm is set from before the removal until the new member has the old
- * one's role, so that the next leader can continue an interrupted replacement.
+ * A TIME_TRAVEL alarm on the old ID marks the replacement as in progress, so that the next leader
+ * can continue it. The alarm is raised before the removal, and cleared once the new member has the
+ * old member's role.
  */
 import type { AlarmSet } from "#alarm";
 import { errors } from "#errors";
@@ -82,8 +83,8 @@ export class Replacements {
 
   async #replace(lost: LostMember): Promise<readonly PeerMember[]> {
     const { state, changes, logger, barrier } = this.#options;
-    // Catch up first. A stale member list may lack the requester, which would then conclude that it
-    // was removed.
+    // Catch up with a linearizable read first. A stale member list may lack the requester, and the
+    // resulting error would make the requester conclude that it was removed.
     await promised<void>((waiter) => barrier.readIndex(waiter));
     const row = this.#members().find(({ id }) => id === lost.id);
     const isMarked = state.current.alarmSet
@@ -93,8 +94,8 @@ export class Replacements {
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
-      // The requester must first record that it is a voter: after its removal, the next leader may
-      // have no other way to learn that.
+      // Refuse a voter that believes it is a learner, so that it first records its real role. Once
+      // the requester is removed, the next leader may have no other way to learn that role.
       if (lost.staysLearner === true && !row.isLearner) throw errors.MemberNotLearner;
       logger.warn("replacing a member that lost acknowledged state with a learner", {
         "member-id": formatId(lost.id),
@@ -113,7 +114,9 @@ export class Replacements {
     return this.#add(row ?? lost);
   }
 
-  /** Throws unless the member is silent and a quorum is connected without it. */
+  /**
+   * Throws unless the member to replace is inactive in Raft and a quorum is connected without it.
+   */
   #check(row: ClusterMember): void {
     const { id: self, network, detector, settings } = this.#options;
     const { electionTimeoutMs } = settings;

@@ -139,7 +139,7 @@ export class RollbackRecovery {
     this.#rejoin = new RejoinCompletion({ ...options, ...rejoining });
   }
 
-  /** Called once the member runs. A quarantine from an earlier start still holds. */
+  /** Called once the member runs. Resumes a quarantine that was recorded before the restart. */
   start(): void {
     const { stored, witness } = this.#options.boot;
     const loss = lossIn(stored);
@@ -186,7 +186,8 @@ export class RollbackRecovery {
   }
 
   /**
-   * The voters that `strict` protection is waiting for; undefined unless the wait has been long.
+   * The voters whose handshake `strict` rollback protection is waiting for. Undefined until the
+   * wait has lasted BLOCKED_REPEAT_MS.
    */
   get awaited(): readonly bigint[] | undefined {
     const isLong = this.#nowMs - this.#startedAtMs >= BLOCKED_REPEAT_MS;
@@ -208,9 +209,11 @@ export class RollbackRecovery {
 
   #handshakeWaitMs(other: bigint): number {
     const { network, settings } = this.#options;
-    // etcd has no handshake, and does not repeat a MsgTimeoutNow that is dropped during the wait.
+    // Do not wait for an etcd peer. It never answers a handshake, and would not resend a
+    // MsgTimeoutNow that this member dropped while waiting.
     if (network.releaseOf(other)?.version === "") return 0;
-    // Connecting to a distant peer and the handshake take up to seven round trips.
+    // Wait longer for a peer that may still respond: connecting and the handshake take up to seven
+    // round trips.
     if (network.mayRespond?.(other) === true) return settings.electionTimeoutMs;
     return CONTACT_HEARTBEATS * settings.heartbeatMs;
   }
@@ -223,7 +226,7 @@ export class RollbackRecovery {
 
   /* Events */
 
-  /** Raft saw a message that is impossible if all disks are intact. */
+  /** Handles Raft's report of a message that is only possible if some member's disk lost data. */
   evidence(found: Evidence): void {
     if (found.kind === "commitBeyondLog") {
       const evidence = `index ${found.commit} is committed, but its log ends at ${found.lastIndex}`;
@@ -322,7 +325,7 @@ export class RollbackRecovery {
     if (next.name === "replaced") this.#options.onReplaced();
   }
 
-  /** Resolves to the next state, or to undefined to stay in this one. */
+  /** Does the work of `state`. Resolves to the next state, or to undefined to stay in `state`. */
   async #work(state: RecoveryState): Promise<RecoveryState | undefined> {
     switch (state.name) {
       case "healthy":
@@ -361,8 +364,8 @@ export class RollbackRecovery {
 
   #request({ wasVoter }: Loss): Promise<ReplacementOutcome> {
     const { id, state, knownPeers, network } = this.#options;
-    // If the store was lost with the WAL, or this member's row was already removed, only
-    // peers.json has its URLs.
+    // Look up this member's URLs in peers.json too. The store lacks them if it was lost along with
+    // the WAL, or if this member was already removed from it.
     const row = [...state.current.machine.members(), ...knownPeers].find((one) => one.id === id);
     const isLearner = row?.isLearner === true && wasVoter !== true;
     const lost = { id, peerUrls: row?.peerUrls ?? [], isLearner, staysLearner: isLearner };
@@ -373,8 +376,9 @@ export class RollbackRecovery {
   }
 
   /**
-   * A permit to discard this member's writes in favor of the cluster's (`successor`). If the two
-   * cannot be compared, it is granted: this member has lost data, and the others have a quorum.
+   * Returns a permit to discard this member's writes in favor of the cluster's (`successor`), if
+   * that is allowed. It is also allowed when the two cannot be compared, because this member is
+   * known to have lost data while the other members have a quorum.
    */
   #permit(own: Lineage, successor: Lineage | undefined): Permit | undefined {
     return permitToDiscard(own, successor, "allow", this.#shown);
@@ -392,7 +396,7 @@ export class RollbackRecovery {
   }
 
   #peers(): Set<bigint> {
-    // A store copied before any member was added lists no peers; peers.json does.
+    // Include peers.json, since a store rolled back to before any member was added lists no peers.
     const peers = new Set([...this.#others(), ...this.#options.knownPeers].map(({ id }) => id));
     peers.delete(this.#options.id);
     return peers;

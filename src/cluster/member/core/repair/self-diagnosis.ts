@@ -30,7 +30,7 @@ export interface SelfDiagnosisOptions {
 
 export class SelfDiagnosis {
   readonly #options: SelfDiagnosisOptions;
-  /** When each current state was last logged. */
+  /** When each current fault was last logged. */
   readonly #loggedAtMs = new Map<string, number>();
 
   constructor(options: SelfDiagnosisOptions) {
@@ -110,7 +110,7 @@ export class SelfDiagnosis {
     return members.find((member) => member.id === id)?.name || formatId(id);
   }
 
-  /** Logs each state when it begins, again while it lasts, and when it ends. */
+  /** Logs each fault when it begins, periodically while it lasts, and when it ends. */
   tick(nowMs: number): void {
     const { logger, rollback } = this.#options;
     const faults = this.faults();

@@ -69,7 +69,7 @@ export interface StateRepairOptions {
 }
 
 export class StateRepair {
-  /** On the leader: a quarantined member needs this member's store. */
+  /** Called on the leader to send its store to the quarantined member `id`. */
   onResync: ((id: bigint) => void) | undefined;
   /** `needsStore` may have turned false, so applying can resume. */
   onResumed: (() => void) | undefined;
@@ -120,7 +120,8 @@ export class StateRepair {
   }
 
   /**
-   * Whether the store is corrupt. Unlike a divergence, this is detected before a wrong response.
+   * Whether the store is corrupt. Unlike a divergence, corruption is detected before any client
+   * gets a wrong response.
    */
   get isCorrupt(): boolean {
     return this.#damage !== undefined;
@@ -259,12 +260,13 @@ export class StateRepair {
     // Pick an up-to-date new leader: a lagging one could need a snapshot of this untrusted store.
     const furthest = Math.max(...sound.map(matchOf));
     const candidates = sound.filter((id) => matchOf(id) === furthest);
-    // Vary the choice by term: a peer that has lost its store too would hand leadership back.
+    // Vary the choice by term, so that a retry can pick another peer. A peer that has also lost its
+    // store would just transfer leadership back.
     const target = candidates[raft.term % candidates.length];
     if (target !== undefined) driver.transferLeader(target);
   }
 
-  /** Never rejects, since the report is only a debugging aid. */
+  /** Writes a divergence report. Never rejects, since the report is only a debugging aid. */
   async #writeDivergence(member: bigint, { after, upTo }: DivergenceRange): Promise<void> {
     const { id, state, disk, paths, appliedLog, logger } = this.#options;
     const effects = state.current.effects.of(after, upTo);
@@ -288,10 +290,12 @@ export class StateRepair {
   }
 
   /**
-   * Checks this member's state before its store is sent to `to`, since a copy of a wrong state
-   * would count as a second vote for it. Resolves once a quorum confirms the digest at `index`.
-   * After a timeout, resolves if there is no unresolved mismatch, and otherwise rejects. Under the
-   * cluster-wide CORRUPT alarm, it also rejects if a remaining voter could contradict this state.
+   * Checks this member's state before its store is sent to `to`. Copying a wrong state to a second
+   * member could give that state a majority.
+   *
+   * Resolves once a quorum confirms the digest at `index`. After a timeout, resolves if there is no
+   * unresolved mismatch, and otherwise rejects. Under the cluster-wide CORRUPT alarm, it also
+   * rejects if a remaining voter could contradict this state.
    */
   async attested(index: number, to: bigint): Promise<void> {
     const { consistency } = this;

@@ -42,7 +42,7 @@ export class PeerWatermarkFile {
     if (isDue && this.#options.detector.watermarks.isDirty) void this.save();
   }
 
-  /** Resolves to whether the current watermarks are durable. Never rejects. */
+  /** Saves the current watermarks, and resolves to whether they are durable. Never rejects. */
   save(): Promise<boolean> {
     this.#saving = this.#saving.then(() => this.#write());
     return this.#saving;
@@ -96,7 +96,7 @@ export class WitnessFile {
     return `a write to ${this.#options.path} has not completed in ${WITNESS_HUNG_MS / 1000} s`;
   }
 
-  /** `isDurable` says whether the term and vote of `view` are on disk. */
+  /** Updates the witness file when due. `isDurable` is whether the term and vote are on disk. */
   tick(nowMs: number, isDurable: boolean): void {
     if (this.#isWriting || nowMs - this.#writtenAtMs < WATERMARKS_SAVE_MS) return;
     const { id, bootEpoch, view } = this.#options;

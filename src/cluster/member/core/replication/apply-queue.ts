@@ -12,13 +12,13 @@ import type { Proposal, Proposals } from "./proposals.ts";
 
 /** Applies committed entries. Throws only if the store is broken; see `isRepairable`. */
 export interface Applier {
-  /** `isWaited`: a client of this member waits for the outcome. */
+  /** Applies a request. `isWaited` is true if a client of this member is waiting for the result. */
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying;
   /** The number of keys that the last request deleted, compared or read. */
   readonly lastWork: number;
   /** Applies a configuration change. Called only once its commit index is durable. */
   applyConfChange(entry: Entry): void;
-  /** An empty entry: it only moves the applied index. */
+  /** Applies an empty entry, which only advances the applied index. */
   pass(entry: Entry): void;
   /** Called after each run of applies, with the index of the last applied entry. */
   appliedTo(index: number): void;
@@ -50,7 +50,10 @@ export interface ApplyQueueOptions {
    * called when the write completes.
    */
   readonly ensureCommit: (index: number) => boolean;
-  /** True if the store is corrupt and will be replaced. The entry is then applied again. */
+  /**
+   * Whether `error` means that the store is corrupt and will be replaced. If so, the failed entry
+   * is applied again afterward.
+   */
   readonly isRepairable: (error: Error) => boolean;
   /** Called after each part of a large entry is applied, except the last. */
   readonly onSlice: () => void;
@@ -232,7 +235,8 @@ export class ApplyQueue {
 
 function answer(waiter: LargeEntry["waiter"], outcome: ApplyOutcome): void {
   if (waiter === undefined) return;
-  // The entry's effect arrived with another member's store, so its result is unknown here.
+  // Report a timeout if the entry was already applied in a store received from a peer, because its
+  // result is unknown here.
   if (outcome === ALREADY_APPLIED) waiter.refused(errors.Timeout);
   else if (outcome instanceof EtcdError) waiter.refused(outcome);
   else waiter.done(outcome);

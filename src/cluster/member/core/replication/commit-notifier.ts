@@ -1,6 +1,7 @@
 /**
- * Decides when the leader announces its commit index: normally after its own responses, at once if
- * a follower's client waits, and for a configuration change only once the commit index is durable.
+ * Decides when the leader sends its commit index to followers. Normally it first responds to its
+ * own clients. It sends the index at once if a follower's client is waiting. For a configuration
+ * change, it waits until the commit index is durable.
  */
 import type { RawNode } from "#raft";
 import type { Timers } from "#io";
@@ -27,8 +28,9 @@ export class CommitNotifier {
   }
 
   /**
-   * Marks the newest entries so that their commit is announced at once: followers' clients wait for
-   * them, or they change the membership (a removed member gets no later append).
+   * Marks the newest entries so that their commit is announced at once. Used for entries that a
+   * follower's client is waiting for, and for membership changes, since a removed member gets no
+   * later append that would announce the commit.
    */
   awaitNewest(): void {
     const { raft } = this.#options.node;
@@ -69,8 +71,8 @@ export class CommitNotifier {
 
   /** The commit index advanced to `commit`. The value on disk is `durableCommit`. */
   committed(commit: number, durableCommit: number): void {
-    // A new leader does not scan earlier entries for configuration changes. It sets
-    // `pendingConfIndex` to the last of them, so any of them may be a change.
+    // Treat any entry up to `pendingConfIndex` as a possible configuration change. A new leader
+    // sets that index to the end of its log without scanning the entries.
     const { pendingConfIndex } = this.#options.node.raft;
     if (pendingConfIndex <= durableCommit || commit <= durableCommit || this.isHeld) return;
     this.#heldFrom = durableCommit + 1;

@@ -1,7 +1,8 @@
 /**
- * Handles proposals whose entries may be covered by an installed snapshot. They are never applied
- * locally, so their clients would wait for the full request timeout. For example, a joining member
- * that gets a snapshot just after publishing its attributes would open its client port late.
+ * Fails proposals whose entries may have arrived inside an installed snapshot. Such entries are
+ * never applied locally, so the clients would otherwise wait for the full request timeout. For
+ * example, a joining member that gets a snapshot just after publishing its attributes would open
+ * its client port late.
  */
 import { errors } from "#errors";
 import type { Timers } from "#io";

@@ -102,14 +102,17 @@ export class Driver {
 
   tick(mayCampaign: boolean): void {
     this.distance.tick();
-    // A member that may not campaign must still notice that its leader is gone, or it would
-    // refuse the vote that another candidate needs.
+    // While a leader is known, tick even if this member may not campaign. Otherwise it would never
+    // notice that the leader is gone, and would refuse to vote for another candidate.
     if (this.scheduler.isStopped || (!mayCampaign && this.status.leader === NONE)) return;
     this.node.tick(mayCampaign);
     this.scheduler.wakeNow();
   }
 
-  /** Proposed once there is a leader, unless abandoned. The caller enforces the timeout. */
+  /**
+   * Queues a configuration change, which is proposed once there is a leader unless `isAbandoned`
+   * returns true. The caller enforces the timeout.
+   */
   proposeConfChange(change: ConfChange, isAbandoned?: () => boolean): void {
     this.#unlessStopped(() => this.changes.add(change, isAbandoned));
   }
@@ -130,7 +133,7 @@ export class Driver {
     this.node.forgetPromises(id);
   }
 
-  /** Lets a peer that has just started find its leader before the next tick. */
+  /** Sends heartbeats now, so that a peer that has just started finds its leader without delay. */
   sendHeartbeats(): void {
     this.#unlessStopped(() => this.node.sendHeartbeats());
   }

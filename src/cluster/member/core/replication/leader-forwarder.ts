@@ -43,7 +43,7 @@ export class LeaderForwarder {
     this.#options = options;
   }
 
-  /** Errors that only reflect a change of leader are retried. */
+  /** Runs `request` on the leader, retrying errors that are caused by a change of leader. */
   ask<T>(request: LeaderRequest<T>, waiter: Waiter<T>): void {
     if (this.#open >= FORWARDED_REQUESTS_MAX) return waiter.refused(errors.TooManyRequests);
     this.#open += 1;

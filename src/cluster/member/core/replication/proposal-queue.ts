@@ -1,12 +1,14 @@
 /**
- * The order in which waiting proposals enter Raft. Those without a client go first: the member's
- * own, and administration. Clients' proposals keep their order of arrival while all of them fit
- * into the next batch, and otherwise share it fairly by size.
+ * Decides the order in which waiting proposals enter Raft. Internal and administrative proposals go
+ * first. Client proposals keep their order of arrival if they all fit into the next batch.
+ * Otherwise the batch's bytes are shared fairly among the clients.
  */
 import { FairQueue, isInternal, laneOf, type Requester } from "#scheduler";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from "../common/limits.ts";
 
-/** Applying an entry costs about as much as writing and copying this many more bytes. */
+/**
+ * The fixed cost of applying an entry, as the number of bytes that cost as much to write and copy.
+ */
 const ENTRY_OVERHEAD_BYTES = 1_024;
 /** Bytes that one flow of the fair queue may add to a batch before the next flow gets its turn. */
 const QUANTUM_BYTES = 32 * 1024;

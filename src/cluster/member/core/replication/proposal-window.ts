@@ -1,10 +1,10 @@
 /**
- * Limits the proposals that are in Raft and not yet applied. The log is first in, first out, so
- * fair queueing helps a light client only if the backlog waits in front of Raft and not inside it.
+ * Limits the proposals that are in Raft but not yet applied. The Raft log is first in, first out,
+ * so fair queueing can help a client with little load only if the backlog waits outside Raft.
  *
- * While the member is contended, the window follows the latency of batches: it grows while they
- * take little longer than the fastest recent one, and shrinks otherwise. A slow disk or a distant
- * peer therefore still gets large batches. Amounts are in bytes, with a surcharge for each entry.
+ * Under contention, this limit (the window) adapts to batch latency. It grows while batches are
+ * nearly as fast as the fastest recent batch, and shrinks otherwise. A slow disk or a distant peer
+ * therefore still gets large batches. Sizes are in bytes, plus a fixed overhead per entry.
  */
 import type { Clock } from "#io";
 import { BATCH_BYTES_MAX, LOST_AFTER_ROUND_TRIPS } from "../common/limits.ts";
@@ -17,9 +17,12 @@ export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
  * difference also exceeds this time.
  */
 const QUEUEING_MS = 2;
-/** How often the window is closed to its minimum, to measure the fastest batch again. */
+/** How often the window is reset to its minimum, to measure batch latency without queueing. */
 export const PROBE_MS = 10_000;
-/** The minimum probe interval in round trips. The window needs up to 30 to grow back. */
+/**
+ * Minimum time between window resets, in round trips. The window needs up to 30 round trips to grow
+ * back.
+ */
 const PROBE_ROUND_TRIPS = 300;
 /**
  * Minimum time before an unapplied batch stops occupying the window. A batch that was forwarded to
@@ -74,7 +77,7 @@ export class ProposalWindow {
     return Math.min(this.size - this.#inFlight, this.size / 2);
   }
 
-  /** Like `capacity`, for the proposals of light clients, which may overdraw the window. */
+  /** Like `capacity`, but for clients with little load, which may exceed the window. */
   get capacityForLight(): number {
     return this.capacity + this.size / 2;
   }

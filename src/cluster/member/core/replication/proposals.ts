@@ -36,15 +36,16 @@ export interface Proposal extends Queued {
   readonly request: RaftRequest;
   /** Undefined once the proposal has been answered. */
   waiter: Waiter<ApplyResponse> | undefined;
-  /** Monotonic time at which it was made. */
+  /** The monotonic time at which the proposal was created. */
   readonly atMs: number;
-  /** Valid only while this member leads, so it is never forwarded. */
+  /** Whether the proposal is valid only while this member leads. If so, it is never forwarded. */
   readonly isLeaders: boolean;
   /** The term in which it was submitted to Raft; 0 while it is queued. */
   term: number;
   /**
-   * The proposal can enter the log only in `term`, and `claim` is certain to recognize its entry.
-   * If it is still open when a later term is applied, it was lost and is safe to propose again.
+   * Whether the proposal is bound to `term`: it can enter the log only in that term, and `claim` is
+   * certain to recognize its entry. A bound proposal that is still unanswered when a later term's
+   * entry is applied was lost, and is safe to propose again.
    */
   isBound: boolean;
 }
@@ -58,9 +59,9 @@ interface Forwarded extends Queued {
 }
 
 /**
- * The proposals of one MsgProp. Local and forwarded proposals keep their queue order: a client may
- * have given up on a forwarded write, unknown to the leader, and its next write should not overtake
- * the abandoned one.
+ * The proposals sent in one MsgProp. Local and forwarded proposals stay in queue order. A client
+ * may give up on a write that a follower forwarded, without the leader knowing. Its next write
+ * should not overtake the abandoned one.
  */
 export interface ProposalBatch {
   readonly data: Buffer[];
@@ -156,8 +157,8 @@ export class Proposals {
   }
 
   /**
-   * Refuses the newest queued proposal of the client with the most queued, or drops that of the
-   * follower with the most. Returns false if none of them has one queued.
+   * Sheds the newest queued proposal of the client or follower with the most queued. A client's
+   * proposal is refused, and a follower's is dropped. Returns false if there is none to shed.
    */
   shedHeaviest(among: "clients" | "followers"): boolean {
     const queued = this.#queue.popHeaviest(among);
@@ -211,7 +212,10 @@ export class Proposals {
     return { data, all, own, hasForwarded: own.length < all.length, cost };
   }
 
-  /** The batch was submitted to Raft in `term`. `isBound`: no other term can append it. */
+  /**
+   * Records that `batch` was submitted to Raft in `term`. `isBound` means that it cannot be
+   * appended in any other term.
+   */
   submitted(batch: ProposalBatch, term: number, isBound = false): void {
     for (const proposal of batch.own) {
       assert(proposal.term === 0, "only a queued proposal may be submitted");
@@ -230,8 +234,8 @@ export class Proposals {
 
   /** Call it before applying each committed entry. A new term requeues the lost proposals. */
   reached({ index, term }: Pick<Entry, "index" | "term">): void {
-    // The skipped entries arrived in a snapshot. They may include any open proposal, so it is no
-    // longer safe to propose those again.
+    // A gap in the indexes means that entries arrived in a snapshot. Any open proposal may be among
+    // those entries, so none is safe to propose again.
     if (index > this.#reachedIndex + 1) {
       for (const proposal of this.underWay) proposal.isBound = false;
     }
@@ -299,7 +303,8 @@ export class Proposals {
   }
 
   /**
-   * Fails the chosen clients' proposals that are unsent or proven lost, and so cannot take effect.
+   * Fails the chosen clients' proposals that cannot take effect, because they are still queued or
+   * were proven lost.
    */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
     for (const proposal of this.#open.select(({ term }) => term === 0)) {

@@ -1,9 +1,11 @@
 /**
- * Turns an operation into a proposal for the next batch: gives it a request id, and rejects it
- * early when the quota, memory, the queue or the size limit forbids it, or the member is stopping.
+ * Turns an operation into a proposal for the next batch. Assigns a request ID, and rejects the
+ * operation early if it exceeds the quota or a memory, queue or size limit, or if the member is
+ * stopping.
  *
- * Writes are held until a new or restored cluster has set its first version, because that entry
- * carries the incarnation. Data without one could not be told from another cluster's.
+ * Writes are held until a new or restored cluster has set its first cluster version, because that
+ * log entry carries the incarnation ID. Data written without this ID could not be distinguished
+ * from another cluster's data.
  */
 import { type ApplyResponse, costOfOperation, mayChangeData } from "#apply";
 import { ANONYMOUS, type Caller } from "#auth";
@@ -65,7 +67,10 @@ export class Proposer {
   observer: ChangeObserver | undefined;
   onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
   memoryLimit: MemoryLimit | undefined;
-  /** A replica must store whatever the voters accept, so it does not enforce its own quota. */
+  /**
+   * Whether this member is a replica. A replica must store whatever the voters accept, so it does
+   * not enforce its own quota.
+   */
   replicas: { readonly includesSelf: boolean } | undefined;
 
   constructor(options: ProposerOptions) {
@@ -88,7 +93,7 @@ export class Proposer {
     this.#propose(operation, waiter, caller, false, requester);
   }
 
-  /** For decisions that only the leader may make: fails instead of going to another leader. */
+  /** Like `propose`, but fails instead of forwarding if this member is no longer the leader. */
   proposeAsLeader(
     operation: RaftOperation,
     waiter: Waiter<ApplyResponse>,
@@ -160,7 +165,7 @@ export class Proposer {
     this.releaseHeld();
   }
 
-  /** Call it when the cluster version may have been set. */
+  /** Releases the held proposals, if the cluster version is now set and proposing is not paused. */
   releaseHeld(): void {
     const { driver, hasClusterVersion } = this.#options;
     if (!hasClusterVersion() || this.#isPaused) return;

@@ -45,7 +45,7 @@ export class RaftStatus {
     return this.#node.raft.term;
   }
 
-  /** The log up to here is on the disk. */
+  /** The last log index that is durable on this member's disk. */
   get durableIndex(): number {
     return this.#node.raft.log.unstable.offset - 1;
   }
@@ -63,7 +63,7 @@ export class RaftStatus {
     return this.#storage.applied;
   }
 
-  /** How far a member has replicated. Current on the leader only, except for `isLearner`. */
+  /** A member's replication progress. On a follower, only its `isLearner` field is up to date. */
   progressOf(id: bigint): Readonly<Progress> | undefined {
     return this.#node.raft.tracker.progress(id);
   }

@@ -24,13 +24,17 @@ export class ReadBarrier {
     this.#options = options;
   }
 
-  /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
+  /**
+   * Calls `waiter`, possibly synchronously, once a local read would be linearizable. For `isProbe`,
+   * see `Member.probe`.
+   */
   readIndex(waiter: Waiter<void>, isProbe = false, requester?: Requester): void {
     const { lifecycle, repair, driver, raft } = this.#options;
     if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
     if (repair.rollbackEvidence !== undefined) return waiter.refused(errors.Corrupt);
-    // A sole voter needs no ReadIndex round (KV-10), unless entries wait to be applied: one of them
-    // may promote another member, which may already have acknowledged it to a client.
+    // A sole voter can skip the ReadIndex round (KV-10), but only if it has applied all committed
+    // entries. An unapplied entry may promote a second voter, which may already have reported that
+    // promotion to a client.
     const isCaughtUp = raft.applied >= raft.committed;
     if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
     driver.reads.add(waiter, driver.nowMs, isProbe, requester);

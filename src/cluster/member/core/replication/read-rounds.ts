@@ -105,8 +105,8 @@ export class ReadRounds {
   }
 
   /**
-   * Refuses reads from the clients with the most reads. It scans all reads, so it refuses many at
-   * once.
+   * Sheds load by refusing reads from the clients that have the most waiting. Finding them takes a
+   * scan of all reads, so each call refuses many.
    */
   #shed(): void {
     const byClient = new FairQueue<Read>(1, () => 1);
@@ -188,7 +188,7 @@ export class ReadRounds {
     return message;
   }
 
-  /** Entries up to `index` are applied. */
+  /** Answers the confirmed reads whose read index is at most the newly applied `index`. */
   appliedTo(index: number): void {
     while (this.#confirmed.length > 0) {
       const next = this.#confirmed[0] as Confirmed;

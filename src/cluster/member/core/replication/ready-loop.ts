@@ -52,7 +52,7 @@ export interface Outbox {
   /** Raft wants this MsgSnap sent, with a snapshot of the store. */
   sendSnapshot(message: Message): void;
   flush(): void;
-  /** One entry of each batch carries the leader's state digest from the start of the batch. */
+  /** Attaches the leader's current state digest to one entry of `batch`. */
   addDigest(batch: Buffer[]): void;
 }
 
@@ -132,7 +132,7 @@ export class ReadyLoop {
     return this.#storageQueue.isIdle && !this.#driver.node.hasReady();
   }
 
-  /** The store has caught up with what was applied. */
+  /** Resumes applying and proposing after they were paused to wait for the store. */
   storeCaughtUp(): void {
     this.#applyQueue.wake();
     this.#driver.wake();
@@ -144,7 +144,8 @@ export class ReadyLoop {
     if (this.#isStopped) return "taken";
     if (!this.#options.detector.takes(message)) return "taken";
     if (isFromLeader(message.type) && message.term >= status.term) this.#heardLeader(message);
-    // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
+    // Drop appends while the log is full, so that a slow disk cannot exhaust memory. The leader
+    // resends them, as if they were lost in transit.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === status.term && status.isLeader) {
       this.#options.events.followerAnswered(message);
@@ -174,14 +175,18 @@ export class ReadyLoop {
 
   #isLogFull(): boolean {
     const { wal, storage, settings } = this.#options;
-    // A leader with more memory can fill this log with uncommitted entries. It may take further
-    // appends to commit or replace them, so appends are accepted while there is nothing to apply.
+    // Treat the in-memory log as full only if applying entries can free space. A leader with more
+    // memory can fill it with uncommitted entries, and it may take further appends to commit or
+    // replace those entries.
     const isBacklogged = storage.isFull && storage.applied < this.#status.committed;
     const waitingBytesMax = withinBudget(LOG_WAITING_BYTES_MAX, settings.memory?.writes);
     return isBacklogged || wal.waitingBytes > waitingBytesMax;
   }
 
-  /** Normal entries join the next batch; a configuration change has a queue of its own. */
+  /**
+   * Queues a follower's proposal: normal entries for the next batch, and a configuration change in
+   * its separate queue.
+   */
   #takeForwarded(message: Message): void {
     const isChange = message.entries.some((entry) => entry.type !== EntryType.NORMAL);
     if (isChange) this.#driver.changes.addForwarded(message.entries, this.#driver.nowMs);
@@ -272,7 +277,8 @@ export class ReadyLoop {
       requester?.meter?.waited(nowMs - atMs);
       requester?.trace?.enter("raft");
     }
-    // A follower does not know where in the log its proposals will be.
+    // A follower does not know which log indexes its proposals get, so it treats the batch as
+    // applied once the batch's last proposal has been answered.
     const last = status.isLeader ? undefined : own.at(-1);
     const isApplied = (): boolean =>
       status.term !== term ||
@@ -307,7 +313,7 @@ export class ReadyLoop {
     this.#applyQueue.push(entries, () => this.#applied(responses));
   }
 
-  /** Runs before the WAL write, so that followers write in parallel with the leader. */
+  /** Sends Raft's messages. Runs before the WAL write, so that followers write in parallel. */
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
       if (isStorageMessage(message)) continue;

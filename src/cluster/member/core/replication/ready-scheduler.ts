@@ -1,6 +1,6 @@
 /**
- * Schedules the Ready loop: at the end of the event-loop iteration, which gathers a batch, or
- * sooner for a step of a single request (docs/internals/replication.md).
+ * Schedules the Ready loop. It normally runs at the end of the event-loop iteration, so that
+ * requests are batched, but runs sooner for a lone request (docs/internals/replication.md).
  *
  * Invariant: passes never nest, and until `stop` every wake-up is followed by a pass.
  */
@@ -58,7 +58,7 @@ export class ReadyScheduler {
     this.#runPass();
   };
 
-  /** Wake-ups that `work` itself causes are handled in the same pass, up to a limit. */
+  /** Runs `work`, and repeats it up to a limit while it causes further wake-ups. */
   readonly #runPass = (): void => {
     for (let round = 0; round < READY_RUNS_MAX; round += 1) {
       if (!this.#hasWork || this.isStopped) break;

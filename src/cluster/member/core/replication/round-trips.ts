@@ -11,7 +11,7 @@ import {
   ROUND_TRIPS_UPDATE_MS,
 } from "../common/limits.ts";
 
-/** Times are 0 on a local network, and until they have been measured. */
+/** Round-trip times to peers. They are 0 on a local network, and until they are measured. */
 export interface RoundTrips {
   /** The time in which a quorum of the connected voters responds to this member. */
   readonly quorumMs: number;
@@ -28,7 +28,7 @@ export const LOCAL_ROUND_TRIPS: RoundTrips = {
 };
 
 export class Distance {
-  /** As of a recent Raft tick. */
+  /** The round-trip times, as computed at a recent Raft tick. */
   roundTrips = LOCAL_ROUND_TRIPS;
   readonly #raft: RawNode["raft"];
   readonly #network: Pick<PeerNetwork, "roundTripMs">;

@@ -21,7 +21,10 @@ export type ServingState =
   | Stall
   /** A learner that will be promoted automatically. */
   | "catching up"
-  /** Quarantined until it has a peer's store, after a bad checksum or a digest mismatch. */
+  /**
+   * The store has a bad checksum ("corrupt") or a digest mismatch ("inconsistent"). The member is
+   * quarantined until its store is replaced with a copy from a peer.
+   */
   | "corrupt"
   | "inconsistent"
   /** Quarantined because its data may be from another timeline, as after a disk rollback. */
@@ -64,7 +67,10 @@ export interface ServingOptions {
 /** The stall threshold is the longer of these two times, plus the round trips of one request. */
 const THRESHOLD_HEARTBEATS = 3;
 const THRESHOLD_ELECTION_TIMEOUTS = 0.3;
-/** Followers of a silent leader campaign within this many election timeouts. */
+/**
+ * How many election timeouts a stall must last to fail readiness probes. Followers of a silent
+ * leader start an election within this time.
+ */
 const LASTING_ELECTION_TIMEOUTS = 2;
 const PROBE = internalRequester("serving probe");
 
@@ -96,9 +102,7 @@ export class Serving implements MemberServing {
   readonly #rounds = new Results();
   readonly #applies = new Results();
   readonly #writes = new Results();
-  /**
-   * On the leader: the followers that have responded since the last complete quorum of responses.
-   */
+  /** On the leader: the followers that have responded. Cleared each time they make up a quorum. */
   readonly #answered = new Set<bigint>();
   /** A result has been late, and no linearizable read has completed in time since. */
   #isLate = false;
@@ -116,8 +120,8 @@ export class Serving implements MemberServing {
   get state(): ServingState {
     const { lifecycle, cluster, repair, stateRepair, isCatchingUp } = this.#options;
     if (repair.isQuarantined) {
-      // Check fencing first: a member under repair forwards its calls, but a fenced member must
-      // not.
+      // Report a fenced member as "quarantined" even if its store is also under repair. The repair
+      // states forward client calls to other members, which a fenced member must not do.
       if (repair.fenceReason !== undefined) return "quarantined";
       const isRepairable = repair.rollbackEvidence === undefined && !lifecycle.isStopped;
       if (!isRepairable || !stateRepair.isQuarantined) return "quarantined";

@@ -38,7 +38,10 @@ export class StallChecker {
   #slowTicks = 0;
   #slowTicksLeft = 0;
 
-  /** A wait of `timeoutTicks` fails requests, so it counts as an outage and not as slowness. */
+  /**
+   * A wait of `timeoutTicks` is long enough to fail requests. It counts as an outage, and does not
+   * raise the stall threshold as a merely slow result does.
+   */
   constructor(timeoutTicks: number) {
     this.#timeoutTicks = timeoutTicks;
   }

@@ -18,7 +18,7 @@ export interface DurableLog {
 export interface StorageQueueOptions {
   readonly log: DurableLog;
   readonly hardState: HardState;
-  /** Entries are on their way to the disk. */
+  /** Called with the entries of each WAL write when the write starts. */
   readonly onEntries: (entries: readonly Entry[]) => void;
   /** Makes the received snapshot the member's state. A rejection is fatal. */
   readonly install: (snapshot: Snapshot) => Promise<void>;
@@ -41,7 +41,7 @@ export class StorageQueue {
   /** The highest commit index that is being written or is durable. */
   #writtenCommit: number;
   #writes: Write[] = [];
-  /** Messages that arrived during a snapshot install. The log restarts after the snapshot. */
+  /** Storage messages that wait for a snapshot install to finish, since it resets the log. */
   #blocked: StorageMessage[] | undefined;
   #isBroken = false;
 
@@ -103,7 +103,7 @@ export class StorageQueue {
       this.#write(message.entries, write);
       return;
     }
-    // A new commit index alone is written with the next entries (RA-04).
+    // If only the commit index changed, defer writing it until the next entries (RA-04).
     if (state !== undefined) this.#options.log.setCommit(state);
     this.#done(write);
   }

@@ -6,7 +6,7 @@ import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";
 import { withRead } from "./with-read.ts";
 
-/** Takes ownership of `source`. */
+/** Wraps `source` so that `task` throttles its reads. Takes ownership of `source`. */
 export function pacedSnapshot(source: SnapshotSource, task: PacedTask): SnapshotSource {
   return withRead(source, async function* (offset) {
     for await (const chunk of source.read(offset)) {

@@ -20,7 +20,7 @@ export async function reportingDamage<T extends { readonly snapshot: SnapshotSou
 ): Promise<T> {
   const local = state.current;
   const fail = (error: unknown): never => {
-    // The store may have been replaced meanwhile, by a healthy one.
+    // Report the corruption only if the store has not been replaced in the meantime.
     if (isDamage(error) && state.current === local) stateRepair.report(error);
     throw error;
   };

@@ -151,8 +151,8 @@ export class Snapshots {
   }
 
   /**
-   * Sends a snapshot to a member whose log is intact but whose store is not. Raft considers that
-   * member up to date, so it is not involved.
+   * Sends a snapshot to a member whose log is intact but whose store is damaged. This bypasses
+   * Raft, which considers that member up to date.
    */
   resync(to: bigint): void {
     const { id, raft } = this.#options;
@@ -160,7 +160,7 @@ export class Snapshots {
     this.send({ ...message, term: raft.term, context: RESYNC });
   }
 
-  /** The snapshot may be newer than the one Raft asked for; the message is updated to match. */
+  /** Sends a snapshot. It may be newer than Raft asked for, so the message is updated to match. */
   async #send(message: Message): Promise<void> {
     const { state, driver, network, confStates, releaser, stateRepair } = this.#options;
     const { logger, pacer } = this.#options;
@@ -204,7 +204,7 @@ export class Snapshots {
     }
   }
 
-  /** Opens the store file with its key index if the receiver takes that format, else bbolt. */
+  /** Opens a snapshot for `to`: the native store file and key index if supported, else bbolt. */
   async #openSource(to: bigint): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
     const { state, network, disk, paths, timers } = this.#options;
     const { backend, checkpointer } = state.current;
@@ -293,7 +293,8 @@ export class Snapshots {
       await this.#import(file, message, metadata);
       await this.#passGate(message, metadata);
       const isResync = message.context.equals(RESYNC);
-      // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
+      // A repair snapshot normally bypasses Raft, and waits for the local log to reach its index.
+      // If the in-memory log is full, that cannot happen, so let Raft install the snapshot.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > raft.committed;
       if (!isResync || isBeyondLog) loop.receive(message);
       if (raft.isInstalling(metadata.index)) return;

@@ -1,8 +1,9 @@
 /**
- * Keeps an entry that is applied in slices atomic on disk.
+ * Keeps a log entry atomic on disk even when it is applied in several slices.
  *
- * Many parts of a member commit the backend whenever they like. Between two slices that would store
- * half an entry under the index of the one before, so such commits wait for the end of the entry.
+ * Many components may commit the backend at any time. A commit between two slices would store half
+ * of the entry's changes under the previous entry's index, so such a commit waits until the entry
+ * is fully applied.
  */
 import { DigestingBackend } from "#integrity";
 

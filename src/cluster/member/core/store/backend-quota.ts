@@ -20,8 +20,9 @@ export class BackendQuota {
   #readAtMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * `quotaBytes`: 0 = the default, negative = no limit (QU-01). `keptKeyBytes`: the deleted keys
-   * that no compaction can remove yet, which do not count (KeptTombstones).
+   * A `quotaBytes` of 0 selects the default, and a negative value means no limit (QU-01).
+   * `keptKeyBytes` returns the size of deleted keys that no compaction can remove yet
+   * (KeptTombstones), which does not count toward the quota.
    */
   constructor(backend: Sized, quotaBytes: number, keptKeyBytes: () => number = () => 0) {
     this.#keptKeyBytes = keptKeyBytes;
@@ -35,7 +36,8 @@ export class BackendQuota {
     if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
     // Read the current size before refusing a request, because a refusal raises NOSPACE.
     const { inUse, fixed = 0 } = this.#backend.sizeBytes();
-    // Compressed keys take less space than their length, so deduct at most half of the quota.
+    // Deduct the deleted keys that cannot be compacted yet, but at most half of the quota. Their
+    // length overstates the space that they take when compressed.
     this.#usedBytes = inUse - fixed - Math.min(this.#keptKeyBytes(), this.limitBytes / 2);
     this.#readAtMs = nowMs;
     return this.#fits(costBytes);

@@ -25,7 +25,10 @@ export interface CommitPacerOptions {
 }
 
 export class CommitPacer {
-  /** 128 ms is the last histogram bucket bound below the threshold of etcd's alert, 0.25 s. */
+  /**
+   * Times commits. The threshold for a slow commit, 128 ms, is the last histogram bucket bound
+   * below the threshold of etcd's alert, 0.25 s.
+   */
   readonly #commits = new SyncTimer(128);
   readonly #backend: Backend;
   readonly #interval: CommitInterval;
@@ -86,7 +89,7 @@ export class CommitPacer {
     void this.#commit();
   }
 
-  /** Never rejects: a failure goes to `onFatal`. */
+  /** Commits the backend. Never rejects: a failure goes to `onFatal`. */
   #commit(): Promise<void> {
     const startMs = this.#commits.start(this.#clock);
     const run = this.#backend.commit().then(

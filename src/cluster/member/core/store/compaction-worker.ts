@@ -9,9 +9,9 @@ import type { Clock, Timer } from "#io";
 import type { MaintenancePacer, PacedTask } from "#scheduler";
 
 /**
- * A commit copies each page that it changes, and the old pages can be reused two commits later. At
- * worst each deleted record is on a page of its own, so one commit deletes no more records than
- * this share of the store's pages. The file then grows by three times this share at most.
+ * Limit on the records deleted per commit, as a fraction of the store's page count. It bounds file
+ * growth: a commit copies each page that it changes, at worst one per record, and the old pages are
+ * reusable only two commits later. The file thus grows by at most three times this fraction.
  */
 const PAGES_SHARE = 1 / 40;
 const COMMIT_RECORDS = { min: 1_000, max: 10_000 };

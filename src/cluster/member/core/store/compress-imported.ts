@@ -1,14 +1,17 @@
 /**
- * Snapshots and backups hold values at their full size, and so may a leader's store. A member with
- * --value-compression compresses such a store before it serves it, or the store might exceed a
- * quota that the same data had fit into.
+ * Compresses a store that was imported from a snapshot or backup, whose values may be uncompressed.
+ * A member with --value-compression does this before it serves, since the store might otherwise
+ * exceed a quota that the compressed data had fit into.
  */
 import { type Backend, PARTLY_COMPRESSED_KEY } from "#backend";
 import { errorText } from "#base";
 import { importedPoint } from "#datadir";
 import type { Logger } from "#io";
 
-/** Does nothing once an entry has been applied to the store. Rejects only if the backend failed. */
+/**
+ * Compresses a newly imported store's values. Does nothing once an entry has been applied to the
+ * store. Rejects only if the backend has failed.
+ */
 export async function compressImported(backend: Backend, logger: Logger): Promise<void> {
   if (backend.compression !== "active" || importedPoint(backend) === undefined) return;
   if (backend.get("local", PARTLY_COMPRESSED_KEY) === undefined) return;

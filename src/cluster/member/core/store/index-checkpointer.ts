@@ -17,7 +17,10 @@ export interface IndexCheckpointerOptions {
 /** A step shorter than this causes no pause, and its time is added to the next step's. */
 const WORK_MS_MIN = 1;
 
-/** Why a checkpoint is written. Before a snapshot ("member") or shutdown, it is not throttled. */
+/**
+ * Why a checkpoint is written: periodically, before the store is sent to a member, or at shutdown.
+ * Only periodic checkpoints are throttled.
+ */
 type Trigger = "routine" | "member" | "stop";
 
 export class IndexCheckpointer {
@@ -72,7 +75,10 @@ export class IndexCheckpointer {
     });
   }
 
-  /** A start without a checkpoint is only slower, so a failure is logged and retried later. */
+  /**
+   * Writes a checkpoint. A failure is only logged and retried later, since a missing checkpoint
+   * merely slows the next start.
+   */
   async #write(trigger: Trigger): Promise<void> {
     try {
       await this.#options.store.checkpoint(trigger === "routine" ? this.#throttle() : undefined);
@@ -83,7 +89,7 @@ export class IndexCheckpointer {
     }
   }
 
-  /** Returns what to await after each step, which pauses for as long as the step took. */
+  /** Returns a function to await after each step. It pauses for as long as the step took. */
   #throttle(): () => Promise<void> {
     const { clock, timers } = this.#options;
     let beganMs = clock.monotonicMs();

@@ -51,10 +51,10 @@ const LEASE_SHARE = 0.25;
 const STATE_SHARE_FOR_LEASES = 0.85;
 
 /**
- * The share of the deleted keys in KeptTombstones that counts toward the memory budget once another
- * compaction could remove them. If all counted, the first write after an operator cleared NOSPACE
- * would raise it again. If none counted, the index could grow to twice its budget, and the member
- * would refuse writes without an alarm.
+ * The fraction of removable deleted keys that counts toward the memory budget. These are the keys
+ * in KeptTombstones that one more compaction would remove. At 1, the first write after an operator
+ * cleared NOSPACE would raise it again. At 0, the index could grow to twice its budget, and the
+ * member would refuse writes without an alarm.
  */
 const REMOVABLE_KEYS_SHARE = 2 / 3;
 
@@ -195,7 +195,9 @@ export class LocalStore {
     this.checkpointer = new IndexCheckpointer({ store, clock, timers, logger });
   }
 
-  /** The store is opened before the member that owns it, so the listener comes later. */
+  /**
+   * Sets the listener. It is not a constructor option because the store opens before its member.
+   */
   listen(listener: StoreListener): void {
     this.#listener = listener;
     const failure = this.#earlyFailure;
@@ -290,7 +292,7 @@ export class LocalStore {
     );
   }
 
-  /** Undefined if the lease has too many keys for one response. */
+  /** The keys attached to `lease`; undefined if there are too many for one response. */
   leasedKeys(lease: bigint): Key[] | undefined {
     return this.store.leasedKeys(lease, this.#objectsMax);
   }
@@ -325,7 +327,8 @@ export class LocalStore {
   /** Computes HashKV. Client calls, which pass no `rest` throttle, may wait for a compaction. */
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
-      // Compaction waits for running hashes, so admit only one new hash per compaction.
+      // Compaction waits for running hashes, so a stream of them could starve it. Let one hash
+      // start during a compaction, and make later ones wait until the compaction ends.
       if (this.#hasLetHash) await this.compactionWorker.finished();
       else this.#hasLetHash = true;
     }

@@ -2,7 +2,10 @@
 import type { ConfState } from "#wire";
 import type { LocalStore, StoreListener } from "./local-store.ts";
 
-/** Read `current` at each use, and do not keep it across an `await`. */
+/**
+ * Access to the current store. A snapshot can replace it, so read `current` at each use and do not
+ * keep it across an `await`.
+ */
 export interface CurrentState<Part extends keyof LocalStore = keyof LocalStore> {
   readonly current: Pick<LocalStore, Part>;
 }
@@ -39,7 +42,7 @@ export class StateRef {
     this.#listeners.push(listener);
   }
 
-  /** The caller closes the previous store once its reads have ended. */
+  /** Makes `next` the current store. The caller closes the old one once its reads have ended. */
   replace(next: LocalStore, confState: ConfState, isRepair: boolean): void {
     const previous = this.#current;
     this.#current = next;

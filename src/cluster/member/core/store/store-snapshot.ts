@@ -19,7 +19,7 @@ export interface SnapshotOptions {
   readonly version: string;
 }
 
-/** The store's view stays open until the iteration finishes or is abandoned. */
+/** Streams a snapshot. Its read view stays open until the iteration ends or is abandoned. */
 export function openSnapshot(options: SnapshotOptions): SnapshotStream {
   return { version: options.version, chunks: chunksOf(options) };
 }

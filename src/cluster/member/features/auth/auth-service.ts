@@ -33,13 +33,19 @@ export interface MemberAuth {
   /** Users and roles as applied on this member. */
   readonly store: AuthReader;
   readonly authorizer: Authorizer;
-  /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
+  /**
+   * The caller that a token identifies. For an invalid token, logs the cause and returns undefined.
+   * Call `prepare` first.
+   */
   callerOf(token: string, remoteAddress: string): Caller | undefined;
   /** The user of a valid token. Unlike `callerOf`, it neither logs nor restarts the token's TTL. */
   userOf(token: string): string | undefined;
   /** The owner of a valid simple token. Restarts the token's TTL. */
   ownerOf(token: string): TokenOwner | undefined;
-  /** Accepts a simple token that is in use on another member, unless the password differs here. */
+  /**
+   * Accepts a simple token that is valid on another member, unless the user's password hash is
+   * different on this member.
+   */
   adopt(token: string, owner: TokenOwner): void;
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
@@ -209,7 +215,8 @@ export class AuthService implements MemberAuth {
         ANONYMOUS,
         requester,
       );
-      // Recheck the password: a change applied just before this login would not revoke the token.
+      // Return the token only if the password is unchanged. A password change applied between the
+      // check and the login's entry could not have revoked this token, which did not exist yet.
       if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
     }
   }
@@ -239,7 +246,7 @@ export class AuthService implements MemberAuth {
         hash === undefined ||
         !(await this.#passwords.matches(password, hash, isAbandoned, requester))
       ) {
-        // An unknown name is not logged: people type their password into the wrong field.
+        // Do not log an unknown user name: it may be a password typed into the wrong field.
         this.#passwordLog.warn("invalid authentication was requested", {
           cause: user === undefined ? "no such user" : "wrong password",
           user: user?.name ?? "(unknown)",

@@ -16,7 +16,8 @@ export class BoundedQueue {
   }
 
   /**
-   * If the queue is full, the client with the most jobs has one rejected with `too many requests`.
+   * Runs `job` when a slot is free. If the queue is full, one job of the client with the most jobs
+   * is rejected with `too many requests`.
    */
   async run<T>(job: () => Promise<T>, requester: Requester = ADMINISTRATION): Promise<T> {
     if (this.#running < this.#concurrency) this.#running += 1;

@@ -16,9 +16,9 @@ export class Passwords {
   readonly #entropy: Entropy;
   readonly #queue: BoundedQueue;
   /**
-   * Salted digests of (hash, password) pairs that matched. The v2 API sends the password with every
-   * request, and clients that reconnect together log in together. A wrong guess always costs
-   * bcrypt.
+   * A cache of successful checks, as salted digests of (hash, password) pairs. It saves bcrypt work
+   * for the v2 API, which sends the password with every request, and when many clients log in at
+   * once. Wrong passwords are not cached, so each guess costs a full bcrypt check.
    */
   readonly #matched = new Set<string>();
   #salt: Buffer | undefined;

@@ -13,7 +13,10 @@ export class RejectionLog {
     this.#clock = clock;
   }
 
-  /** `fields` must hold no token or password. Suppressed warnings are counted in the next one. */
+  /**
+   * Logs a warning, unless it is rate-limited. The next logged warning says how many were
+   * suppressed. `fields` must not contain a token or password.
+   */
   warn(message: string, fields: LogFields): void {
     if (!this.#budget.take(this.#clock.monotonicMs())) {
       this.#suppressed += 1;

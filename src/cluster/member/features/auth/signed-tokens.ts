@@ -1,4 +1,4 @@
-/** JSON Web Tokens whose signature was verified, so that a request costs one lookup. */
+/** Caches JSON Web Tokens whose signature was verified, so that a request costs one lookup. */
 import type { Caller } from "#auth";
 import { errors } from "#errors";
 import type { Clock, TokenRejection, TokenSigner } from "#io";
@@ -30,7 +30,10 @@ export class SignedTokens {
     return this.#signer.sign({ username, revision, expiresAtMs: this.#clock.wallMs() + ttlMs });
   }
 
-  /** Rejects a token until `verify` has accepted it, and after it has expired. */
+  /**
+   * The caller that a token identifies, or a rejection if the token has expired or `verify` has not
+   * accepted it.
+   */
   callerOf(token: string): Caller | TokenRejection {
     const known = this.#verified.get(token);
     if (known !== undefined) {

@@ -4,7 +4,8 @@ import type { DiskSpaceFound } from "#io";
 import { diagnose, type Finding, type CompactionFacts, type Place, type SyncDelay } from "#runbook";
 
 /**
- * NOSPACE is raised at one reserve of free space. Warning at two gives the operator time to act.
+ * Warn when free disk space falls to this multiple of the reserve. NOSPACE is raised at the reserve
+ * itself, so the operator has time to act.
  */
 const DISK_RESERVES = 2;
 

@@ -6,7 +6,7 @@ import type { Histogram } from "#base";
 
 const SLICE_MS = 10_000;
 const SLICES = 3;
-/** The first bucket bound above the alert threshold of 0.1 s. */
+/** The threshold for a slow sync: the first histogram bucket bound above the alert's 0.1 s. */
 const SLOW_SECONDS = 0.128;
 /**
  * Any disk has an occasional slow sync. A disk is reported as slow only after this many, or after a

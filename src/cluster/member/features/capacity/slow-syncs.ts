@@ -22,7 +22,7 @@ export class SlowSyncs {
     this.#cpu.tick(nowMs);
   }
 
-  /** Blames the disk or the CPU only if exactly one of them is slow. */
+  /** What slow syncs wait for. "disk-or-cpu" unless exactly one of the two is known to be slow. */
   get waitsFor(): SyncDelay {
     if (!this.#timer.isCpuWaitKnown || this.disk.isSlow === this.#cpu.isSlow) return "disk-or-cpu";
     return this.disk.isSlow ? "disk" : "cpu";

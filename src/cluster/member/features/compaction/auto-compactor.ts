@@ -73,7 +73,7 @@ export class AutoCompactor {
   }
 }
 
-/** Only the leader calls this; proposals from the other members would be duplicates (CP-08). */
+/** Proposes a compaction at `revision`. Only the leader calls it, to avoid duplicates (CP-08). */
 export function proposeAutoCompaction(
   revision: number,
   proposer: Pick<Proposer, "proposeAsLeader">,

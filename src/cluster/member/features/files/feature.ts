@@ -42,7 +42,9 @@ export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: P
     identify && new PresenceCheck({ identify, paths: () => openPaths(core), onLost, logger });
   return {
     port: {
-      // Creating a file may fail before the regular check has noticed that the directory is gone.
+      // Before exiting on a fatal error, check whether the member's files are gone, and halt
+      // instead if they are. Creating a file can fail before the periodic check notices the missing
+      // directory.
       failed: (error) => {
         if (presence === undefined) return owner.onFatal(error);
         void waitAtMost(timers, CLOSE_MS, presence.checkNow()).then(() => {

@@ -51,7 +51,10 @@ export class PresenceCheck {
     void this.#tryCheck().then(() => (this.#checkedAtMs = nowMs));
   }
 
-  /** Runs both checks at once. Only for a stopped member, which cannot be replacing a file. */
+  /**
+   * Runs the two consecutive checks needed to report a missing file, without a pause between them.
+   * Use it only on a stopped member, which cannot be replacing a file.
+   */
   async checkNow(): Promise<void> {
     await this.#tryCheck();
     await this.#tryCheck();
@@ -65,7 +68,8 @@ export class PresenceCheck {
   }
 
   /**
-   * Reports a file that two checks in a row miss. After one, the member may just be replacing it.
+   * Reports a file that is missing in two consecutive checks. A file that is missing only once may
+   * just be in the middle of being replaced by the member.
    */
   async #check(): Promise<void> {
     const { identify, paths, onLost } = this.#options;

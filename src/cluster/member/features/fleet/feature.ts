@@ -55,7 +55,10 @@ export interface FleetAccess {
     waiter: Waiter<ApplyResponse>,
   ): void;
   clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
-  /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */
+  /**
+   * Adds a learner. This and the following membership changes skip the delay of
+   * --strict-reconfig-check, because the caller checks the quorum itself.
+   */
   addLearner(peerUrls: readonly string[], waiter: Waiter<unknown>): void;
   remove(id: bigint, waiter: Waiter<unknown>): void;
   /** Lets the member finish its writes. Call it just before `remove`. */
@@ -65,7 +68,7 @@ export interface FleetAccess {
   transferLeadership(id: bigint, waiter: Waiter<unknown>): void;
 }
 
-/** The agent runs above the member, and reports its own findings and metrics. */
+/** Opens the fleet feature. It has no findings or metrics: the fleet agent reports its own. */
 export function openFleet(
   core: Core,
   transfers: { allows: (id: bigint) => boolean },

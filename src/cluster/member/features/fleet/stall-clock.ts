@@ -2,7 +2,7 @@
 export class StallClock {
   #index: number | undefined;
   #sinceMs = 0;
-  /** As of the last `observe`. */
+  /** How long the index had been stalled at the last call to `observe`. */
   stalledMs = 0;
 
   observe(index: number, hasWork: boolean, nowMs: number): void {

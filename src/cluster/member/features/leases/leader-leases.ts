@@ -63,7 +63,7 @@ export class LeaderLeases {
     return this.#state.current.lessor;
   }
 
-  /** A lease whose revocation fails is found again by the next scan. */
+  /** Proposes revoking expired leases. If a revocation fails, the next scan retries it. */
   #scan(): void {
     const nowMs = this.#clock.monotonicMs();
     const expired = this.#lessor().expired(nowMs, LEASES_EXPIRED_MAX);
@@ -100,8 +100,9 @@ export class LeaderLeases {
   }
 
   /**
-   * Renews in memory. If a shorter remaining TTL is checkpointed, the response waits until that is
-   * cleared: a restart must not expire the lease earlier than the client was told.
+   * Renews a lease in memory. If the lease has a checkpoint with a shorter remaining TTL, the
+   * response waits until the checkpoint is cleared. Otherwise a restart could expire the lease
+   * earlier than the client was told.
    */
   keepAlive(id: bigint, waiter: Waiter<number>): void {
     const ttlSeconds = this.#lessor().renew(id, this.#clock.monotonicMs());
@@ -111,7 +112,7 @@ export class LeaderLeases {
     this.#proposer.proposeAsLeader(
       { kind: "leaseCheckpoint", checkpoints: [{ id, remainingTtlSeconds: 0 }] },
       {
-        // A revocation may have come before this entry in the log.
+        // Report a TTL of 0 if the lease was revoked before this entry was applied.
         done: () => waiter.done(this.#lessor().has(id) ? ttlSeconds : 0),
         refused: (error) => waiter.refused(error),
       },

@@ -43,7 +43,10 @@ export interface MemberLeases {
 export interface LeaseServiceOptions {
   readonly state: CurrentState<"leasedKeys"> & LeaderLeasesOptions["state"];
   readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
-  /** After a stall another member may lead, and may have expired the lease (LE-04). */
+  /**
+   * Says whether this leader's process has stalled. If so, another member may have become leader
+   * and expired a lease (LE-04).
+   */
   readonly stalls: { readonly isLeadershipUnconfirmed: boolean };
   readonly proposer: Pick<Proposer, "proposeAsLeader">;
   readonly negotiation: LeaderLeasesOptions["negotiation"];
@@ -82,7 +85,7 @@ export class LeaseService implements MemberLeases {
     return id === 0n ? 1n : id;
   }
 
-  /** At least 1.5 election timeouts, rounded up to whole seconds (LE-02). */
+  /** Raises a TTL to the minimum: 1.5 election timeouts, rounded up to whole seconds (LE-02). */
   effectiveTtlSeconds(ttlSeconds: number): number {
     const leastSeconds = Math.ceil(
       (LEASE_TTL_ELECTIONS_MIN * this.#options.electionTimeoutMs) / 1000,
@@ -106,7 +109,7 @@ export class LeaseService implements MemberLeases {
     );
   }
 
-  /** Returns false if this member is not the primary lessor. */
+  /** Renews a lease locally. Returns false if this member is not the primary lessor. */
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean {
     const { barrier, stalls } = this.#options;
     if (!barrier.isPrimary) return false;
@@ -155,7 +158,7 @@ export class LeaseService implements MemberLeases {
     );
   }
 
-  /** Returns false if this member is not the primary lessor. */
+  /** Reads a lease's TTLs locally. Returns false if this member is not the primary lessor. */
   timesHere(
     leaseId: bigint,
     withKeys: boolean,

@@ -24,7 +24,7 @@ const GATHER_MS = 10;
  * lease ID in a request, or the TTL in a response.
  */
 const ROW_BYTES = 16;
-/** Rows of one message. If exceeded: the rest are dropped, and repeated later. */
+/** Limit on renewals in one message. Further ones are dropped, and resent later. */
 const ROWS_MAX = 4_096;
 
 export interface RenewalRoutesOptions {
@@ -60,7 +60,7 @@ export class RenewalRoutes {
   #ticks = 0;
   #httpRequests = 0;
   #httpAnsweredTick = 0;
-  /** The leader, if its latest response came by Raft message rather than by HTTP. */
+  /** The leader's ID if HTTP to it seems down, because its last response came as a Raft message. */
   #undialable: bigint | undefined;
 
   constructor(options: RenewalRoutesOptions) {
@@ -80,7 +80,7 @@ export class RenewalRoutes {
     };
     this.#pending.set(renewal.ticket, renewal);
     if (leader === this.#undialable) this.#byMessage(renewal);
-    // One request at a time is enough to notice that HTTP works again.
+    // While HTTP to the leader is down, try one request at a time, to notice when it recovers.
     if (leader !== this.#undialable || this.#httpRequests === 0) void this.#byHttp(renewal);
     return renewal.result.promise;
   }
@@ -99,7 +99,7 @@ export class RenewalRoutes {
     }
   }
 
-  /** Takes a RENEW or a RENEW_RESP. */
+  /** Handles a lease renewal message from a peer (RENEW or RENEW_RESP). */
   receive({ type, from, context }: Message): void {
     const end = Math.min(context.length, ROWS_MAX * ROW_BYTES);
     for (let at = 0; at + ROW_BYTES <= end; at += ROW_BYTES) {
@@ -110,7 +110,7 @@ export class RenewalRoutes {
     }
   }
 
-  /** Call it once heartbeats have stopped. */
+  /** Fails all pending renewals. Call it once heartbeats have stopped. */
   close(): void {
     for (const renewal of this.#pending.values()) this.#settle(renewal, errors.Stopped);
   }
@@ -142,7 +142,7 @@ export class RenewalRoutes {
     this.#options.renewHere(leaseId, {
       done: (ttlSeconds) =>
         this.#send(MessageType.RENEW_RESP, follower, ticket, BigInt(ttlSeconds)),
-      // The follower repeats the renewal, as after a lost message.
+      // Send no response on failure. The follower resends the renewal, as after a lost message.
       refused: () => undefined,
     });
   }

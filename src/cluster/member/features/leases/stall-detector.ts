@@ -64,7 +64,10 @@ export class StallDetector {
     return this.#late.filter(({ atMs }) => nowMs - atMs < RECENT_MS);
   }
 
-  /** Another member may lead by now. */
+  /**
+   * Whether this process has stalled since it last confirmed its leadership, so that another member
+   * may have become leader.
+   */
   get isLeadershipUnconfirmed(): boolean {
     const { clock, heartbeatMs } = this.#options;
     const isStalled = clock.monotonicMs() - this.#tickedAtMs > STALL_HEARTBEATS * heartbeatMs;

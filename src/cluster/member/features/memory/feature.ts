@@ -5,7 +5,7 @@ import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { type MemberMemory, MemoryGuard } from "./memory-guard.ts";
 
-/** The service and the port are undefined without a limit. */
+/** Opens the memory feature. Without a memory limit, its `service` and `port` are undefined. */
 export function openMemory(
   core: Core,
 ): Feature<MemberMemory | undefined> & { readonly port: MemoryGuard | undefined } {

@@ -32,8 +32,8 @@ const MEASURE_BYTES = 1024 * 1024;
 /** Garbage is reclaimed again at once if memory use has grown by this share of the limit. */
 const REGROWN_SHARE = 1 / 32;
 /**
- * Without such growth, the next reclaim waits this multiple of the last reclaim's duration. The
- * wait also grows with the length of the shortage, up to BACKOFF_MS_MAX.
+ * Unless memory use has grown by REGROWN_SHARE, the pause between reclaims is this multiple of the
+ * last reclaim's duration. The pause also grows as the shortage lasts, up to BACKOFF_MS_MAX.
  */
 const PAUSE_FACTOR = 4;
 const BACKOFF_MS_MAX = 5_000;
@@ -60,7 +60,7 @@ export interface MemberMemory {
   onShort: ((wantedBytes: number) => boolean) | undefined;
   /** Announces work that takes about `bytes`, so that a flood is noticed before the next tick. */
   allocates(bytes: number): void;
-  /** Like `allocates`, for work that can be refused. Undefined if there is enough memory. */
+  /** Like `allocates`, but returns an error to refuse the work with if memory is short. */
   refusalOf(bytes: number): EtcdError | undefined;
 }
 
@@ -157,7 +157,7 @@ export class MemoryGuard implements MemberMemory {
     processMemory.reclaim(warnedBytes);
     this.reclaims += 1;
     this.usedBytes = processMemory.usedBytes();
-    // If that did not help, the memory is in use, and another try can wait.
+    // Delay the next attempt. If this reclaim did not help, the memory is really in use.
     this.#warnedSinceMs = startMs + WARNED_RETRY_MS;
   }
 

@@ -1,12 +1,12 @@
-/** To whom a leader transfers leadership because of priorities, and when. Pure. */
+/** Decides when, and to which member, leader priorities transfer leadership. Pure. */
 
 /* All times are in election timeouts. */
 
 /** A member must be healthy for this long before it gets leadership. */
 const SETTLE_TIMEOUTS = 3;
 /**
- * How long a member that resigned must wait to lead again. This matches the minimum interval at
- * which a leader with a slow disk resigns.
+ * How long a member that gave up leadership must wait to get it back. This equals the minimum
+ * interval between leadership transfers caused by a slow disk.
  */
 const RESIGNED_TIMEOUTS = 60;
 /** Each failure after the first multiplies the wait by this factor, up to the maximum. */

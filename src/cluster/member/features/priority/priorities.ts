@@ -32,7 +32,8 @@ import type { RaftStatus } from "../../core/replication/raft-status.ts";
 /** How often a member compares the priority record with its --leader-priority. */
 const CHECK_PERIOD_MS = 500;
 /**
- * Attempts of a change that conflicts with other changes, before `too many requests` is returned.
+ * Limit on attempts of a change that keeps conflicting with concurrent changes. After that, it
+ * fails with `too many requests`.
  */
 const ATTEMPTS_MAX = 10;
 
@@ -87,7 +88,10 @@ export class Priorities implements MemberPriorities {
   /** The stored text that `#decoded` was decoded from. */
   #text: string | undefined;
   #decoded = EMPTY_RECORD;
-  /** `#releasesNow()` when this member last wrote the priority record or had no need to. */
+  /**
+   * The value of `#releasesNow()` when this member last made sure that the priority record was up
+   * to date on all members.
+   */
   #releases: string | undefined;
   #checkAtMs = 0;
 
@@ -191,8 +195,8 @@ export class Priorities implements MemberPriorities {
   }
 
   /**
-   * Records this member's flag, and rewrites the record when some member may have an outdated one.
-   * Call it once the member is published.
+   * Stores this member's --leader-priority in the priority record, and rewrites the record when
+   * some member may have an outdated copy. Call it only after the member is published.
    */
   tick(nowMs: number): void {
     if (nowMs < this.#checkAtMs) return;
@@ -232,7 +236,7 @@ export class Priorities implements MemberPriorities {
     return self && withFlag(record, named(self), settings.leaderPriority, this.#memberIds);
   }
 
-  /** Replicates `change` of the record, unless it returns undefined. Rejects with an EtcdError. */
+  /** Replicates the record that `change` returns, if any. Rejects with an EtcdError. */
   async #update(
     change: (record: PriorityRecord) => PriorityRecord | undefined,
     call?: Presence,

@@ -58,7 +58,7 @@ interface Follower {
 const NOBODY: readonly bigint[] = [];
 
 export class PriorityTransfers {
-  /** Transfers that priorities caused and that succeeded. */
+  /** The number of successful leadership transfers caused by priorities. */
   count = 0;
   /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
   allows: (id: bigint) => boolean = () => true;
@@ -88,8 +88,9 @@ export class PriorityTransfers {
     if (previous === NONE || priorities.areEqual) return;
     this.#forgetFailures();
     const wasTransferred = raft.transferTerm === raft.term;
-    // A transfer before a clean restart is not a failure. Only the new leader sees whether the old
-    // leader then restarts, so the other members do not count transfers.
+    // Only the new leader counts a leadership transfer as a failure of the old leader. A transfer
+    // before a clean restart is no failure, and only the new leader tracks whether a restart
+    // follows.
     if (wasTransferred && !raft.isLeader) return;
     if (priorities.of(previous) > priorities.of(raft.leader)) this.#failed(previous);
     if (!wasTransferred) return;
@@ -103,7 +104,7 @@ export class PriorityTransfers {
     if (follower === undefined) return;
     follower.answeredAtMs = this.#options.driver.nowMs;
     follower.disconnected = disconnected ?? NOBODY;
-    // The response to an append reports an index that is rounded down.
+    // Keep the highest index seen, because append responses report a rounded-down index.
     follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
   }
 

@@ -6,7 +6,10 @@ import { PRIORITY_DEFAULT } from "#base";
 import { array, count, hexId, type Infer, object, parseAs, string } from "#schema";
 
 export const PRIORITY_MAX = 1_000;
-/** Rows of removed members that are kept for their replacements. If exceeded: the oldest go. */
+/**
+ * How many rows of removed members are kept, so that replacements inherit their priority. The
+ * oldest are dropped first.
+ */
 const FORMER_ROWS_MAX = 16;
 
 type Row = Infer<typeof ROW>;
@@ -21,7 +24,7 @@ const ROW = object({
 
 export type PriorityRecord = Infer<typeof RECORD>;
 const RECORD = object({
-  /** A member that has only the default priority has no row. */
+  /** The members' priorities. A member with only the default priority has no row. */
   rows: array(ROW),
   /** An operator chose the leader of this term, so priorities do not move it. */
   heldTerm: count.optional(),
@@ -42,8 +45,9 @@ export function rowOf({ rows }: PriorityRecord, id: string): Pick<Row, "flag" | 
 }
 
 /**
- * Records the flag that `self` was started with; undefined if the record already agrees. A value
- * set at run time stays until the flag changes, and passes to a replacement with the same name.
+ * Returns the record updated with the --leader-priority of `self`, or undefined if nothing changes.
+ * A run-time override is kept until the flag changes, and is inherited by a replacement member with
+ * the same name.
  */
 export function withFlag(
   record: PriorityRecord,

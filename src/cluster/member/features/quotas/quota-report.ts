@@ -61,7 +61,10 @@ export function quotaMetrics(quotas: MemberQuotas): MetricSource[] {
   ];
 }
 
-/** Findings about prefixes concern the cluster. Those about request rates concern this member. */
+/**
+ * Findings about quotas. Those about prefixes apply to the whole cluster, and those about request
+ * rates only to this member.
+ */
 export function quotaFindings(all: readonly QuotaStatus[], name: string): Finding[] {
   const factsOf = (status: QuotaStatus, usage: string) => {
     const { isWarnOnly } = status.spec;
@@ -86,12 +89,13 @@ export function quotaFindings(all: readonly QuotaStatus[], name: string): Findin
 }
 
 /**
- * The command that doubles each nearly reached limit (or its use, if higher) and keeps the rest.
+ * The suggested command for raising a quota. It sets each nearly reached limit to twice the limit
+ * or twice the usage, whichever is higher, and keeps the other limits.
  */
 function raiseCommands({ spec, bytes, keys, requestsPerSecond }: QuotaStatus): string[] {
   const { user, prefix, isWarnOnly } = spec;
   const name = user === "" ? bytesFromLatin1(prefix).toString() : user;
-  // Control characters and bytes that are not UTF-8 cannot be typed.
+  // Suggest no command if the name has control characters or invalid UTF-8: nobody can type it.
   if (/[\p{C}\ufffd]/u.test(name)) return [];
   const limits = [
     ["bytes", bytes, spec.bytesMax],

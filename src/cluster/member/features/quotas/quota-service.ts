@@ -40,7 +40,7 @@ export interface QuotaStatus extends Readonly<Usage> {
 
 /** Quotas for prefixes and users. Promises reject with an EtcdError. */
 export interface MemberQuotas {
-  /** As applied on this member: prefixes in order, then users in order. */
+  /** The quotas as applied on this member: prefix quotas in order, then user quotas in order. */
   list(): QuotaStatus[];
   /** Creates or replaces a quota. Fails if a member lacks support for quotas. */
   set(spec: QuotaSpec, caller: Caller, call?: Presence): Promise<void>;
@@ -81,7 +81,7 @@ export class QuotaService implements MemberQuotas {
     this.followStore();
   }
 
-  /** Call it whenever the store was replaced. */
+  /** Subscribes to the current store's quota violations. Call it whenever the store is replaced. */
   followStore(): void {
     this.#table.onExcess = (excess) => this.#report(excess);
   }

@@ -1,4 +1,4 @@
-/** A peak is remembered for one to two such periods. */
+/** The period for tracking the peak request rate. A peak is kept for one to two periods. */
 const PERIOD_SECONDS = 300;
 
 /** One user's request rate on one member: a token bucket that holds one second of requests. */

@@ -1,7 +1,8 @@
 /**
- * Measures how old a replica's data may be. It asks for a linearizable read twice a second. When
- * one is answered, every write that was acknowledged before it began is applied here. So the lag
- * needs no other member's clock, and covers a cut link, a slow disk and a lost quorum alike.
+ * Measures how stale a replica's data may be, by making a linearizable read twice a second. When a
+ * read completes, the replica has every write acknowledged before the read began, so the lag is the
+ * time since then. This needs no other member's clock, and works equally for a broken link, a slow
+ * disk and a lost quorum.
  */
 import { errorText } from "#base";
 import { type DataDirectory, writeCurrentAt } from "#datadir";
@@ -45,9 +46,9 @@ export class Lag {
 
   get ms(): number | undefined {
     const { lifecycle, clock } = this.#options;
-    // The replica may serve before its first probe completes. Once it has applied its own
-    // attributes entry, it has every write from before its start, so the start time is a safe
-    // bound.
+    // Until the first probe completes, measure the lag from startup. This is safe once the replica
+    // has applied the entry that publishes its attributes, because it then has every write from
+    // before startup.
     const atMs = this.#currentAtMs ?? (lifecycle.isPublished ? this.#openedMs : undefined);
     return atMs === undefined ? undefined : clock.monotonicMs() - atMs;
   }
@@ -84,8 +85,9 @@ export class Lag {
   }
 
   /**
-   * Saves when the replica was last up to date. The store is committed first, so that after a crash
-   * the saved time does not claim writes that the store has lost.
+   * Writes to disk the time at which the replica was last up to date. The store is committed first.
+   * Otherwise a crash could lose writes from before that time, and the replica would report too
+   * small a lag.
    */
   async #write(wallMs: number): Promise<void> {
     const { state, disk, paths } = this.#options;

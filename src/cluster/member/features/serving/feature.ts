@@ -1,4 +1,4 @@
-/** Reports a member that is slow, or whose clients another member serves. */
+/** Reports that this member is slow, or is forwarding its clients' calls to another member. */
 import { formatId } from "#datadir";
 import { diagnose, type Finding } from "#runbook";
 import type { Core } from "../../core/core.ts";
