@@ -37,7 +37,10 @@ function compare(a: AlarmMember, b: AlarmMember): number {
   return a.memberId < b.memberId ? -1 : 1;
 }
 
-/** Undefined for a malformed row or an unknown alarm type. Such rows stay in the table. */
+/**
+ * Decodes the alarm in a row's key. Returns undefined for a malformed row or an unknown alarm type;
+ * such rows stay in the table.
+ */
 function decodeRow(key: Buffer): AlarmMember | undefined {
   const row = unlessMalformed(() => decodeAlarmMember(optionalAlarmIn(key) ?? key));
   if (row === undefined || !isAlarm(row.alarm)) return undefined;
@@ -87,7 +90,7 @@ class AlarmRows {
     return this.alarms.find((alarm) => compare(alarm, wanted) === 0);
   }
 
-  /** Returns false if the set is full. */
+  /** Adds the alarm and writes its row. Returns false if the set is full. */
   add(alarm: AlarmMember): boolean {
     if (this.alarms.length >= ALARMS_MAX) return false;
     this.#backend.put("alarm", this.#key(alarm), EMPTY);

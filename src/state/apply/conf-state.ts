@@ -18,7 +18,7 @@ export function encodeConfStateRow(state: ConfState): Buffer {
   return Buffer.from(`{${lists}"auto_leave":${state.autoLeave}}`);
 }
 
-/** Returns undefined if the row is not valid JSON. */
+/** Decodes the Raft configuration in the row. Returns undefined if it is not valid JSON. */
 export function decodeConfStateRow(row: Buffer): ConfState | undefined {
   const text = row.toString("utf8");
   if (parseJson(text) === undefined) return undefined;

@@ -59,7 +59,10 @@ const BOOKKEEPING: ReadonlySet<RaftOperation["kind"]> = new Set([
   "memberAttributesSet",
 ]);
 
-/** False for the cluster's own bookkeeping, which changes no key, lease, user or role. */
+/**
+ * Whether the operation may change user data. The cluster's bookkeeping entries do not: they change
+ * no key, lease, user or role.
+ */
 export function mayChangeData({ kind }: RaftOperation): boolean {
   return !BOOKKEEPING.has(kind);
 }

@@ -20,7 +20,10 @@ export class FeaturesInUse {
     this.#stored = stored;
   }
 
-  /** Call after applying a feature's entry, or any entry that may have replaced the record. */
+  /**
+   * Updates the feature record to list the features now in use. Call after applying a feature's
+   * entry, or any entry that may have replaced the record.
+   */
   record(): void {
     const stored = this.#stored;
     for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {

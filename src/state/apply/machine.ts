@@ -411,7 +411,8 @@ class StateMachine implements Machine {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     this.clusterVersion = version;
-    // The first incarnation ID wins. A leader that has not yet applied it may propose another.
+    // Store only the first incarnation ID in the log. A second can follow, if a leader proposed its
+    // own ID before it had applied the first.
     if (this.incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
       this.incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));

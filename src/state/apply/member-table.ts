@@ -22,7 +22,7 @@ export function encodeMemberRecord(member: MemberRecord): string {
   return `{"id":${member.id},${rest.slice(1)}`;
 }
 
-/** Returns undefined if the text is not a member record. */
+/** Parses a member's JSON row. Returns undefined if the text is not a member record. */
 export function decodeMemberRecord(text: string): MemberRecord | undefined {
   const id = BARE_ID.exec(text)?.[1];
   if (id === undefined) return undefined;

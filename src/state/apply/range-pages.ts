@@ -29,7 +29,9 @@ export class RecordsAhead {
     this.#refs = refs;
   }
 
-  /** Call it before reading the record at `at`. */
+  /**
+   * Prefetches a page of records from position `at`, if needed. Call before reading each record.
+   */
   reach(at: number): Wait {
     if (at < this.#end || !this.#store.isCold) return undefined;
     this.#end = at + PAGE_RECORDS;

@@ -10,7 +10,7 @@ export function isShortRange(request: RangeRequest): boolean {
   return request.rangeEnd === "" || request.countOnly;
 }
 
-/** Fails with Compacted or FutureRev. Covers KV-06, KV-07 and KV-09. */
+/** Reads one key or a count. Fails with Compacted or FutureRev. Covers KV-06, KV-07 and KV-09. */
 export function readShortRange(store: Store, request: RangeRequest): RangeResponse | EtcdError {
   const outcome = store.range(request);
   if (outcome.kind === "compacted") return errors.Compacted;

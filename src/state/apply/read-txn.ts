@@ -23,7 +23,10 @@ function isRange(operation: RequestOp): boolean {
   return operation.kind === "range";
 }
 
-/** A large read returns a task, which delays compaction until it is finished or canceled. */
+/**
+ * Runs a read-only transaction. For a large read, returns a task that does the rest in steps.
+ * Compaction is delayed until that task is finished or canceled.
+ */
 export function startReadTxn(
   store: Store,
   txn: TxnRequest,

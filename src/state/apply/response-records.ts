@@ -39,7 +39,7 @@ export class ResponseRecords {
     this.#budget = budget;
   }
 
-  /** Hands the current record of `key`, if there is one, to `take` during `read`. */
+  /** Locates the current record of `key`, if any. `read` later passes the record to `take`. */
   point(view: PagedView, key: Key, take: (kv: EncodedKeyValue) => void): void {
     const refs = view.locate(pointQuery(key));
     if (refs.every((ref) => this.#admits(ref))) this.#unread.push({ refs, take });

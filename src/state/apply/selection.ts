@@ -42,7 +42,7 @@ function queryLimitOf(request: RangeRequest): number {
   return request.sortOrder === SortOrder.NONE ? request.limit + 1 : 0;
 }
 
-/** The response's `more`, given the number of records that pass the filters. */
+/** Whether the limit cuts off some of the `matching` records (those that pass the filters). */
 export function hasMore(request: RangeRequest, matching: number): boolean {
   return request.limit > 0 && matching > request.limit && !request.countOnly;
 }
@@ -83,10 +83,13 @@ interface Ranked<T> {
 
 /** Keeps the records that the response will hold. `T` is what the caller keeps for each. */
 export class Selection<T> {
-  /** The response's `more`, once all records are added. */
+  /** Whether the limit cut off matching records. Final once all records are added. */
   more = false;
   readonly #request: RangeRequest;
-  /** The record that sorts last is on top. Undefined if the records arrive already sorted. */
+  /**
+   * The kept records, with the one that sorts last on top. Undefined if the records arrive already
+   * sorted.
+   */
   readonly #heap: Heap<Ranked<T>> | undefined;
   readonly #items: T[] = [];
   #matching = 0;
@@ -109,7 +112,10 @@ export class Selection<T> {
     return this.more && this.#heap === undefined;
   }
 
-  /** Adds the query's next record. Returns the item that is no longer kept, which may be `item`. */
+  /**
+   * Adds the query's next record. Returns the item that the filters or the limit now exclude, if
+   * any. That may be `item` itself.
+   */
   add(kv: EncodedKeyValue, item: T): T | undefined {
     if (!isWanted(kv, this.#request)) return item;
     this.#matching += 1;

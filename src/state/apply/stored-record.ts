@@ -4,7 +4,7 @@ import type { StoredFeature } from "#feature";
 import { type RecordName, RECORDS } from "#wire";
 
 export class StoredRecord {
-  /** Undefined if the record was never written. */
+  /** The record's content. Undefined if the record was never written. */
   text: string | undefined;
   readonly #backend: Backend;
   readonly #name: RecordName;

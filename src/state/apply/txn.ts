@@ -73,7 +73,7 @@ export interface TxnRunOptions {
   readonly leases: LeaseTable;
   /** The branches taken, as computed by `decide`. */
   readonly path: readonly boolean[];
-  /** Undefined when nobody waits for the response. */
+  /** Collects the response's records. Undefined when nobody waits for the response. */
   readonly records: ResponseRecords | undefined;
   readonly budget: WorkBudget;
 }
@@ -216,7 +216,7 @@ export function executePut(tx: WriteTransaction, put: PutRequest, isWaited: bool
   return { revision: tx.revision, prevKv };
 }
 
-/** `prevKvs` of the response is filled by `records.read`. */
+/** Deletes a key or range. The response's `prevKvs` is filled later, by `records.read`. */
 export function* executeDelete(
   tx: WriteTransaction,
   { key, rangeEnd, prevKv }: DeleteRangeRequest,

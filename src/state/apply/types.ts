@@ -33,7 +33,10 @@ export type ApplyResponse =
   | { readonly kind: "memberAttributesSet" }
   | { readonly kind: "downgradeInfoSet" };
 
-/** An EtcdError is a refusal: the entry had no effect, on every member alike. */
+/**
+ * The result of applying an entry. An EtcdError means that every member rejected the entry, and it
+ * had no effect.
+ */
 export type ApplyOutcome = ApplyResponse | EtcdError;
 
 /** The outcome of an entry or, for a large one, a task that finishes applying it in steps. */
@@ -79,7 +82,7 @@ export interface Machine {
   /** Advances the applied index over an empty entry or a configuration change. */
   advance(index: number, term: number): void;
   onChanges: (changes: RevisionChanges) => void;
-  /** "3.7.0"; undefined until the cluster has decided. */
+  /** The cluster version, such as "3.7.0". Undefined until the cluster has decided it. */
   readonly clusterVersion: string | undefined;
   readonly downgrade: DowngradeInfo;
   /** Users and roles, and the permission checks that follow from them. */
@@ -95,7 +98,7 @@ export interface Machine {
   /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin">;
-  /** Which writes the store holds. Whoever commits the backend calls `save` first. */
+  /** Records which writes the store holds. Call its `save` before each commit of the backend. */
   readonly lineage: Pick<LineageRecorder, "copy" | "current" | "record" | "save">;
   /** The state of each stored feature. Only entries may change it. */
   readonly stored: States;

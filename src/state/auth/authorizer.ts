@@ -59,7 +59,10 @@ export class Authorizer {
     return undefined;
   }
 
-  /** Call for every applied put, and only during apply, because it updates `#checkedLeases`. */
+  /**
+   * Checks that the caller may write the put's key and use its lease. This updates
+   * `#checkedLeases`, so it must be called for every applied put, and only during apply.
+   */
   checkPut(caller: Caller, put: PutRequest): Denial {
     if (!this.#store.isEnabled) return undefined;
     const denial = this.#checkPutKey(caller, put) ?? this.checkLease(caller, "write", put.lease);

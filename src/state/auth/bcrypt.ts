@@ -15,7 +15,8 @@ export function bcryptHasher(cost: number, concurrency: number): PasswordHasher 
       return Buffer.from(await bcrypt.hash(password, await bcrypt.genSalt(cost, "a")));
     },
     async verify(password: Buffer, hash: Buffer): Promise<boolean> {
-      // htpasswd and PHP call the same algorithm 2y, and etcd accepts that.
+      // Rewrite the prefix $2y$ to $2b$. htpasswd and PHP use $2y$ for the same algorithm, and etcd
+      // accepts it.
       const known = hash.toString("latin1").replace(/^\$2y\$/, "$2b$");
       return known !== "" && bcrypt.compare(password.subarray(0, PASSWORD_BYTES_MAX), known);
     },
@@ -23,10 +24,10 @@ export function bcryptHasher(cost: number, concurrency: number): PasswordHasher 
 }
 
 /**
- * etcd 3.4 writes passwords into the log in plain text, and each member hashes them while it
- * applies the entry. Holdfast members must all store the same hash, so the salt is derived from
- * `unique`. This blocks for about 60 ms, but only a WAL that is imported from etcd 3.4 has such
- * entries.
+ * Hashes a plain-text password from a log entry. etcd 3.4 logs passwords unhashed, and each member
+ * hashes them during apply. Holdfast members must all store the same hash, so the salt is derived
+ * from `unique`. This blocks for about 60 ms, but only a WAL that is imported from etcd 3.4 has
+ * such entries.
  */
 export function hashInApply(password: string, unique: string): Buffer {
   const words = [1, 2, 3].map((seed) => xxh32(seed, Buffer.from(unique)) >>> 0);

@@ -18,7 +18,10 @@ export function needsRoot({ type }: AuthRequest): boolean {
   return type !== "authenticate" && type !== "status" && type !== "userGet" && type !== "roleGet";
 }
 
-/** An error means that nothing changed. The caller has checked `needsRoot`. */
+/**
+ * Applies an auth request. If it returns an error, nothing changed. The caller must already have
+ * enforced `needsRoot`.
+ */
 export function applyAuthRequest(store: AuthStore, request: AuthRequest): Outcome {
   const { writes } = store;
   // An imported store may already lack root, so assert only that no request causes a lockout.
@@ -88,14 +91,17 @@ function disable(store: AuthStore): Outcome {
   return undefined;
 }
 
-/** The proposer checked the password. The member creates the token once this has succeeded. */
+/**
+ * Applies a login. The proposing member has already checked the password, and creates the token
+ * once this has succeeded.
+ */
 function authenticate(store: AuthStore, name: string): Outcome {
   if (!store.isEnabled) return errors.AuthNotEnabled;
   const user = store.user(name);
   return user === undefined || user.options?.noPassword === true ? errors.AuthFailed : undefined;
 }
 
-/** Undefined when the hash is not base64. */
+/** Returns the password hash to store. Undefined if the request's hash is not valid base64. */
 function passwordHashOf(
   store: AuthStore,
   { name, password, hashedPassword }: AuthRequest<"userAdd" | "userChangePassword">,

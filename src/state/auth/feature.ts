@@ -46,7 +46,7 @@ export const AUTH_FEATURE: StoredFeature<AuthStore, OperationOf<"auth">, AuthRes
 
 const PERMISSIONS = Object.keys(PermissionType);
 
-/** Undefined for a request that changes no user, role or setting. */
+/** Returns the audit log fields of a request. Undefined if it changes no user, role or setting. */
 export function authFields(
   request: AuthRequest,
   keyBytesMax?: number,

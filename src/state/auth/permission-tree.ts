@@ -37,7 +37,7 @@ export class PermissionTree {
     this.#root = root;
   }
 
-  /** Requires `end <= key`. */
+  /** Whether etcd would allow access to this empty or inverted range. Requires `end <= key`. */
   grantsEmptyRange(key: Key, end: Key): boolean {
     const search = (node: Node | undefined): boolean => {
       if (node === undefined) return false;
@@ -49,7 +49,7 @@ export class PermissionTree {
   }
 }
 
-/** Returns the subtree's new root. */
+/** Inserts an interval into the red-black subtree, and returns the subtree's new root. */
 function insert(node: Node | undefined, added: Interval): Node {
   if (node === undefined) return { ...added, isRed: true };
   const isBefore = added.start === node.start ? added.end < node.end : added.start < node.start;

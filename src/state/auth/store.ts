@@ -40,7 +40,7 @@ export class AuthStore {
   readonly #backend: Backend;
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
-  /** Computed on first use, and dropped at each change. */
+  /** Caches each user's combined permissions. Filled on first use, and cleared at each change. */
   readonly #rights = new Map<string, Rights>();
   #mode: AuthMode;
   #revision: number;

@@ -13,12 +13,15 @@ import { formatId } from "./ids.ts";
 /** The IDs of all ancestors must fit into one file name in a backup location. */
 const ANCESTORS_MAX = 8;
 
-/** The ancestors in a row's value, nearest first, whichever cluster wrote it. */
+/** Parses the row's ancestor IDs, nearest first, without checking which cluster wrote the row. */
 export function ancestorsIn(value: Buffer | undefined): string[] {
   return stringsOf(parseJsonObject(value?.toString() ?? "")?.["ancestors"]);
 }
 
-/** Undefined if the cluster began empty, or an earlier release restored it. */
+/**
+ * Reads the cluster's ancestors from the store. Returns undefined if the cluster began empty, or
+ * was restored by an earlier release that did not record them.
+ */
 export function readAncestors(
   backend: Pick<Backend, "get">,
   clusterId: bigint,
@@ -28,7 +31,10 @@ export function readAncestors(
   return isOwn ? ancestorsIn(value) : undefined;
 }
 
-/** `ancestors` are nearest first. Unknown IDs are left out; an etcd snapshot has no incarnation. */
+/**
+ * Stores the cluster's ancestors, nearest first. An ancestor whose incarnation ID is unknown, such
+ * as an etcd cluster, is left out.
+ */
 export function writeAncestors(
   backend: Pick<Backend, "put">,
   clusterId: bigint,

@@ -7,7 +7,7 @@ import { alignedBuffer } from "#base";
 /** The size of every block but the last. */
 const BLOCK_BYTES = 1024 * 1024;
 
-/** `bytes` is valid only until the promise settles. */
+/** Writes one block at `offset`. `bytes` is valid only until the promise settles. */
 type WriteBlock = (bytes: Uint8Array, offset: number) => Promise<void>;
 
 export class BlockWriter {

@@ -55,7 +55,9 @@ export interface StoredBootEpoch extends BootEpoch {
   readonly lost?: string;
   readonly lostReason?: Loss["reason"];
   readonly wasVoter?: boolean;
-  /** The writes of the store that was moved aside because its WAL was lost. */
+  /**
+   * If the store was moved aside because its WAL was lost, records which writes that store held.
+   */
   readonly heldWrites?: Lineage | undefined;
 }
 
@@ -99,7 +101,7 @@ export async function nextBootEpoch(
   return { bootEpoch: { ...stored, epoch: stored.epoch + 1, nonce }, isDamaged: false };
 }
 
-/** Returns epoch 0 if the file is missing, and undefined if it is corrupt. */
+/** Reads the boot epoch file. Returns epoch 0 if it is missing, and undefined if it is corrupt. */
 export async function readBootEpoch(
   disk: Disk,
   path: string,

@@ -12,7 +12,7 @@ const FORMAT_PREFIX = "holdfast ";
 export const FORMAT_LINE = `${FORMAT_PREFIX}1`;
 const FORMAT_TEXT = /^holdfast [1-9]\d*$/;
 
-/** An operator's problem with the data directory; the message says what to do. */
+/** A problem with the data directory that the operator must fix. The message says how. */
 export class DataDirectoryError extends Error {
   constructor(message: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -120,7 +120,10 @@ export async function recordFormat(
   if (found?.equals(sealed(line)) !== true) await writeSealed(disk, path, line);
 }
 
-/** With `repairs`, rewrites a format file that is missing, lacks checksums or is partly corrupt. */
+/**
+ * Checks that this release can read the directory's format. With `repairs`, also rewrites a format
+ * file that is missing, lacks checksums or is partly corrupt.
+ */
 async function checkFormat(
   disk: Disk,
   { root, format: path }: DataDirectory,
@@ -149,8 +152,8 @@ async function checkFormat(
 }
 
 /**
- * Undefined if the file holds no valid format line. Early versions wrote one line without a
- * checksum.
+ * Returns the format file's format line, or undefined if it has no valid one. Also accepts a single
+ * line without a checksum, which early versions wrote.
  */
 function formatIn(bytes: Buffer): string | undefined {
   const text = unsealed(bytes) ?? bytes.toString("utf8").replace(/\n$/, "");

@@ -47,38 +47,46 @@ export async function isEtcdGuard(disk: Disk, path: string): Promise<boolean> {
   return note?.toString().startsWith(GUARD_OWNER) === true;
 }
 
-/** Call only on a directory in Holdfast's format. Resolves when the guard is durable. */
+/**
+ * Creates the guard that keeps etcd from starting on this directory, and resolves when it is
+ * durable. Call only on a directory in Holdfast's format.
+ */
 export async function guardAgainstEtcd(disk: Disk, root: string): Promise<void> {
   const { etcdStore: path, member, snapshots } = pathsOf(root);
   const found = await findEtcdStore(disk, root);
   if (found === "file") {
-    // etcd was started here under an earlier release, which had no guard.
+    // Move etcd's database file aside. It was created when etcd was started on the data of an
+    // earlier Holdfast release, which had no guard.
     let aside = `${snapshots}/${entryName("strayEtcdStore")}`;
     while (await disk.exists(aside)) aside += "+";
     await disk.rename(path, aside);
   }
-  // The note is written last, so a guard that has it is durable.
+  // The README is written last, so a guard that has one is already durable.
   if (found !== "guard" || !(await disk.exists(`${path}/README`))) {
     try {
       await disk.makeDirectory(snapshots, 0o700);
       await disk.syncDirectory(member);
       await writeGuard(disk, path);
     } catch (error) {
-      // A member must start on a full disk, so that space can be freed. The next start tries again.
+      // Go on without the guard if the disk is full: the member must start so that space can be
+      // freed. The next start tries again to create the guard.
       return ignoring("ENOSPC")(error);
     }
   }
   await endRenames(disk, root);
 }
 
-/** The parent of `path` must exist. */
+/** Creates the guard directory and its README at `path`. The parent directory must exist. */
 export async function writeGuard(disk: Disk, path: string): Promise<void> {
   await disk.makeDirectory(path, 0o700);
   await disk.syncDirectory(parentOf(path));
   await writeWhole(disk, `${path}/README`, GUARD_NOTE);
 }
 
-/** Keeps etcd out until `endRenames` or `guardAgainstEtcd`, whatever is in `member`. */
+/**
+ * Writes the temporary guard file, which keeps etcd from starting whatever is in `member`.
+ * `endRenames` or `guardAgainstEtcd` removes it.
+ */
 export async function beginRenames(disk: Disk, root: string): Promise<void> {
   if (await disk.exists(pathsOf(root).guardStandIn)) await disk.syncDirectory(root);
   else await writeWhole(disk, pathsOf(root).guardStandIn, STAND_IN);
@@ -86,7 +94,7 @@ export async function beginRenames(disk: Disk, root: string): Promise<void> {
 
 export async function endRenames(disk: Disk, root: string): Promise<void> {
   const path = pathsOf(root).guardStandIn;
-  // A directory of this name is etcd's own.
+  // The temporary guard is a file. A directory at this path belongs to etcd, so leave it.
   if (!(await disk.exists(path)) || (await isDirectory(disk, path))) return;
   await disk.remove(path);
   await disk.syncDirectory(root);

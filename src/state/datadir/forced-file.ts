@@ -1,7 +1,8 @@
 /**
- * Remembers that `--force-new-cluster` has taken effect and has been given at every start since. A
- * flag that was left in a unit file would otherwise split the regrown cluster at the first start at
- * which the peers cannot be reached.
+ * A marker file that records that `--force-new-cluster` has taken effect and has been given at
+ * every start since. It reveals a flag that was forgotten in a unit file. After members have been
+ * added again, such a flag would otherwise split the cluster as soon as this member starts while
+ * its peers are unreachable.
  */
 import { parentOf } from "#base";
 import type { Disk } from "#io";
@@ -9,12 +10,18 @@ import type { DataDirectory } from "./layout.ts";
 import { readPeers } from "./peers-file.ts";
 import { writeWhole } from "./whole-file.ts";
 
-/** Call once the entries of --force-new-cluster are durable. Only the file's existence matters. */
+/**
+ * Creates the marker file, whose content does not matter. Call once the entries of
+ * --force-new-cluster are durable.
+ */
 export function markForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
   return writeWhole(disk, forced, Buffer.from("--force-new-cluster has taken effect\n"));
 }
 
-/** Call it on a start without the flag, so that the flag takes effect when next given. */
+/**
+ * Removes the marker file, so that --force-new-cluster takes effect when it is next given. Call on
+ * a start without the flag.
+ */
 export async function unmarkForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
   if (!(await disk.exists(forced))) return;
   await disk.remove(forced);

@@ -64,7 +64,10 @@ export async function importStore(options: ImportOptions): Promise<AppliedPoint>
   });
 }
 
-/** Call before creating a store: LMDB crashes the process when its first pages do not fit. */
+/**
+ * Throws if the disk lacks space for a new store. Call before creating one, because LMDB crashes
+ * the process when its first pages do not fit.
+ */
 export async function requireSpaceForStore(disk: Disk, directory: string): Promise<void> {
   if ((await disk.space(directory)).freeBytes >= NEW_STORE_BYTES) return;
   const error = new Error(`no space left on device (${directory})`);
@@ -169,7 +172,7 @@ class Import {
   #checkCounts(): void {
     for (const [table, wanted] of this.#rows) {
       const found = this.#backend.storedRows(table);
-      // The store adds its applied index and term to `meta`.
+      // `meta` may have extra rows, because the store adds its applied index and term.
       if (table === "meta" ? found < wanted : found !== wanted) {
         throw new Error(
           `${found} rows of bucket ${table} arrived in ${this.#options.directory}, ` +
@@ -187,7 +190,10 @@ function isOwnMeta(table: EtcdTable, row: BucketRow): boolean {
   return name === META_CONSISTENT_INDEX || name === META_TERM;
 }
 
-/** Puts a hidden checkpoint back, unless etcd has run since and may have renewed the lease. */
+/**
+ * Returns the lease row to store, restoring a checkpoint that was hidden from etcd. The checkpoint
+ * is not restored if etcd has run since, because etcd may have renewed the lease.
+ */
 function storedLease(value: Buffer, { index }: AppliedPoint): Buffer {
   const lease = decodeHiddenLease(value);
   if (lease === undefined) return value;

@@ -32,7 +32,7 @@ export function installStore(
 
 interface Installation {
   readonly permit: Permit;
-  /** The lineage of the old store, which the permit must cover. */
+  /** Which writes the old store holds. `permit` must allow discarding them. */
   readonly data: Lineage | undefined;
   /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
   readonly keepsReplaced?: boolean;
@@ -77,7 +77,7 @@ export async function finishInstall(options: FinishOptions): Promise<InstallOutc
   return "unchanged";
 }
 
-/** The directory of a stopped member's store, as its next start chooses it. Changes nothing. */
+/** Returns the store directory that a stopped member will use at its next start. Read-only. */
 export async function currentStore(options: FinishOptions): Promise<string> {
   const { disk, paths } = options;
   const isIncoming = await disk.exists(paths.incoming);
@@ -109,7 +109,10 @@ async function isRecorded(options: FinishOptions): Promise<boolean> {
   return own === undefined || own.index < incoming.index;
 }
 
-/** Undefined if the store is missing, corrupt or incomplete. Other errors are rethrown. */
+/**
+ * Reads the applied index and term of the store in `directory`. Returns undefined if the store is
+ * missing, corrupt or incomplete, and rethrows other errors.
+ */
 async function pointOf(
   directory: string,
   open: FinishOptions["openBackend"],
@@ -125,7 +128,7 @@ async function pointOf(
   return closing(backend, read);
 }
 
-/** An empty directory counts as missing. */
+/** Whether the directory exists and is not empty. */
 async function hasFiles(disk: Disk, directory: string): Promise<boolean> {
   if (!(await disk.exists(directory))) return false;
   return (await disk.list(directory)).length > 0;

@@ -2,7 +2,10 @@
 import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
 import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
 
-/** The caller holds the directory's lock. Returns what it finished. Throws DataDirectoryError. */
+/**
+ * Finishes any interrupted renames, and returns the kind of operation that they belonged to. The
+ * caller must hold the directory's lock. Throws DataDirectoryError.
+ */
 export async function finishInterrupted(place: DataPlace): Promise<Journal["kind"] | undefined> {
   let finished: Journal["kind"] | undefined;
   for (const finish of [finishOldConversion, finishJournal, finishOldRecovery, finishOldMove]) {

@@ -23,7 +23,7 @@ export interface DataPlace {
   readonly paths: DataDirectory;
 }
 
-/** `<data>` and `<wal>` stand for the paths of the two directories. */
+/** A path in the journal. `<data>` stands for the data directory, `<wal>` for the WAL directory. */
 export type JournalPath = `<${"data" | "wal"}>${string}`;
 
 /**
@@ -54,7 +54,10 @@ interface StoredJournal extends Journal {
  */
 const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than 0.5.0 here.\n");
 
-/** The caller holds the directory's lock. Resolves when all renames are durable. */
+/**
+ * Writes the journal, performs its renames, and resolves when all are durable. The caller must hold
+ * the directory's lock.
+ */
 export async function runJournal(place: DataPlace, journal: Journal): Promise<void> {
   const { disk, paths } = place;
   assert(!(await disk.exists(paths.journal)), "a pending journal is finished first");
@@ -75,7 +78,9 @@ export async function finishJournal(place: DataPlace): Promise<Journal["kind"] |
   throw stuck(paths, "renames", `${paths.journal} is damaged`);
 }
 
-/** Undefined if the file is missing, damaged, or of an earlier release. */
+/**
+ * Reads the journal file. Undefined if it is missing, damaged, or in an earlier release's format.
+ */
 export async function readJournal(place: DataPlace): Promise<StoredJournal | undefined> {
   const bytes = await readWhole(place.disk, place.paths.journal);
   const text = bytes && unsealed(bytes.subarray(HEADER.length));
@@ -115,8 +120,8 @@ async function pendingRenames(place: DataPlace, journal: StoredJournal): Promise
   for (const rename of renames) {
     const source = pathOf(place, rename.from);
     if (skipsLost && !(await disk.exists(source))) continue;
-    // A vacant source counts as moved. Startup first creates and locks the WAL directory, which can
-    // recreate an empty `member` after it was renamed.
+    // A source that is an empty directory is treated as already moved. Startup first creates and
+    // locks the WAL directory, which can recreate an empty `member` after it was renamed.
     const hasLeft = renames.some(({ to }) => to === rename.from) || (await isVacant(disk, source));
     const isDone = hasLeft && (await disk.exists(pathOf(place, rename.to)));
     if (!isDone || pending.length > 0) pending.push(rename);
@@ -183,7 +188,7 @@ async function syncParents(place: DataPlace, renames: readonly Rename[]): Promis
   }
 }
 
-/** Does nothing if `path` is missing. */
+/** Removes `path`, if it exists, and makes the removal durable. */
 export async function removeDurably(disk: Disk, path: string): Promise<void> {
   if (!(await disk.exists(path))) return;
   await disk.remove(path);

@@ -22,13 +22,19 @@ import { isVacant } from "./vacancy.ts";
 
 const MOVED = entriesIn("").filter(({ aside }) => aside === "moves");
 
-/** Moves the member aside without a replacement. Only a "move" also moves rejoin.json. */
+/**
+ * A request to move the member's data aside without installing new data. Kind "move" also moves
+ * rejoin.json; kind "rejoin" leaves it in place.
+ */
 interface Quarantine {
   readonly kind: "move" | "rejoin";
   readonly label: string;
 }
 
-/** Installs the member that the caller has built, durably, at `recoveryPaths`. */
+/**
+ * A request to replace the member's data. The caller has built and synced the new data at
+ * `recoveryPaths`.
+ */
 export interface RecoveryMove {
   readonly kind: "recovery";
   readonly label: string;
@@ -43,7 +49,7 @@ export interface RecoveryPaths<Path = string> {
   readonly wal: { readonly draft: Path; readonly kept: Path } | undefined;
 }
 
-/** No member may be running. Returns the directory that holds the old data now. */
+/** Moves a stopped member's data aside, and returns the directory that now holds it. */
 export function moveMemberAside(
   place: DataPlace,
   move: Quarantine | RecoveryMove,
@@ -62,7 +68,7 @@ export async function resumeMove(
   place: DataPlace,
   move: Quarantine | RecoveryMove,
 ): Promise<string> {
-  // An earlier call may have failed with a disk error.
+  // First finish any renames that an earlier call left undone because of a disk error.
   await finishJournal(place);
   return move.kind === "recovery" ? replace(place, move) : quarantine(place, move);
 }
@@ -107,7 +113,7 @@ async function quarantine(place: DataPlace, { kind, label }: Quarantine): Promis
 async function replace(place: DataPlace, move: RecoveryMove): Promise<string> {
   const { disk, paths } = place;
   const { draft, kept, wal } = recoveryLayout(move);
-  // If rejoin.json stayed, the next start would move the recovered data aside.
+  // Move rejoin.json too. If it stayed, the next start would move the recovered data aside.
   const isRejoining = await disk.exists(paths.rejoin);
   const own = MOVED.filter(({ kind }) => isRejoining || kind !== "rejoin").map(({ path }) => path);
   const renames = between("<data>", kept, own);
@@ -126,7 +132,7 @@ export function between(from: JournalPath, to: JournalPath, names: readonly stri
   return names.map((name) => ({ from: `${from}/${name}`, to: `${to}/${name}` }));
 }
 
-/** The names of the WAL's files, unless they move with `member`. */
+/** Lists the files of a separate WAL directory. Empty if the WAL is inside `member`. */
 export async function separateWalFiles(place: DataPlace): Promise<string[]> {
   const { disk, paths } = place;
   if (!(await disk.exists(paths.wal)) || (await isWalInMember(place))) return [];

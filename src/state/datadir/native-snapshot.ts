@@ -49,8 +49,8 @@ export async function openNativeSnapshot(
 }
 
 /**
- * Sending a mostly uncached store through the page cache would evict pages that are in use.
- * Samples with reads, because Node.js has no mincore(2).
+ * Estimates whether most of the store is outside the page cache. Sending such a store through the
+ * cache would evict pages that are in use. Samples with reads, because Node.js has no mincore(2).
  */
 async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> {
   if (disk.fetchedBytes === undefined) return false;
@@ -72,7 +72,10 @@ interface IndexFile {
   readonly sizeBytes: number;
 }
 
-/** Opens the saved key index. Undefined if missing or just replaced: the receiver rebuilds it. */
+/**
+ * Opens the key index checkpoint. Returns undefined if the file is missing or was just replaced;
+ * the receiver then rebuilds the index.
+ */
 async function openIndex(
   store: StoreFile,
   { disk, directory }: NativeSnapshotOptions,
@@ -103,7 +106,8 @@ class NativeSnapshot implements SnapshotSource {
     hasCompressedValues: boolean,
   ) {
     this.hasCompressedValues = hasCompressedValues;
-    // Without a saved key index the receiver reads every record at once, so it should cache them.
+    // Bypass the page cache only if a key index is sent too. Without one, the receiver must read
+    // every record right away, so caching them helps.
     this.isCold = isCold && index !== undefined;
     this.#store = store;
     this.#index = index;

@@ -25,7 +25,7 @@ export class OldCluster {
   readonly #lineageRows = new Map<string, Buffer>();
   #digestIndex: number | undefined;
 
-  /** To be called for each row of the snapshot. */
+  /** Collects the facts in one row. Call for each row of the snapshot. */
   read(table: EtcdTable, key: Buffer, value: Buffer): void {
     if (table === "alarm") this.#alarms.add(alarmName(key));
     else if (table === "meta") this.#readMeta(key, value);
@@ -62,7 +62,10 @@ export class OldCluster {
     }).current;
   }
 
-  /** If the digest is stale, etcd may have written to the store without updating quota usage. */
+  /**
+   * Whether the state digest is at the applied index. If not, etcd may have written to the store
+   * without updating quota usage.
+   */
   get isDigestCurrent(): boolean {
     return this.#digestIndex === this.#appliedIndex;
   }
@@ -72,8 +75,9 @@ export class OldCluster {
   }
 
   /**
-   * The etcd minor version, other than 3.7, that a Holdfast cluster ran as. A restore keeps it.
-   * Undefined for etcd's own snapshots: restoring is the way to upgrade their data.
+   * The etcd minor version that the old Holdfast cluster ran as, which a restore keeps. Undefined
+   * for 3.7, and for snapshots taken by etcd, because restoring them is the way to upgrade their
+   * data.
    */
   get compat(): number | undefined {
     const minor = /^3\.([4568])\./.exec(this.#version)?.[1];

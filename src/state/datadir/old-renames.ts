@@ -24,7 +24,10 @@ import { readWhole } from "./whole-file.ts";
 
 type Finished = Journal["kind"] | undefined;
 
-/** Old releases wrote the journal file as a checksummed list of renames, without a header. */
+/**
+ * Finishes an import or export that an old release began. Its journal file is a checksummed list of
+ * renames, without a header.
+ */
 export async function finishOldConversion(place: DataPlace): Promise<Finished> {
   const bytes = await readWhole(place.disk, place.paths.journal);
   const text = bytes && unsealed(bytes);
@@ -35,8 +38,8 @@ export async function finishOldConversion(place: DataPlace): Promise<Finished> {
 }
 
 /**
- * Old releases renamed rejoin.json, `member` and the WAL, in that order, and stored the suffix of
- * the new names in `agent.moving`.
+ * Finishes moving a member aside, if an old release began to. Old releases renamed rejoin.json,
+ * `member` and the WAL, in that order, and stored the suffix of the new names in `agent.moving`.
  */
 export async function finishOldMove(place: DataPlace): Promise<Finished> {
   const { disk } = place;
@@ -62,12 +65,12 @@ interface Plan {
   readonly log?: { readonly place: string; readonly made: string };
 }
 
-/** Old releases kept the recovery plan and the new member in `disaster.ready`. */
+/** Finishes an old release's recovery from the plan and new member in `disaster.ready`. */
 export async function finishOldRecovery(place: DataPlace): Promise<Finished> {
   const { disk, paths } = place;
   const ready = paths.oldRecovery;
   if (!(await disk.exists(ready))) return undefined;
-  // The plan was removed only after all renames.
+  // If plan.json is gone, all renames are done, because old releases removed it only after them.
   if (await disk.exists(`${ready}/plan.json`)) {
     const plan = JSON.parse((await disk.readFile(`${ready}/plan.json`)).toString()) as Plan;
     // Old releases finished a recovery without --wal-dir. So if that flag is not given and the data

@@ -21,7 +21,7 @@ export interface KnownPeers {
   readonly origin?: ClusterOrigin | undefined;
 }
 
-/** Resolves when the file is durable. */
+/** Writes the peers file, and resolves when it is durable. */
 export function writePeers(disk: Disk, { peers }: DataDirectory, known: KnownPeers): Promise<void> {
   const text = JSON.stringify(known, (_key, value: unknown) =>
     typeof value === "bigint" ? value.toString(16) : value,
@@ -29,7 +29,7 @@ export function writePeers(disk: Disk, { peers }: DataDirectory, known: KnownPee
   return writeSealed(disk, peers, text);
 }
 
-/** Undefined if the file is missing or corrupt. */
+/** Reads the peers file. Returns undefined if it is missing or corrupt. */
 export async function readPeers(
   disk: Disk,
   { peers }: DataDirectory,

@@ -41,8 +41,9 @@ export interface Rejoin {
   /** All members, as reported by the leader. */
   readonly members: readonly PeerMember[];
   /**
-   * Set when `id` has served before, and its votes and acknowledgements are lost: the member asks
-   * to be replaced, or goes on under that id because an operator has accepted the loss.
+   * Set if the member has served under `id` before, but has lost its votes and acknowledged
+   * entries. "replace": it asks to be replaced. "accept-loss": it keeps the ID, because an operator
+   * has accepted the loss.
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
@@ -107,7 +108,10 @@ export async function resumeRejoin(
   return joining;
 }
 
-/** Keeps the newest KEPT_MAX copies, and any with discarded writes or from another incarnation. */
+/**
+ * Deletes old moved-aside copies. Keeps the newest KEPT_MAX, and any with discarded writes or from
+ * another incarnation.
+ */
 async function removeOldest(
   { disk, paths }: DataPlace,
   directory: string,
@@ -120,7 +124,7 @@ async function removeOldest(
   for (const name of (await disk.list(directory)).filter(isAside)) {
     const copy = `${paths.member}${QUARANTINE_MARK}${labelOf(name)}`;
     const discardMarker = `${copy}/${entryName("waived")}`;
-    // An operator may have packed a copy into a file with such a name.
+    // Ignore ENOTDIR: the entry may be a file, such as an operator's archive of a copy.
     const isWaived = await disk.exists(discardMarker).catch(ignoring("ENOTDIR"));
     if (isWaived !== true && !name.includes("-incarnation-")) names.push(name);
   }

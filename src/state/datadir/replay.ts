@@ -43,7 +43,7 @@ export class Replay {
   /** Puts and deletes since compacted records were last deleted. */
   #writes = 0;
 
-  /** Reads the whole store. Throws like openStore if it is corrupt. */
+  /** Opens the store for replay, reading all of it. Throws like openStore if it is corrupt. */
   static async open(backend: Backend, yieldToLoop: () => Promise<void>): Promise<Replay> {
     migrateAuthMode(backend);
     const lessor = openLessor(backend);
@@ -101,8 +101,9 @@ export class Replay {
   }
 
   /**
-   * Keeps a long log from piling up its whole history in the key index and on disk. A compaction
-   * pass visits every key, so it runs only after at least as many writes as there are keys.
+   * Runs a pending compaction, so that replaying a long log does not pile up old revisions in the
+   * key index and on disk. A compaction pass visits every key, so it runs only after at least as
+   * many writes as there are keys.
    */
   async #compactIfDue(): Promise<void> {
     const { store, backend } = this;

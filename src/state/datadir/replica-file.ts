@@ -8,12 +8,12 @@ import type { DataDirectory } from "./layout.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 
-/** `wallMs` is by this host's clock. Resolves when the file is durable. */
+/** Durably records that the replica was up to date at `wallMs`, by this host's clock. */
 export function writeCurrentAt(disk: Disk, paths: DataDirectory, wallMs: number): Promise<void> {
   return writeSealed(disk, paths.replica, JSON.stringify({ currentAtMs: Math.floor(wallMs) }));
 }
 
-/** Undefined if the file is missing or corrupt. */
+/** Reads when the replica was last up to date. Undefined if the file is missing or corrupt. */
 export async function readCurrentAt(disk: Disk, paths: DataDirectory): Promise<number | undefined> {
   const bytes = await readWhole(disk, paths.replica);
   const { currentAtMs } = parseJsonObject((bytes && unsealed(bytes)) ?? "") ?? {};

@@ -44,7 +44,7 @@ export interface RestoreOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly digests: Digests;
-  /** The store need not be durable before it is closed. */
+  /** Opens the new store. Its writes need not be durable until it is closed. */
   readonly openBackend: (directory: string) => Promise<Backend>;
   /** Hashes a file's first bytes on another thread, so that the import can run at the same time. */
   readonly sha256OfFile?: (path: string, bytes: number) => Promise<Uint8Array>;
@@ -132,7 +132,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
 
 type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirectory" | "isAtStart">;
 
-/** Removes what an unfinished restore created. Its marker goes last. */
+/**
+ * Removes what an unfinished restore created. The file that marks it unfinished is removed last.
+ */
 export async function discardRestore(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory: root, walDirectory } = place;
   const { member, wal, restoreMark, restoreScratch } = pathsOf(root, walDirectory);
@@ -205,7 +207,10 @@ export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   }
 }
 
-/** Resolves when the file is known to be intact, or when only its hash is still being computed. */
+/**
+ * Starts verifying the snapshot file. The hash may still be in progress when this resolves;
+ * `checked` settles when verification is complete.
+ */
 async function beginCheck(options: RestoreOptions): Promise<{ checked: Promise<void> }> {
   const { sha256OfFile, snapshotPath, digests } = options;
   const hashing = Promise.withResolvers<void>();
@@ -266,7 +271,8 @@ async function restoreStore(
   const keeps: RowFilter = (table, { key, value }) => {
     old.read(table, key, value);
     if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
-    // The newest revisions may have been deletions, which compaction removes completely.
+    // The store's revision is at least the compaction revision. The key rows may not show that: the
+    // newest revisions may have been deletions, which compaction removes completely.
     if (table === "meta" && isCompactRevision(key)) {
       revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
     }
@@ -289,7 +295,7 @@ async function restoreStore(
       );
     }
     if (revisionBump > 0) bumpRevision(backend, revision);
-    // Members that are restored one by one must record the same decision.
+    // Use a deterministic seed, so that separately restored members record the same lineage.
     const seed = JSON.stringify([String(clusterId), revision, restored.spans.at(-1)]);
     const decision = { seed, index: newPoint.index, waived: options.permit(restored).waived };
     writeLineage(backend, withDecision({ ...restored, revision }, decision), newPoint);
@@ -302,7 +308,8 @@ async function restoreStore(
     await importStore({ ...options, directory, newPoint, keeps, finish, use });
     return { revision, keys };
   }
-  // The log entries need the old cluster's rows, so those are dropped only afterwards.
+  // Import all rows first. Replaying the log needs the old cluster's rows, so they are dropped only
+  // after the replay.
   await importStore({ ...options, directory });
   await closing(options.openBackend(directory), async (backend) => {
     revision = await replay(backend);

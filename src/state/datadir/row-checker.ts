@@ -38,7 +38,7 @@ export class RowChecker {
   }
 }
 
-/** Throws SnapshotRefused. */
+/** Validates one snapshot row. Throws SnapshotRefused if it is invalid. */
 export function checkRow(checker: RowChecker, table: EtcdTable, row: BucketRow): void {
   const { key, value } = row;
   if (key.length === 0) checker.refuse(table, key, "found an empty key");

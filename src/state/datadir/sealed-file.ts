@@ -11,7 +11,7 @@ import { writeWhole } from "./whole-file.ts";
 /** The length of " #", eight digits and the newline. */
 const SEAL_BYTES = 11;
 
-/** `text` must not contain a newline. */
+/** Encodes `text` as two checksummed lines. `text` must not contain a newline. */
 export function sealed(text: string): Buffer {
   const line = lineOf(Buffer.from(text));
   return Buffer.concat([line, line]);
@@ -27,7 +27,7 @@ export function unsealed(bytes: Buffer): string | undefined {
   return undefined;
 }
 
-/** Resolves when the file is durable. */
+/** Atomically writes `text` as a sealed file, and resolves when it is durable. */
 export function writeSealed(disk: Disk, path: string, text: string): Promise<void> {
   return writeWhole(disk, path, sealed(text));
 }

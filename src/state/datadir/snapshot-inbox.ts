@@ -85,9 +85,9 @@ export class SnapshotInbox {
   }
 
   /**
-   * Resolves with the path of the complete file, which the caller must `remove`. Rejects with
-   * ArrivalRefused (such as on a checksum mismatch), with the error of `chunks` if the transfer is
-   * interrupted (the partial file is then kept), or with a disk error.
+   * Receives a snapshot, and resolves with the path of the complete file, which the caller must
+   * `remove`. Rejects with ArrivalRefused (such as on a checksum mismatch), with the error of
+   * `chunks` if the transfer is interrupted (the partial file is then kept), or with a disk error.
    */
   async receive(arrival: Arrival): Promise<string> {
     const path = this.#partPath(arrival);

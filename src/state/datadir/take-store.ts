@@ -110,7 +110,10 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
   });
 }
 
-/** Syncs each chunk: one large sync at the end would stall WAL writes on the same disk. */
+/**
+ * Copies between files, syncing after each chunk. One large sync at the end would stall WAL writes
+ * on the same disk.
+ */
 async function copy(
   source: OpenFile,
   target: OpenFile,

@@ -1,7 +1,7 @@
 /**
- * Records the flags that discard writes, have taken effect, and have been given at every start
- * since. Such a flag is consent for one use, and must not act again if it is left in place. The
- * file is outside `member`, because these flags may move `member` aside.
+ * A file that lists the flags that have already discarded writes and have been given at every start
+ * since. Such a flag authorizes one use, and must not act again if the operator forgets to remove
+ * it. The file is outside `member`, because these flags may move `member` aside.
  */
 import { type DataPlace, removeDurably } from "./journal.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";

@@ -14,7 +14,7 @@ import { readWhole, writeWhole } from "./whole-file.ts";
 const SLOT_BYTES = 32 * 1024;
 const HEADER_BYTES = 8;
 
-/** Resolves when both copies in the file are durable. */
+/** Writes the watermarks to both slots of the file, and resolves when both are durable. */
 export async function writeWatermarks(
   disk: Disk,
   path: string,
@@ -36,7 +36,7 @@ export async function writeWatermarks(
   });
 }
 
-/** Returns [] if the file is missing, and undefined if both slots are corrupt. */
+/** Reads the watermarks. Returns [] if the file is missing, undefined if both slots are corrupt. */
 export async function readWatermarks(disk: Disk, path: string): Promise<Watermark[] | undefined> {
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return [];

@@ -2,7 +2,7 @@
 import { closing, ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
 
-/** Resolves when the file is durable. */
+/** Replaces the file atomically, and resolves when it is durable. */
 export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const temporary = `${path}.tmp`;
   if (await disk.exists(temporary)) await disk.remove(temporary);
@@ -12,8 +12,8 @@ export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promi
 }
 
 /**
- * Returns undefined if the file is missing. An EIO may be transient, so the read is retried once.
- * After a second EIO it returns an empty buffer, which callers treat as corrupt.
+ * Reads the file, or returns undefined if it is missing. An EIO may be transient, so the read is
+ * retried once. After a second EIO it returns an empty buffer, which callers treat as corrupt.
  */
 export async function readWhole(disk: Disk, path: string): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;

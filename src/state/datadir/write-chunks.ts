@@ -2,8 +2,8 @@ import { closing } from "#base";
 import type { Disk } from "#io";
 
 /**
- * Writes a file, replacing one that exists. A chunk may be reused once the next is requested. A
- * scratch file needs no sync.
+ * Writes chunks to a file, replacing any existing file. The producer may reuse a chunk's buffer
+ * once the next chunk is requested. Syncing can be skipped for a scratch file.
  */
 export async function writeChunks(
   disk: Disk,

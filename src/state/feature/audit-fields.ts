@@ -1,15 +1,18 @@
 /** Fields for the audit log. Each is picked by name, so that no value or password gets in. */
 import { bytesFromLatin1, type Key } from "#base";
 
-/** Part of a line. Undefined fields are left out. */
+/** Some of the fields of an audit log line. Undefined fields are left out. */
 export type AuditLineFields = Readonly<Record<string, unknown>>;
 
-/** The longest name, address or error in a line, in characters. */
+/** The longest name, address or error in an audit log line, in characters. */
 const TEXT_MAX = 256;
 const PRINTABLE_ASCII = /^[ -~]*$/;
 const UNPRINTABLE = /[\p{Cc}\u2028\u2029]/u;
 
-/** `{key}` for printable UTF-8, and otherwise `{keyBase64}`. Either gives the exact bytes back. */
+/**
+ * Encodes a key losslessly as an audit field: as text under `name` if it is printable UTF-8, and
+ * otherwise as base64 under `<name>Base64`.
+ */
 export function keyField(name: string, key: Key): AuditLineFields {
   // A range that ends at "\0" is open-ended, which is common enough to be kept readable.
   if (PRINTABLE_ASCII.test(key) || key === "\0") return { [name]: key };
@@ -38,7 +41,7 @@ export function clip(text: string | undefined): string | undefined {
   return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX).toWellFormed()}...` : text;
 }
 
-/** In hex, as `ctl` shows member and lease IDs. Undefined for 0. */
+/** Formats a member or lease ID in hex, as `ctl` does. Returns undefined for 0. */
 export function idText(id: bigint): string | undefined {
   return id === 0n ? undefined : id.toString(16);
 }

@@ -17,20 +17,28 @@ export interface StoredFeature<
   readonly entries: Entries<State, Operation, Result> | "none";
   /** Whether the state holds user data, which would be lost if the cluster were discarded. */
   holdsData(state: State): boolean;
-  /** Whether this feature needs the row after a restore. Rows that nothing claims are dropped. */
+  /**
+   * Whether a restore must keep this row for the feature. Rows that no feature needs are dropped.
+   */
   isRestored(table: EtcdTable, key: Buffer): boolean;
   afterRestore: ((backend: Backend, facts: RestoreFacts) => void) | "nothing";
   /** What to tell the operator who exports the store to an etcd, if anything. */
   beforeExport: ((backend: Backend, etcd: EtcdFacts) => ExportNotice | undefined) | "nothing";
   /** Corrects a store that etcd has written: an imported one, or an etcd leader's snapshot. */
   afterEtcd: ((backend: Backend, source: "import" | "snapshot") => void) | "nothing";
-  /** "compatible": every release applies the entries, or can skip them without diverging. */
+  /**
+   * How releases without the feature are handled. "compatible" means that no negotiation is needed:
+   * every release applies the entries, or can skip them without diverging.
+   */
   readonly downgrade: Negotiation<State> | "compatible";
 }
 
 export interface Entries<State, Operation extends RaftOperation, Result> {
   readonly kinds: readonly Operation["kind"][];
-  /** A pure function of the state and the entry. An error is a refusal, without effect. */
+  /**
+   * Applies an entry. The result must depend only on the state and the entry. Returning an error
+   * rejects the entry, which must then have no effect.
+   */
   apply(state: State, operation: Operation, entry: EntryContext): Applied<Result>;
   /** The bytes that the entry may add to the store. Used for the backend quota check. */
   cost(operation: Operation): number;

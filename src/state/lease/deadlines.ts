@@ -89,7 +89,7 @@ export class LeaseDeadlines {
     lease.expiryMs = 0;
   }
 
-  /** See `LeaseClock.promote`. No lease may have a deadline yet. */
+  /** Starts all leases' deadlines, for `LeaseClock.promote`. No lease may have a deadline yet. */
   startAll(leases: Iterable<GrantedLease>, nowMs: number, extendMs: number, isFull: boolean): void {
     this.#fresh = [];
     const byRemaining = new Map<number, GrantedLease[]>();

@@ -3,7 +3,7 @@
 export interface GrantedLease {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** As stored by the last checkpoint; 0 means none, so the full TTL applies. */
+  /** The remaining TTL in the last checkpoint. 0 means no checkpoint, so the full TTL applies. */
   remainingTtlSeconds: number;
 
   /** When the lease expires; Infinity on a member that is not primary. */

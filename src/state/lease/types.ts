@@ -16,10 +16,10 @@ export interface LeaseTimeToLive {
 export interface LeaseTable {
   has(id: bigint): boolean;
   readonly size: number;
-  /** 0 when there is no such lease. */
+  /** The TTL that the lease was granted with, or 0 if there is no such lease. */
   grantedTtlSeconds(id: bigint): number;
 
-  /** Returns undefined on success; an error changes nothing. A TTL below 1 is raised to 1. */
+  /** Creates a lease, or returns an error and changes nothing. A TTL below 1 is raised to 1. */
   grant(id: bigint, ttlSeconds: number): EtcdError | undefined;
   /**
    * Deletes the lease's row; false when there is no such lease. The caller then deletes its keys,
@@ -35,22 +35,27 @@ export interface LeaseTable {
 export interface LeaseClock {
   readonly isPrimary: boolean;
   /**
-   * Starts the deadlines of all leases: the remaining time (stored or full) plus `extendMs`, spread
-   * so that no second sees more than 750 of them when there are 1 000 leases or more (LE-09).
-   * Checkpoints are stale if etcd may have renewed their leases since, and are then not used.
+   * Starts the deadlines of all leases. Each lease gets its checkpointed remaining TTL, or else its
+   * full TTL, plus `extendMs`. With 1,000 leases or more, deadlines are spread to at most 750 per
+   * second (LE-09). `areCheckpointsStale` ignores the checkpoints; set it if etcd may have renewed
+   * the leases since they were stored.
    */
   promote(nowMs: number, extendMs: number, areCheckpointsStale?: boolean): void;
   /** Forgets all deadlines (LE-10). */
   demote(): void;
   /**
-   * Starts a new deadline. Returns the TTL in seconds, 0 when the lease is unknown, expired or this
-   * member is not primary (LE-04). If `needsCheckpointClear(id)` holds after it, the answer to the
-   * client waits until a checkpoint of 0 for this lease, proposed after this call, was applied.
+   * Restarts the lease's deadline, and returns its TTL in seconds. Returns 0 if the lease is
+   * unknown or expired, or this member is not primary (LE-04). If `needsCheckpointClear(id)` is
+   * true afterwards, the caller must then propose a checkpoint of 0 for this lease, and answer the
+   * client only once it is applied.
    */
   renew(id: bigint, nowMs: number): number;
-  /** True if a checkpoint is stored or in flight, which could cut a renewal short on failover. */
+  /**
+   * Whether the lease has a checkpoint stored or in flight. After a failover, the new leader would
+   * use that older remaining TTL, and expire a renewed lease too early.
+   */
   needsCheckpointClear(id: bigint): boolean;
-  /** Undefined when there is no such lease. */
+  /** The lease's remaining and granted TTL, or undefined if there is no such lease. */
   timeToLive(id: bigint, nowMs: number): LeaseTimeToLive | undefined;
   /** All lease IDs, earliest expiry first (LE-06). */
   list(): bigint[];

@@ -8,7 +8,9 @@ import { type Lineage, type LineageSpan, SPANS_MAX } from "./lineage.ts";
  */
 export type Coverage = "holds" | "discarded" | "lacks" | "unknown";
 
-/** Maps each span name to the span with the highest index. */
+/**
+ * Indexes spans by name. Of several with the same name, keeps the one with the highest log index.
+ */
 function byName(spans: readonly LineageSpan[]): Map<string, LineageSpan> {
   const found = new Map<string, LineageSpan>();
   for (const span of spans) {

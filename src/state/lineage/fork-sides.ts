@@ -8,7 +8,10 @@ interface Holder {
   readonly lineage: Lineage;
 }
 
-/** `others` must not be empty. Their side is reported with its highest revision and write count. */
+/**
+ * Summarizes the two sides of a fork: `own` and `others`, which must not be empty. For `others`, it
+ * reports the highest revision and write count among them.
+ */
 export function forkSides(
   own: Holder,
   others: readonly Holder[],

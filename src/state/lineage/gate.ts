@@ -30,7 +30,10 @@ class Permit {
     this.waived = waived;
   }
 
-  /** `data` is the lineage of the data about to be moved, or undefined if it cannot be read. */
+  /**
+   * Asserts that this permit covers the data about to be moved. `data` is the lineage of that data,
+   * or undefined if it cannot be read.
+   */
   assertCovers(data: Lineage | undefined): void {
     const mark = data?.spans.at(-1);
     const isCovered = this.#covered.some((one) => coverage(one, data) !== "lacks");

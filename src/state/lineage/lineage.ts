@@ -44,7 +44,7 @@ export const LINEAGE = object({
 
 export const EMPTY_LINEAGE: Lineage = { spans: [], waived: [], unnamedUpTo: 0, revision: 1 };
 
-/** Undefined if there is no text, or if it is not the JSON of a lineage. */
+/** Parses a lineage from JSON. Returns undefined if `json` is undefined or invalid. */
 export function parseLineage(json: string | undefined): Lineage | undefined {
   return json === undefined ? undefined : parseAs(LINEAGE, json);
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps a store's lineage as entries are applied. It reads the entries alone and not their effects,
- * so a member whose state has diverged still names its spans as its peers do.
+ * Updates a store's lineage as entries are applied. It looks only at the entries and not at their
+ * effects, so a member whose state has diverged still computes the same span names as its peers.
  *
  * The lineage is two rows of the table `cluster`, outside the state digest. The small head row
  * changes with every commit, and holds the applied index. etcd and earlier releases do not update
@@ -113,14 +113,15 @@ export class LineageRecorder {
     return { ...past, spans, revision: this.#revision };
   }
 
-  /** A recorder that can be given entries which the store has not applied. */
+  /** Returns an independent copy, for recording entries that the store has not applied. */
   copy(): LineageRecorder {
     return new LineageRecorder(this.#past, this.#head());
   }
 
   /**
-   * Call for every entry, in order. `revision` is the store's revision after the entry, if known. A
-   * second call for the same entry only corrects the revision.
+   * Adds an entry to the lineage. Call for every entry, in order. `revision` is the store's
+   * revision after the entry, if known. A second call for the same entry only corrects the
+   * revision.
    */
   record(index: number, term: number, request?: RaftRequest, revision?: number): void {
     this.#revision = revision ?? this.#revision;
@@ -135,8 +136,9 @@ export class LineageRecorder {
     if (counts) return this.#write(request);
     if (operation.kind !== "memberAttributesSet") return;
     if (operation.waived !== undefined) this.#discard(request, operation.waived);
-    // A member publishes its attributes at each start. Beginning a span here lets a newly upgraded
-    // member, which did not record the start of the current span, name all later writes.
+    // Begin a new span when a member publishes its attributes, which it does at each start. A newly
+    // upgraded member missed the start of the current span, so it can record writes only from the
+    // next span on.
     else if (operation.fleet === undefined) this.#next = "begins";
   }
 
@@ -163,7 +165,10 @@ export class LineageRecorder {
     this.#next = "begins";
   }
 
-  /** Clones can write at the same term and index, so the seed also includes the request ID. */
+  /**
+   * Returns the seed from which a new span's name is derived. It includes the request ID, because
+   * two clones of a member can write at the same term and index.
+   */
   #seedOf({ header }: RaftRequest): string {
     return `${this.#term} ${this.#index} ${header.memberPrefix} ${header.sequence}`;
   }
@@ -173,7 +178,7 @@ export class LineageRecorder {
     return { index, term, revision, next: this.#next, span: this.#span };
   }
 
-  /** Call it before each commit of the store. */
+  /** Writes the lineage rows that have changed. Call before each commit of the store. */
   save(backend: Pick<Backend, "put">): void {
     if (this.#index === this.#savedIndex) return;
     if (this.#past !== this.#savedPast) putRow(backend, CLUSTER_LINEAGE, this.#past);

@@ -65,7 +65,7 @@ export function recordsUntilCheckpoint(
 
 export interface CheckpointPlace {
   readonly disk: Disk;
-  /** Must exist. Other files in it are left alone. */
+  /** Where the checkpoint files are kept. The directory must exist; other files are left alone. */
   readonly directory: string;
 }
 
@@ -178,7 +178,10 @@ export class CheckpointFile {
     }
   }
 
-  /** Fails beyond `bytesMax`: a checkpoint is optional, and the WAL may need the disk space. */
+  /**
+   * Writes the encoded key index to `file`. Fails if it exceeds `bytesMax`, because a checkpoint is
+   * optional and the WAL may need the disk space.
+   */
   async #writeBlocks(
     file: OpenFile,
     encoder: IndexEncoder,

@@ -1,6 +1,7 @@
 /**
- * etcd hashes the history while it compacts, and afterwards answers HashKV for that revision with
- * this hash and the previous compact revision. This does the same, and keeps as many hashes.
+ * Hashes the history during each compaction, as etcd does. HashKV for the compaction's revision is
+ * later answered with this hash and the previous compact revision. As many hashes are kept as in
+ * etcd.
  *
  * Hashing is abandoned if the history is large, so that a compaction does not cost a read of the
  * whole store. HashKV for that revision is then computed on request, as etcd does after a restart.
@@ -40,7 +41,10 @@ export class CompactionHashes {
     return this.#kept.find(({ hashRevision }) => hashRevision === revision);
   }
 
-  /** Nothing after `compactRevision` may be removed until `step` returns false. */
+  /**
+   * Starts hashing the history up to `revision`. No record after `compactRevision` may be removed
+   * until `step` returns false.
+   */
   begin(revision: number, compactRevision: number): void {
     const hash = new RecordHash({ index: this.#index, revision, compactRevision }, true);
     this.#job = { hash, revision, compactRevision, next: lowestKey(0), bytes: 0 };
@@ -72,7 +76,8 @@ export class CompactionHashes {
       const outcome = { hash: hash.value, compactRevision, hashRevision };
       this.#kept = [...this.#kept, outcome].slice(-KEPT_MAX);
     } catch (error) {
-      // Skip the hash on a corrupt record: compaction removes it or the background check finds it.
+      // Abandon the hash if a record is corrupt. Either this compaction removes the record, or the
+      // background check reports it.
       if (!isStoreDamage(error)) throw error;
     }
     this.#job = undefined;

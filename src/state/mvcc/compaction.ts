@@ -20,7 +20,7 @@ export class Compaction {
   readonly #backend: Backend;
   readonly #index: KeyIndex;
   readonly hashes: CompactionHashes;
-  /** -1 when never compacted. */
+  /** The revision of the latest compaction, or -1 if the store was never compacted. */
   revision = -1;
   isRunning = false;
   /**
@@ -152,7 +152,10 @@ export class Compaction {
     return false;
   }
 
-  /** The whole index is compacted first: only then are all dropped revisions known and sorted. */
+  /**
+   * Does one step of compacting the key index. The whole index is compacted before any record is
+   * deleted, because only then are all dropped revisions known and sorted.
+   */
   #stepIndex(recordsMax: number): void {
     this.work.indexSteps += 1;
     const { dropped } = this.#index;

@@ -24,7 +24,7 @@ export interface HashJob {
   yieldToLoop(): Promise<void>;
 }
 
-/** The caller must pause compaction until this settles. */
+/** Computes the HashKV of the records. The caller must pause compaction until this settles. */
 export async function hashRecords(job: HashJob): Promise<number> {
   const { view, index, revision, compactRevision } = job;
   const hash = new RecordHash({ index, revision, compactRevision }, job.hasLiveKeys);

@@ -12,15 +12,15 @@ import type { HashOutcome } from "./types.ts";
 export interface RowsToHash {
   /** Reads table `key` from its start, in batches. A batch is valid only until the next is read. */
   readonly open: () => AsyncIterable<readonly Row[]>;
-  /** 0 = the newest revision. */
+  /** The revision to hash at; 0 = the newest. */
   readonly revision: number;
   /** The higher of the scheduled and finished revisions in table `meta`; -1 = never compacted. */
   readonly compactRevision: number;
 }
 
 /**
- * Reads the rows once, or twice if they were compacted. Propagates errors of the row source, and
- * throws MalformedError for a record that is not a KeyValue.
+ * Computes the HashKV of the rows, reading them once, or twice if they were compacted. Propagates
+ * errors of the row source, and throws MalformedError for a record that is not a KeyValue.
  */
 export async function hashRows(given: RowsToHash): Promise<HashOutcome | "compacted" | "future"> {
   const { open, compactRevision } = given;

@@ -14,7 +14,10 @@ import type { KeyTreeLoader } from "./key-tree.ts";
 const LEASED = 2;
 const HAS_OLDER = 1;
 
-/** The index may change between `write` calls: loading replays those changes from the records. */
+/**
+ * Serializes the key index in steps. The index may change between `write` calls, because those
+ * changes are replayed from the store's records when the checkpoint is loaded.
+ */
 export class IndexEncoder {
   readonly #index: KeyIndex;
   #after: Key | undefined;
@@ -98,7 +101,10 @@ export class IndexDecoder {
     this.#loader = index.loader();
   }
 
-  /** `block` holds whole revisions, and is not changed afterwards. */
+  /**
+   * Decodes a block into the index. The block must not end in the middle of a revision, and the
+   * caller must not modify it afterwards.
+   */
   read(block: Buffer): void {
     const reader = new ByteReader(block);
     while (reader.pos < reader.end) {

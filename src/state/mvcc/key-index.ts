@@ -14,17 +14,20 @@ import { KeyTree, type KeyTreeLoader, type PartialCount } from "./key-tree.ts";
 import { type Cut, RevisionHistory } from "./revision-history.ts";
 import type { KeptTombstones } from "./types.ts";
 
-/** Gets a key's slot during a walk, and returns whether to go on. */
+/** Called with each key's slot during a walk over the index. Returns whether to continue. */
 export type Visit = (slot: number) => boolean;
 
-/** Newer than every revision: reads see what is current, inside a transaction too. */
+/** A revision above all others. Reading at it gives the latest state, even inside a transaction. */
 export const LATEST = Number.MAX_SAFE_INTEGER;
 
 /** Tree memory per key. A leaf of 64 keys takes a 512-byte page, an object and a separator. */
 const TREE_BYTES_PER_KEY = 16;
 
 export class KeyIndex {
-  /** Newest and superseded revisions. Public for the codec and the lease code. */
+  /**
+   * `slots` holds each key's newest revision, and `history` its older ones. Both are public for the
+   * checkpoint codec and the lease code.
+   */
   readonly slots = new KeySlots();
   readonly history = new RevisionHistory();
   readonly #tree: KeyTree;
@@ -107,7 +110,7 @@ export class KeyIndex {
     this.#tree.touch(revision.main, (isLive ? 1 : 0) - (wasLive ? 1 : 0));
   }
 
-  /** Whether `key` is live at `revision`; `main` and `sub` then name its revision. */
+  /** Whether `key` is live at `revision`. If so, sets `main` and `sub` to its record's revision. */
   locate(key: Key, revision: number): boolean {
     const slot = this.#tree.find(key);
     return slot !== -1 && this.locateSlot(slot, revision);
@@ -340,7 +343,7 @@ export class KeyIndex {
     return node !== 0 && !this.history.isTombstone(node);
   }
 
-  /** Returns true if the key has no revision left. */
+  /** Drops one key's compacted revisions. Returns true if the key has no revision left. */
   #compactSlot(slot: number, revision: number): boolean {
     const { slots } = this;
     const older = slots.older(slot);

@@ -101,7 +101,7 @@ export class Branch {
 
 export type Node = Leaf | Branch;
 
-/** The head of `key` after `skip` bytes: a number that sorts as the bytes do. */
+/** Returns the key's "head": its 4 bytes at offset `skip`, as a number that sorts like them. */
 export function headOf(key: Key, skip: number): number {
   return fourBytesOf(key, skip) ^ SIGN;
 }
@@ -254,7 +254,7 @@ function sharedBytes(one: Key, other: Key): number {
   return at;
 }
 
-/** Avoids `splice`, which allocates an array for its result. */
+/** Inserts `item` at `position` without `splice`, which would allocate an array for its result. */
 export function insertAt<T>(items: T[], position: number, item: T): void {
   let at = items.length;
   items.push(item);

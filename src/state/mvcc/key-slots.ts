@@ -60,7 +60,7 @@ export class KeySlots {
   readonly #long = new LongKeys();
   #usedUnits = 0;
 
-  /** The memory of the keys held, without released runs that await reuse. */
+  /** The memory that the stored keys use, excluding freed space that awaits reuse. */
   get usedBytes(): number {
     return 8 * this.#usedUnits + this.#long.usedBytes + this.leases.usedBytes;
   }
@@ -102,7 +102,7 @@ export class KeySlots {
     const head = words[2 * at + 1] as number;
     const length = lengthIn(head);
     if (head < 0) this.#freeRun(words[2 * at] as number, REST_UNITS);
-    // A stale reference to the slot now finds no revision.
+    // Clear the header, so that a stale reference to the slot finds no revision.
     words[2 * at] = 0;
     words[2 * at + 1] = 0;
     if (length === LONG) this.#long.release(this.#float(slot, HANDLE));
@@ -262,7 +262,7 @@ export class KeySlots {
     const rest = this.#takeRun(REST_UNITS);
     const { floats } = this.#chunk(rest);
     const restAt = rest & CHUNK_MASK;
-    // `fill` calls into the runtime, which would cost more than this whole method.
+    // Zero the fields in a loop: `fill` is a runtime call that costs more than this whole method.
     for (let unit = VERSION + 1; unit < REST_UNITS; unit += 1) floats[restAt + unit] = 0;
     floats[restAt] = main;
     floats[restAt + CREATE] = main;

@@ -68,7 +68,10 @@ export class KeyTree {
   /** Where the last `seek` ended. */
   leaf: Leaf;
   position = 0;
-  /** The branches on the last `seek`'s path, and the child taken in each; `#depth` are valid. */
+  /**
+   * The branches that the last `seek` passed, and the child taken in each. Only the first `#depth`
+   * elements are valid.
+   */
   readonly #path: Branch[] = [];
   readonly #pathPositions: number[] = [];
   #depth = 0;

@@ -5,7 +5,10 @@ import type { KeySlots } from "./key-slots.ts";
 /** The cost of visiting or comparing a key, relative to deleting a key. */
 const VISIT_UNITS = 1 / 16;
 
-/** Sorts in slices, outside the V8 heap. No key may be written or compacted meanwhile. */
+/**
+ * Returns the slots of a lease's keys in key order. Sorts in slices, outside the V8 heap. No key
+ * may be written or compacted meanwhile.
+ */
 export function* sortedSlotsOf(
   slots: KeySlots,
   lease: bigint,

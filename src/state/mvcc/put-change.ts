@@ -7,7 +7,10 @@ export class PutChange implements Change {
   readonly type = "put";
   readonly key: Key;
   readonly sub: number;
-  /** Dropped once the record is encoded, because the value retains the whole request buffer. */
+  /**
+   * The unencoded key-value pair. Dropped once the record is encoded, because its value keeps the
+   * whole request buffer in memory.
+   */
   #pair: KeyValue | undefined;
   #record: EncodedKeyValue | undefined = undefined;
 

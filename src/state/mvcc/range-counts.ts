@@ -1,12 +1,13 @@
 /**
  * Counts the keys of ranges at old revisions without a long pause.
  *
- * Such a count reads every leaf of the index that has changed since, and each page of a list needs
- * the count of all that follows it. So a long count runs in slices, and results are kept: the count
- * for the next page is that of the previous one, less the keys between them.
+ * Such a count reads every leaf of the index that has changed since that revision, and each page of
+ * a paginated list needs the count of all remaining keys. A long count therefore runs in slices,
+ * and results are cached: the count for the next page is the previous page's count minus the keys
+ * between the two.
  *
- * Invariant: the count of a range at a past revision never changes. Compaction of
- *   that revision makes it meaningless, which callers check afterwards.
+ * Invariant: the count of a range at a past revision never changes. It is meaningless once that
+ * revision is compacted, so callers check for compaction afterwards.
  */
 import type { Key, Wait } from "#base";
 import type { KeyIndex } from "./key-index.ts";

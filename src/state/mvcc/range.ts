@@ -8,7 +8,7 @@ export interface KeyInterval {
   readonly isPoint: boolean;
 }
 
-/** etcd's three kinds of range (KV-01). */
+/** Converts a request's range to an interval: one key, all keys from `key`, or bounded (KV-01). */
 export function spanOf(key: Key, rangeEnd: Key): KeyInterval {
   if (rangeEnd === "") return { lo: key, hi: undefined, isPoint: true };
   return { lo: key, hi: rangeEnd === "\0" ? undefined : rangeEnd, isPoint: false };
@@ -20,7 +20,10 @@ export function isEmptySpan(span: KeyInterval): boolean {
 
 export type QueryRefusal = "compacted" | "future";
 
-/** KV-03: the compacted revision itself can still be read. */
+/**
+ * Returns why the query's revision cannot be read (compacted or in the future), if it cannot. The
+ * compact revision itself can still be read (KV-03).
+ */
 export function refusalOf(
   query: RangeQuery,
   currentRevision: number,

@@ -21,7 +21,9 @@ export class LostRecord extends Error {
   }
 }
 
-/** Throws LostRecord, CorruptRecord. `isBorrowed` is as in `Backend.get`. */
+/**
+ * Reads a record by revision. Throws LostRecord or CorruptRecord. `isBorrowed`: see `Backend.get`.
+ */
 export function readRecord(
   backend: Backend,
   main: number,

@@ -43,7 +43,7 @@ interface Restored {
   readonly recordsRead: number;
 }
 
-/** Throws CorruptRecord and RecordsMissing when the store is damaged. */
+/** Opens the store and builds its key index. Throws CorruptRecord or RecordsMissing on damage. */
 export async function openStore(backend: Backend, options: OpenStoreOptions): Promise<MvccStore> {
   const { yieldToLoop, checkpoint: place, logger } = options;
   const file = place === undefined ? undefined : new CheckpointFile(backend, place, yieldToLoop);
@@ -69,7 +69,10 @@ export async function openStore(backend: Backend, options: OpenStoreOptions): Pr
   });
 }
 
-/** Uses the checkpoint if it exists and matches the store. Otherwise `reason` says why not. */
+/**
+ * Builds the key index, from the checkpoint if one exists and matches the store. Otherwise it reads
+ * all records, and `reason` says why the checkpoint was not used.
+ */
 async function restore(
   backend: Backend,
   file: CheckpointFile | undefined,

@@ -13,7 +13,7 @@ const TOMBSTONE_MARK = 0x74;
 const putScratch = scratch(REVISION_BYTES);
 const tombstoneScratch = scratch(TOMBSTONE_BYTES);
 
-/** Returns a shared buffer that is valid until the next call. */
+/** Encodes a revision as a row key, in a shared buffer that is valid until the next call. */
 export function revisionKey(main: number, sub: number, isTombstone: boolean): Buffer {
   const key = isTombstone ? tombstoneScratch : putScratch;
   writeMain(key, main);
@@ -33,7 +33,7 @@ export function mainOf(key: Uint8Array): number {
   return fromHalves(readUint32(key, 0), readUint32(key, 4));
 }
 
-/** Sub-revisions are counted in memory, so they fit 31 bits. */
+/** Reads a row key's sub-revision. Only the low 4 bytes are read: sub-revisions fit in 31 bits. */
 export function subOf(key: Uint8Array): number {
   return readUint32(key, 13);
 }

@@ -27,7 +27,7 @@ export function prefetchChanges(
   );
 }
 
-/** Whole revisions in [lo, last]; see `Store.changesFrom`. */
+/** Reads the changes of whole revisions from `lo` to `last`. See `Store.changesFrom`. */
 export function readRevisions(
   backend: Backend,
   { lo, last }: { readonly lo: number; readonly last: number },

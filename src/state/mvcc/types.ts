@@ -94,7 +94,7 @@ export interface Prefetching {
   prefetch(refs: readonly RecordRef[]): Wait;
   /** Prefetches the record of each key at its revision (0 = the newest). */
   prefetchKeys(keys: readonly KeyAt[]): Wait;
-  /** Makes the next count of this range quick. */
+  /** Counts the range in steps and caches the result, so that the next `count` is quick. */
   prepareCount(query: RangeQuery): Wait;
 }
 
@@ -133,7 +133,10 @@ export interface RangeCursor {
   readonly revision: number;
   /** No record is left. A short batch does not imply this, as it may end where the prefetch did. */
   readonly isAtEnd: boolean;
-  /** Call it before each batch and before `count`, and again after each wait. */
+  /**
+   * Prefetches and counts in advance, so that reads do not block the event loop. Call before each
+   * batch and before `count`. If it returns a promise, await it and call again.
+   */
   prepare(): Wait;
   /**
    * The next records, at most `maxRecords` and about `maxBytes`; an empty array at the end.
@@ -153,7 +156,7 @@ export interface RangeCursor {
   mark(): void;
   /** Goes back to the mark, or without one to the first record. */
   restart(): void;
-  /** Must always be called, because compaction waits for it. */
+  /** Releases the pinned revision. Must always be called, because compaction waits for it. */
   close(): void;
 }
 
@@ -195,20 +198,20 @@ export interface HashOutcome {
 
 export interface Store extends Prefetching {
   readonly currentRevision: number;
-  /** -1 when never compacted. */
+  /** The revision of the latest compaction, or -1 if the store was never compacted. */
   readonly compactRevision: number;
   /** Keys that are not deleted at the current revision. */
   readonly keyCount: number;
-  /** One key or a count. For the records of many keys, use `openRange` or `locate`. */
+  /** Reads one key, or counts a range. To read many keys, use `openRange` or `locate`. */
   range(query: RangeQuery): RangeOutcome;
   /**
-   * The first `query.limit` records of a range, unread and uncounted. The caller makes sure that
-   * the revision exists and is not compacted, or is pinned. With `onCut`, it may stop early after
-   * skipping many keys that do not exist at the revision, and passes the last skipped key to
-   * `onCut`.
+   * Returns references to the first `query.limit` records of a range, without reading them or
+   * counting the range. The caller makes sure that the revision exists and is not compacted, or is
+   * pinned. With `onCut`, it may stop early after skipping many keys that do not exist at the
+   * revision, and passes the last skipped key to `onCut`.
    */
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
-  /** Keys in a range, under the same conditions as `locate`. */
+  /** Counts the keys in a range. As for `locate`, the revision must be readable. */
   count(query: RangeQuery): number;
   pin(revision: number): RevisionPin;
   /** The keys attached to a lease; undefined when they are more than `keysMax`. */
@@ -224,7 +227,10 @@ export interface Store extends Prefetching {
   begin(observer?: WriteObserver): WriteTransaction;
   /** Marks `revision` compacted at once; `compactStep` removes the records later. */
   compact(revision: number): CompactOutcome;
-  /** Removes at most `maxRecords`; false when done. member/ paces it, off the hot path. */
+  /**
+   * Removes at most `maxRecords` compacted records, and returns false when none is left. member/
+   * calls this in the background.
+   */
   compactStep(maxRecords: number): boolean;
   /** Prefetches what the next `compactStep` will read. */
   prefetchCompactStep(maxRecords: number): Wait;
@@ -232,10 +238,10 @@ export interface Store extends Prefetching {
   readonly keptTombstones: Readonly<KeptTombstones>;
   readonly stats: StoreStats;
   /**
-   * History for watchers: changes with lo <= revision, whole revisions, at most about `maxChanges`
-   * and CHANGES_BYTES_MAX. "compacted" when `lo` is below the compact revision. The list ends
-   * before a revision of more than LISTED_CHANGES_MAX changes; the result is "large" if the first
-   * revision is that large.
+   * Returns the changes from revision `lo` on, for watchers. It returns whole revisions only, up to
+   * about `maxChanges` and CHANGES_BYTES_MAX, and stops before a revision with more than
+   * LISTED_CHANGES_MAX changes. Returns "large" if the first revision has that many, and
+   * "compacted" if `lo` is below the compact revision.
    */
   changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large";
   /** Changes starting at (`main`, `sub`). Unlike `changesFrom`, it may end inside a revision. */

@@ -34,7 +34,7 @@ export interface TransactionHost extends Prefetching {
   openChanges(revision: number): ChangeCursor;
   /** Bytes of all keys and values put. */
   putBytes: number;
-  /** `changeCount` 0: the transaction made no revision. */
+  /** Ends the open transaction. If `changeCount` is 0, it creates no new revision. */
   endTransaction(changeCount: number): void;
 }
 
@@ -180,7 +180,10 @@ export class StoreTransaction implements WriteTransaction {
     return false;
   }
 
-  /** `push` on an empty array reserves 17 elements, and most transactions change one key. */
+  /**
+   * Appends a change to the list. The first one gets an array of length 1, because `push` on an
+   * empty array reserves 17 elements, and most transactions change one key.
+   */
   #list(change: Change): void {
     if (this.#changes === NO_CHANGES) this.#changes = [change];
     else this.#changes.push(change);

@@ -15,7 +15,7 @@ export const QUOTA_FEATURE: StoredFeature<QuotaTable, OperationOf<"quota">, Quot
       yield* waitFor(quotas.prefetchCount(quota));
       quotas.noteEntry(index);
       if (alarms.isCorrupt) return errors.Corrupt;
-      // Only the leader proposes a count, on behalf of no user.
+      // A "count" entry needs no permission: the leader proposes it itself, not for a user.
       const denial = action === "count" ? undefined : authorizer.checkRoot(caller);
       return denial ?? quotas.apply(action, quota, budget) ?? { kind: "quota" };
     },

@@ -1,4 +1,4 @@
-/** What the writes of one entry amount to, worked out before any of them is executed. */
+/** Computes the net effect of one entry's writes, before any of them is executed. */
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import type { Store } from "#mvcc";
 import type { RequestOp } from "#wire";
@@ -22,8 +22,8 @@ export interface NetWrites {
 }
 
 /**
- * `operations` are in order of execution. Request validation lets some transactions write a key
- * twice, so the last write of each key decides.
+ * Reduces `operations`, given in execution order, to their net puts and deletes. Request validation
+ * lets some transactions write a key twice; the last write of each key then wins.
  */
 export function* netWritesOf(
   operations: readonly RequestOp[],

@@ -6,10 +6,12 @@ import { rangeEndOf, spanOfPrefix } from "./spans.ts";
 import type { Excess } from "./types.ts";
 
 /**
- * The usage, the write's net growth and the limit that it hits all reveal stored keys and values,
- * so only a caller who may read the whole prefix learns them.
+ * Builds the error for a write that exceeds a prefix quota. The usage, the write's net growth and
+ * the exceeded limit all reveal information about stored keys and values, so the message includes
+ * them only if the caller may read the whole prefix.
  *
- * Not RESOURCE_EXHAUSTED: that is also the code of NOSPACE, and as HTTP 429 it invites retries.
+ * The code is not RESOURCE_EXHAUSTED, because NOSPACE has that code too, and as HTTP 429 it invites
+ * retries.
  */
 export function quotaRefusalOf(
   { spec, text }: Excess,

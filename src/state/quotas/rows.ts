@@ -21,14 +21,15 @@ export interface StoredQuotas {
   /** Sorted by prefix. */
   readonly prefixes: PrefixQuota[];
   readonly users: QuotaSpec[];
-  /** 0 if no quota entry was applied. */
+  /** The log index of the last applied quota entry, or 0 if there was none. */
   readonly lastIndex: number;
 }
 
 const writer = new ByteWriter();
 
 /**
- * Whether a row of table `cluster` defines a quota. Unlike the log index, it survives a restore.
+ * Whether a row of table `cluster` defines a quota. A restore keeps these rows, but drops the row
+ * "quota/index".
  */
 export function isQuotaDefinitionRow(key: Buffer): boolean {
   return key.subarray(0, FIRST_ROW.length).equals(FIRST_ROW) && !key.equals(INDEX_ROW);
@@ -107,7 +108,7 @@ function rowKeyOf({ prefix, user }: QuotaSpec): Buffer {
   return user === "" ? bytesFromLatin1(PREFIX_ROW + prefix) : Buffer.from(USER_ROW + user);
 }
 
-/** A prefix quota of which nothing is counted yet. */
+/** The initial state of a prefix quota, before any existing key has been counted. */
 export function uncounted(spec: QuotaSpec): PrefixQuota {
   return { spec, bytes: 0, keys: 0, uncountedFrom: firstKeyOf(spec.prefix) };
 }

@@ -42,7 +42,7 @@ export type QuotaReader = Pick<
 export class QuotaTable {
   /** The index of the last quota entry in this cluster's log, or 0. */
   lastIndex: number;
-  /** Called for each quota that an entry is refused by, or exceeds with a warning. */
+  /** Called with the quota that refuses a write, or else with each warn-only quota it exceeds. */
   onExcess: (excess: Excess) => void = () => {};
   readonly #backend: Backend;
   readonly #store: Store;
@@ -82,7 +82,10 @@ export class QuotaTable {
 
   /* Quota entries */
 
-  /** Call for every quota entry, even a refused one, since etcd cannot read any of them. */
+  /**
+   * Records the log index of a quota entry. Call it even for a refused entry, because that is in
+   * the log too, and etcd cannot read any quota entry.
+   */
   noteEntry(index: number): void {
     this.lastIndex = index;
     writeLastIndex(this.#backend, index);
@@ -192,7 +195,10 @@ export class QuotaTable {
     return undefined;
   }
 
-  /** To be given to `Store.begin`, and to `commit` when the write transaction ends. */
+  /**
+   * Creates a tracker for one write transaction's changes in usage. Pass it to `Store.begin`, and
+   * to `commit` when the transaction ends.
+   */
   newTally(): Tally {
     return new Tally(this.#index, this.#store);
   }
@@ -200,7 +206,7 @@ export class QuotaTable {
   commit({ changes }: Tally): void {
     for (const [quota, { bytes, keys }] of changes) {
       if (bytes === 0 && keys === 0) continue;
-      // The usage is too low if a release without quotas has written to this store.
+      // Clamp at zero: the stored usage is too low if a release without quotas wrote to this store.
       quota.bytes = Math.max(0, quota.bytes + bytes);
       quota.keys = Math.max(0, quota.keys + keys);
       writePrefix(this.#backend, quota);

@@ -14,7 +14,10 @@ export class Tally {
     this.#store = store;
   }
 
-  /** Call it before the store changes. `valueBytes` is undefined for a delete. */
+  /**
+   * Adds one write's effect on usage. Call before the write is made. `valueBytes` is undefined for
+   * a delete.
+   */
   beforeWrite(key: Key, valueBytes: number | undefined): void {
     const quotas = this.#index.covering(key);
     if (quotas.length === 0) return;
@@ -22,7 +25,7 @@ export class Tally {
     const keys = Number(valueBytes !== undefined) - Number(old !== undefined);
     const bytes = keys * key.length + (valueBytes ?? 0) - (old ?? 0);
     for (const quota of quotas) {
-      // The initial count has yet to reach this key, and will see the result of the write.
+      // Skip a key that the quota's initial count has not reached. That count will include it.
       if (quota.uncountedFrom !== undefined && key >= quota.uncountedFrom) continue;
       const change = this.changes.get(quota);
       if (change === undefined) this.changes.set(quota, { bytes, keys });

@@ -14,8 +14,9 @@ export interface Usage {
 export interface PrefixQuota extends Usage {
   spec: QuotaSpec;
   /**
-   * While the keys that existed before the quota are being counted: the usage covers only the keys
-   * below this one, and the limits are not enforced. Undefined once all are counted.
+   * The first key not counted yet, while a new quota's existing keys are being counted. Until that
+   * count ends, the usage covers only lower keys, and the limits are not enforced. Undefined
+   * afterwards.
    */
   uncountedFrom: Key | undefined;
 }

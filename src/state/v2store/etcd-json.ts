@@ -70,7 +70,7 @@ function plainNode(path: string, value: string | undefined): JsonNode {
     ModifiedIndex: 0,
     ExpireTime: NEVER,
     Value: value ?? "",
-    // Without a prototype: "__proto__" is a name like any other.
+    // Use an object without a prototype, so that a child can be named "__proto__".
     Children: value === undefined ? (Object.create(null) as Record<string, JsonNode>) : null,
   };
 }

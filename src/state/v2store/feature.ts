@@ -29,7 +29,7 @@ export const V2_FEATURE: StoredFeature<V2Store, OperationOf<"v2">, V2Result> = {
     audit({ request: { method, key, recursive } }, result) {
       if (method === "SYNC") return undefined;
       const event = result?.outcome instanceof V2Failure ? undefined : result?.outcome;
-      // The server chooses the key of a POST.
+      // Take the key from the result, because the server generates the key of a POST.
       const changed = keyField("key", event?.key ?? key);
       return {
         operation: AUDITED_AS[method],

@@ -24,7 +24,10 @@ export class V2Permissions {
     return this.check(caller, "read", key, "file") && this.check(caller, "read", key, "directory");
   }
 
-  /** Responses and errors show the previous value, so a write needs read permission too. */
+  /**
+   * Checks permission for a v2 write. It needs read permission too, because responses and errors
+   * show the previous value.
+   */
   checkWrite(caller: Caller, request: V2Request): EtcdError | undefined {
     const { method, key, dir, recursive } = request;
     if (method === "SYNC") return undefined;

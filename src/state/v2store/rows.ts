@@ -32,7 +32,7 @@ export function isV2Row(key: Buffer): boolean {
   return key.subarray(0, PREFIX.length).equals(PREFIX);
 }
 
-/** Undefined if no v2 entry was ever applied. */
+/** Reads the v2 store's index. Undefined if no v2 entry was ever applied. */
 export function readIndex(rows: RowSource): number | undefined {
   const row = rows.get("cluster", INDEX_KEY);
   return row === undefined ? undefined : new ByteReader(row).uint();
@@ -65,7 +65,7 @@ function keyOf({ createdIndex, depth }: V2Node): Buffer {
   return key;
 }
 
-/** Parents first. Throws MalformedError. */
+/** Reads all stored nodes, parents before their children. Throws MalformedError. */
 export function* readNodes(rows: RowSource): Generator<NodeRow> {
   for (const row of scanAll(rows, "cluster", NODE_PREFIX, NODES_END)) yield decodeNode(row);
 }

@@ -89,8 +89,8 @@ export class V2Store implements V2Reader {
   }
 
   /**
-   * Undefined for SYNC, which has no response. A large directory is removed in slices, between
-   * which readers still see all of it.
+   * Applies a v2 request and returns its outcome, or undefined for SYNC, which has no response. A
+   * large directory is removed in slices, between which readers still see all of it.
    */
   *apply(request: V2Request, budget: WorkBudget): Sliced<V2Outcome | undefined> {
     const before = this.isActive ? this.index : undefined;
@@ -158,7 +158,7 @@ export class V2Store implements V2Reader {
     return causes.length > 0 ? this.#fail(V2Code.COMPARE_FAILED, causes.join(" ")) : undefined;
   }
 
-  /** Creates missing directories on the way. */
+  /** Creates a node, along with any missing parent directories. */
   #create(
     action: V2Action,
     names: Key[],

@@ -31,7 +31,10 @@ export class V2Tree {
     heapPosition: -1,
   };
   sizeBytes = 0;
-  /** A total order, so that nodes expire in the same order whether the tree was loaded or built. */
+  /**
+   * The nodes that have a TTL, earliest expiry first. Ties are broken deterministically, so the
+   * order is the same whether the tree was loaded from disk or built by applying entries.
+   */
   readonly #expiry = new Heap<V2Entry>({
     before: ({ node: a }, { node: b }) =>
       (a.expiresAtMs - b.expiresAtMs || a.createdIndex - b.createdIndex || a.depth - b.depth) < 0,
@@ -41,7 +44,7 @@ export class V2Tree {
     },
   });
 
-  /** Throws MalformedError if the rows do not form a tree. */
+  /** Builds the tree from its stored rows. Throws MalformedError if they do not form a tree. */
   static load(rows: RowSource): V2Tree {
     const tree = new V2Tree();
     const directories = new Map([["0 0", tree.root]]);

@@ -62,7 +62,7 @@ export type V2Code = (typeof V2Code)[keyof typeof V2Code];
 /** A request that had no effect. A value, not an exception: a failed comparison is routine. */
 export class V2Failure {
   readonly code: V2Code;
-  /** A one-byte string. */
+  /** The `cause` field of the v2 error response, as a latin1 string. */
   readonly cause: Key;
   /** The store's index; 0 if the request never reached the store. */
   readonly index: number;
@@ -92,7 +92,7 @@ export interface V2Reader {
     key: Key,
     options: { recursive: boolean; sorted: boolean },
   ): V2Node[] | V2Failure | SlicedTask<V2Node[]>;
-  /** Undefined if there is no such node. */
+  /** Whether the node at `key` is a file or a directory. Undefined if it does not exist. */
   kindOf(key: Key): "file" | "directory" | undefined;
   /** Called during apply. `descendants` are the keys that were removed along with a directory. */
   onEvent: ((event: V2Event, descendants: ReadonlySet<Key>) => void) | undefined;

@@ -53,7 +53,7 @@ export function currentChildren({ children }: V2Entry): V2Entry[] {
   return children === undefined ? [] : Array.from(children.values());
 }
 
-/** A merge sort, so that it can yield between steps. */
+/** Sorts entries by name. Uses a merge sort, so that it can yield between steps. */
 function* sortByName(entries: readonly V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
   let runs: V2Entry[][] = [];
   for (let at = 0; at < entries.length; at += RUN_LENGTH) {

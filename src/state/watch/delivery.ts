@@ -30,9 +30,9 @@ export class Delivery {
   }
 
   /**
-   * Sends the events of `list` that `watch` has not received, completing it up to `revision`. The
-   * stream must be open and not blocked. Returns false if the sink filled up first, and propagates
-   * store errors; in both cases the cursor marks where to resume.
+   * Sends the events of `list` that `watch` has not received, after which it has all events up to
+   * `revision`. The stream must be open and not blocked. Returns false if the sink filled up first,
+   * and propagates store errors; in both cases the watch's cursor marks where to resume.
    */
   send(watch: Watch, list: EventList, revision: number): boolean {
     let rest = list;
@@ -64,7 +64,9 @@ export class Delivery {
     this.#respond(watch, first, count, whole, first.revision);
   }
 
-  /** Sends one response of `count` events, which completes the watch up to `revision`. */
+  /**
+   * Sends one response of `count` events, after which the watch has all events up to `revision`.
+   */
   #respond(
     watch: Watch,
     first: ChangeRef,

@@ -60,7 +60,7 @@ export class DiskWaits {
       this.isWaiting = false;
       this.#onReady();
     };
-    // If reading the slice failed, delivery reads it again and reports the error.
+    // Resume even if the prefetch failed: delivery repeats the read and reports the error.
     wait.then(resume, resume);
     return true;
   }

@@ -45,7 +45,10 @@ export class Fragments {
     return refs.length;
   }
 
-  /** One fragment of `refs` from `start` on; returns where the next one begins. */
+  /**
+   * Sends one fragment, beginning at `refs[start]`. Returns the position of the first unsent
+   * change.
+   */
   #sendNext(response: FragmentedResponse, refs: readonly ChangeRef[], start: number): number {
     const { id, group, stream } = response.watch;
     const encodedEvents: Buffer[] = [];

@@ -27,7 +27,7 @@ export class GroupIndex {
     return made;
   }
 
-  /** Call once a group has no watches left. */
+  /** Removes a group from the index. Call once it has no watches left. */
   drop(group: WatchGroup): void {
     const { shape } = group;
     const groups = this.#at(shape);

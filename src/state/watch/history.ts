@@ -16,7 +16,7 @@ const SLICE_BYTES = 4 * 1024 * 1024;
 
 export class History implements WatchedStore {
   readonly #store: WatchedStore;
-  /** By revision, the oldest first. */
+  /** The cached changes by revision, oldest first. */
   readonly #kept = new Map<number, RevisionChanges>();
   /** Cursors on cached revisions whose changes are only in the store. They delay compaction. */
   readonly #cursors = new Map<number, ChangeCursor>();

@@ -239,7 +239,7 @@ class Hub implements WatchHub, StreamHost {
     for (const stream of this.#progressRequests) this.#tryProgress(stream);
   }
 
-  /** DV-07: answered as soon as every watch of the stream has caught up, and never before. */
+  /** Answers the stream's progress request, but only if all its watches have caught up (DV-07). */
   #tryProgress(stream: HubStream): boolean {
     const revision = this.#live.deliveredRevision;
     if (stream.behind.length > 0 || stream.isBlocked) return false;

@@ -28,7 +28,7 @@ const SLICE_BYTES_LOW = 512 * 1024;
 
 const UNKNOWN_CLIENT = internalRequester("watcher");
 
-/** A slice of history, [lo, hi], and what each group sees of it. */
+/** One catch-up round: the changes of revisions `lo` to `hi`, and which each watch group sees. */
 interface Round {
   readonly lo: number;
   readonly hi: number;
@@ -63,7 +63,10 @@ export class Laggards {
   readonly #budgetBytes: number | undefined;
   /** Writable streams with watches behind or fragments to send. */
   readonly #queue = new Set<HubStream>();
-  /** The same streams, in the order in which they start rounds. Clients share the work equally. */
+  /**
+   * The queued streams, in the order in which they start catch-up rounds. Each client gets an equal
+   * share of the work.
+   */
   readonly #turns = new FairQueue<HubStream>(SLICE_CHANGES_FIRST, () => 1);
   #round: Round | undefined;
   /** The stream, or the round's large revision, whose next slice of history has been prefetched. */
@@ -106,7 +109,8 @@ export class Laggards {
       if (this.#round === undefined) {
         const opened = this.#open();
         if (opened === 0) return work;
-        // A turn that waits for the disk is charged when it resumes.
+        // Charge the work to the client's fair share. If it waits for the disk, charge it on
+        // resuming.
         if (this.#prefetched === undefined) this.#turns.charge(opened);
         work += opened;
         continue;
@@ -211,7 +215,7 @@ export class Laggards {
   }
 
   #readLarge(round: Round, large: LargeRevision): number {
-    // If the store throws, the round starts again from its beginning.
+    // Clear the round while reading, so that it restarts from its beginning if the store throws.
     this.#round = undefined;
     const mustWait = this.#prefetched !== large && large.prefetch(this.#waits);
     this.#prefetched = mustWait ? large : undefined;

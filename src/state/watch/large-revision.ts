@@ -12,7 +12,10 @@ import type { Watch, WatchGroup } from "./watch.ts";
 
 /** Changes read at once. */
 const SLICE_CHANGES = 512;
-/** Limit on the bytes of encoded events. Above it, the largest group waits for a later pass. */
+/**
+ * Limit on the bytes of encoded events. Above it, the watch group with the most bytes is dropped
+ * from this pass over the revision, and served by a later pass.
+ */
 export const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 interface Collector {
@@ -34,7 +37,7 @@ export interface LargeRevisionOptions {
   readonly revision: number;
   /** Watches that wait for the revision. The first is never postponed to a later pass. */
   readonly watches: readonly Watch[];
-  /** From this size on, a watch that accepts fragments gets them. */
+  /** From this size on, events are sent in fragments to watches that accept fragments. */
   readonly fragmentedBytes: number;
   /** Lowers COLLECTED_BYTES_MAX. */
   readonly budgetBytes?: number | undefined;
@@ -116,7 +119,8 @@ export class LargeRevision {
     collector.bytes += encoded.length;
     this.#bytes += encoded.length;
     if (collector.needsWhole || !this.#isFragmented(collector)) return;
-    // Fragments are read from the history again when the client has capacity for them.
+    // Drop the encoded events. They go out in fragments, which are reread from history as the
+    // client can take them.
     this.#bytes -= collector.bytes;
     collector.bytes = 0;
     collector.chunks = undefined;

@@ -78,7 +78,7 @@ export class LiveQueue {
     return this.#pending.at(-1)?.revision ?? this.handedRevision;
   }
 
-  /** Returns false if the queue overflowed; the caller must then `reset`. */
+  /** Queues a revision's changes. Returns false on overflow; the caller must then call `reset`. */
   push(changes: RevisionChanges): boolean {
     this.#pending.push(changes);
     if (changes.unlisted !== undefined) return false;
@@ -156,7 +156,10 @@ export class LiveQueue {
     return { lo: first.revision, hi, changes: pending, groups, refs, shared, groupAt: 0, watchAt };
   }
 
-  /** Propagates store errors; the batch then keeps its position. */
+  /**
+   * Sends a batch to its watches, for about `workMax` units, and returns the work done. If the
+   * store throws, the batch keeps its position.
+   */
   #deliverBatch(batch: Batch, workMax: number): number {
     let work = 1;
     while (batch.groupAt < batch.groups.length) {

@@ -31,7 +31,7 @@ export interface StreamHost {
   dropGroup(group: WatchGroup): void;
   /** The stream may have work for `step`: watches to catch up, or a pending progress request. */
   wake(stream: HubStream): void;
-  /** A watch of the stream fell behind during a step. */
+  /** Queues the stream for catch-up, after one of its watches fell behind during a step. */
   enqueue(stream: HubStream): void;
   progressWanted(stream: HubStream): void;
   streamClosed(stream: HubStream): void;
@@ -53,7 +53,10 @@ export class HubStream implements WatchStream, WatchOwner {
   isQueued = false;
   /** The highest header revision sent so far. Progress notifications never go below it. */
   sentRevision = 0;
-  /** A progress request waits until all is sent up to this revision; 0 = none waits. */
+  /**
+   * The revision that must be delivered before the pending progress request is answered; 0 if no
+   * request is pending.
+   */
   progressTarget = 0;
   /** The revision of the last response to a progress request. */
   progressRevision = 0;
@@ -69,7 +72,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.progressJitterMs = progressJitterMs;
   }
 
-  /** While false, no events are sent until `ready` is called. */
+  /** Whether the sink can take more events. Once false, it stays false until `ready` is called. */
   get hasCapacity(): boolean {
     if (this.#hasCapacity && !this.isClosed && !this.sink.hasCapacity()) this.#hasCapacity = false;
     return this.#hasCapacity;
@@ -262,7 +265,10 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#host.historyReadersChanged(1);
   }
 
-  /** Swaps the last watch into the gap, so iterate over `behind` backwards. */
+  /**
+   * Removes a watch from `behind` by moving the last watch into its place. A loop that removes
+   * watches must therefore run backwards.
+   */
   removeBehind(watch: Watch): void {
     const position = watch.behindPosition;
     if (position < 0) return;

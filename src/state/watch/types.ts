@@ -20,17 +20,18 @@ import type { WatchCreateRequest, WatchId } from "#wire";
  * A sink may call `cancel`, `ready` and `close` of its stream from inside these methods.
  */
 export interface WatchSink {
-  /** The stream's client, which shares the work of catching up fairly with others. */
+  /** Identifies the stream's client, so that catch-up work is divided fairly among clients. */
   readonly requester?: Requester;
   /** Checked before sending events. After false, the sink must call `WatchStream.ready()`. */
   hasCapacity(): boolean;
-  /** created=true, header.revision=`revision` (the store's current one). */
+  /** Confirms a new watch: created=true, header.revision=`revision` (the store's current one). */
   created(watchId: WatchId, revision: number): boolean;
-  /** created=true, canceled=true, watch_id=-1, cancel_reason=`reason`: no watch was created. */
+  /** Rejects a create request: created=true, canceled=true, watch_id=-1, cancel_reason=`reason`. */
   refused(reason: string, revision: number): boolean;
   /**
-   * canceled=true. `compactRevision` > 0 when history that the watch needs is gone, else 0;
-   * cancel_reason is empty in both cases (WA-06, WA-08). The id is free again.
+   * Tells the client that a watch has ended (canceled=true), and its ID is free again.
+   * `compactRevision` is > 0 if history that the watch needs was compacted, and otherwise 0.
+   * cancel_reason is empty in both cases (WA-06, WA-08).
    */
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean;
   /**
@@ -63,11 +64,12 @@ export interface StreamPosition {
 /** The hub's end of one stream. Every method may be called at any time and never throws. */
 export interface WatchStream {
   /**
-   * Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. If
-   * `seenRevision` is ahead of the store, the watch is created at `seenRevision`.
+   * Creates a watch. Before returning, calls the sink's `created` or `refused`, and then `canceled`
+   * if the start revision is compacted. If `seenRevision` is ahead of the store, the watch is
+   * created at `seenRevision`.
    */
   create(request: WatchCreateRequest, seenRevision?: number): void;
-  /** Calls the sink's `canceled`. An unknown id is ignored (WA-08). */
+  /** Cancels a watch and calls the sink's `canceled`. An unknown ID is ignored (WA-08). */
   cancel(watchId: WatchId): void;
   /** Calls the sink's `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
   requestProgress(): void;
@@ -121,7 +123,7 @@ export interface WatchStats {
 }
 
 export interface WatchHub {
-  /** Takes one revision's changes; cheap, delivers nothing. Revisions come in order. */
+  /** Queues one revision's changes for `step` to deliver. Cheap. Call in revision order. */
   notify(changes: RevisionChanges): void;
   /**
    * Delivers new changes, then history to watches that are behind: about `workMax` units (one unit

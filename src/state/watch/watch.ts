@@ -71,7 +71,10 @@ export class WatchGroup {
     this.synced.push(watch);
   }
 
-  /** Swaps the last watch into the gap, so iterate over `synced` backwards. */
+  /**
+   * Removes a watch from `synced` by moving the last watch into its place. A loop that removes
+   * watches must therefore run backwards.
+   */
   removeSynced(watch: Watch): void {
     const position = watch.syncedPosition;
     if (position < 0) return;

@@ -9,12 +9,18 @@ import { rewriteStore } from "./rewrite-store.ts";
 import { TABLE_NAMES } from "./types.ts";
 import { scanTable, verifyFile } from "./verify.ts";
 
-/** One thread serves one file, which is not written during a call. */
+/**
+ * The store file of a request. A thread always gets the same file, and nothing writes to it during
+ * a request.
+ */
 interface InFile {
   readonly descriptor: number;
 }
 
-/** Keys are latin1 strings, because posting a Buffer would copy its whole backing store. */
+/**
+ * A request to verify rows. Keys are latin1 strings, because posting a Buffer to a thread would
+ * copy its whole backing store.
+ */
 interface VerifyRequest extends InFile {
   readonly isCompressed: boolean;
   readonly lo: string;
@@ -38,7 +44,8 @@ function readLocal({ descriptor }: InFile, key: Buffer): Buffer | undefined {
 function verify(request: VerifyRequest): { bytes: number; next: string | undefined } {
   const { descriptor, isCompressed, lo, bytesMax } = request;
   if (isCompressed) decompressor ??= new Decompressor((key) => readLocal(request, key));
-  // Dictionaries are used from memory, so nothing else would notice their corruption on disk.
+  // Verify the dictionaries' rows too. Dictionaries are used from memory, so nothing else would
+  // notice their corruption on disk.
   if (isCompressed && lo === "") {
     const scan = scanTable(descriptor, "local", NOTHING);
     while (scan.next()) checkedValue("local", scan.key, scan.stored());
@@ -55,7 +62,7 @@ function compress(request: InFile & { readonly operations: Uint8Array }): Uint8A
   });
   const { buffer, byteOffset, length } = request.operations;
   const bytes = Buffer.from(buffer, byteOffset, length);
-  // No row grows, so the result can overwrite what has been read.
+  // Write the output into the input buffer. No row grows, so unread input is never overwritten.
   let written = 0;
   for (let at = 0; at < length; ) {
     const { table, isDelete, valueAt, end } = readOperation(bytes, at);

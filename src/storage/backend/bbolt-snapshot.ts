@@ -25,7 +25,10 @@ export const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
 const NOTHING = Buffer.alloc(0);
 
-/** Takes ownership of `view`. `pause` yields to the event loop between slices. */
+/**
+ * Makes a bbolt snapshot of `view`, and takes ownership of the view. `pause` yields to the event
+ * loop between slices.
+ */
 export async function snapshotOfView(
   view: ReadView,
   pause: () => Promise<void>,

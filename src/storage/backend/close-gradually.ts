@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 const STEP_BYTES = 4 * 1024 * 1024;
 
 /**
- * Closes the descriptor, which must be open for writing. The file must no longer be read or, above
- * all, memory-mapped.
+ * Closes the descriptor, first truncating the file in steps if it has been deleted. The descriptor
+ * must be open for writing, and the file must no longer be read or memory-mapped.
  */
 export async function closeGradually(descriptor: number): Promise<void> {
   try {

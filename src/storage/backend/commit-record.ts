@@ -20,7 +20,7 @@ const RECORD_BYTES = (TABLE_NAMES.length + 2) * FIELD_BYTES;
 /** A file with more pages than this is not new, so it must contain a commit record. */
 const UNUSED_PAGES_MAX = 64;
 
-/** Must be called at the end of a write transaction. */
+/** Stores the row counts and the applied position. Call at the end of a write transaction. */
 export function writeCommitRecord(environment: Environment): void {
   databaseOf(environment, "local").putSync(KEY, commitRecord(environment));
 }
@@ -43,14 +43,14 @@ function commitRecord(environment: Environment): Buffer {
   return record;
 }
 
-/** False for a store that has seen no commit. */
+/** Whether the store has a commit record, which it lacks only before its first commit. */
 export function hasCommitRecord(environment: Environment): boolean {
   return readRecord(databaseOf(environment, "local"), "local", KEY) !== undefined;
 }
 
 /**
- * Throws DamagedTable or CorruptRecord. Reads every row of every table except `key`, which is too
- * large; its rows are checked when they are read.
+ * Checks the store against its commit record, and throws DamagedTable or CorruptRecord. Reads every
+ * row of every table except `key`, which is too large; its rows are checked when they are read.
  */
 export function verifyEnvironment(environment: Environment): void {
   const record = readRecord(databaseOf(environment, "local"), "local", KEY);

@@ -1,8 +1,9 @@
 /**
- * Compresses the rows of table `key` as they are written, and learns dictionaries from them.
+ * Compresses the rows of table `key` as they are written, and builds dictionaries from them.
  *
- * It samples the values evenly by bytes. At the end of each window, half of the samples form a new
- * dictionary, and the other half decides whether that is better than the current one.
+ * Values are sampled at even byte intervals. After each "window" (a set amount of written bytes),
+ * half of the samples form a candidate dictionary. The other half is used to test whether it
+ * compresses better than the current dictionary.
  */
 import {
   COMPRESSED_VALUE_BYTES_MAX,
@@ -20,7 +21,10 @@ const DICTIONARY_BYTES = 112 * 1024;
 const VALUE_BYTES_MIN = 64;
 /** A value is stored uncompressed unless it shrinks to this share. */
 const SIZE_SHARE_MAX = 7 / 8;
-/** Windows grow fourfold, so a new store learns early and a large one samples rarely. */
+/**
+ * Bytes written between attempts to build a dictionary. The amount grows fourfold each time, so a
+ * new store gets a dictionary early and a large store samples rarely.
+ */
 const WINDOW_BYTES = { first: 256 * 1024, max: 256 * 1024 * 1024 };
 const SAMPLES_PER_WINDOW = 512;
 const SAMPLE_BYTES_MAX = 16 * 1024;
@@ -34,7 +38,7 @@ export interface DictionaryTable {
   put(key: Buffer, dictionary: Buffer): void;
 }
 
-/** Must be closed. */
+/** Compresses the rows of one store file. Must be closed after use. */
 export class Compressor {
   readonly #table: DictionaryTable;
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);

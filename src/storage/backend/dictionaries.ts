@@ -28,12 +28,15 @@ export async function closeStoreEnvironment(environment: Environment): Promise<v
   await environment.root.close();
 }
 
-/** Undefined for a store of format 1. */
+/** The store's decompressor. Undefined for a store of format 1, which has no compressed rows. */
 export function decompressorOf(environment: Environment): Decompressor | undefined {
   return environment.tables.get("key")?.decompressor;
 }
 
-/** Must be called in a write transaction. Upgrades a store of format 1 to format 2. */
+/**
+ * Opens the store's compressor, and upgrades a store of format 1 to format 2. Must be called in a
+ * write transaction.
+ */
 export function openCompressor(environment: Environment): Compressor {
   requireZstd();
   const local = environment.tables.get("local") as BinaryDatabase;

@@ -85,7 +85,7 @@ const DAMAGE_CODES: ReadonlySet<string> = new Set([
   "LMDB -30780",
 ]);
 
-/** System errors keep their names (ENOSPC); LMDB's own are negative numbers. */
+/** Converts an error code to a string: a name such as ENOSPC, or LMDB's own negative number. */
 export function errorCodeName(code: unknown): string {
   if (typeof code === "string") return code;
   if (typeof code !== "number") return "UNKNOWN";

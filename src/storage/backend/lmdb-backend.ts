@@ -192,7 +192,10 @@ class LmdbBackend implements Backend {
     }
   }
 
-  /** A replaced store may be closed during a read. That must not be reported as corruption. */
+  /**
+   * Chooses the error to throw for a failed read. If the store was replaced and closed during the
+   * read, the failure must not be reported as corruption.
+   */
   #readFailure(table: Table, error: unknown): unknown {
     if (this.#writer.isUnreadable) return this.failure;
     if (this.#state === "closed")

@@ -65,13 +65,17 @@ export interface Environment {
   readonly tables: ReadonlyMap<Table, BinaryDatabase>;
 }
 
-/** The commits of a draft are not synced, so a power loss may leave any part of them. */
+/**
+ * How a store file is opened. "draft" is like "write", but commits are not synced, so a power loss
+ * may leave them partly written.
+ */
 export type OpenMode = "write" | "read" | "draft";
 
 /**
- * No read-ahead: point reads would pull 128 KiB into the map for one page, and the map counts as
- * resident memory. No overlapping sync: a commit returns when it is durable. Unused parts of pages
- * are zeroed: they would hold freed heap memory otherwise, and the file is sent to peers.
+ * Opens a store file with LMDB. Read-ahead is off, because a point read would map 128 KiB for one
+ * page, and mapped pages count as resident memory. Overlapping sync is off, so a commit returns
+ * only when it is durable. Unused parts of pages are zeroed, because they would otherwise contain
+ * freed heap memory, and the file is sent to peers.
  */
 export function openEnvironment(
   path: string,
@@ -129,7 +133,7 @@ interface EnvironmentStats extends TreeStats {
 /** Two pages at the front of the file hold LMDB's own state. */
 const META_PAGES = 2;
 
-/** Counts pages of all trees; a few lookups, whatever the size of the store. */
+/** Computes the store's size from LMDB's page counts. Takes a few lookups, even if it is large. */
 export function environmentSize(environment: Environment): EnvironmentSize {
   const whole = environment.root.getStats() as EnvironmentStats;
   const tables = [...environment.tables.values()].map((table) => table.getStats() as TreeStats);

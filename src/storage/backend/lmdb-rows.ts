@@ -25,7 +25,9 @@ export function verifiedValue(
     : checkedValue(table, key, stored);
 }
 
-/** `options` may specify a read transaction. Throws CorruptRecord. */
+/**
+ * Reads and verifies a value, or throws CorruptRecord. `options` may specify a read transaction.
+ */
 export function readRecord(
   database: BinaryDatabase,
   table: Table,
@@ -56,7 +58,7 @@ export function recordSize(database: BinaryDatabase, key: Buffer): number | unde
   if (found === undefined) return undefined;
   if (database.decompressor !== undefined) {
     if (isCompressed(found, found.length)) return uncompressedBytes(key, found);
-    // This may be a compressed row whose first byte is corrupt.
+    // Verify the checksum, because this may be a compressed row whose first byte is corrupt.
     return checkedValue("key", key, copyOf(found, found.length)).length;
   }
   return Math.max(0, found.length - CHECKSUM_BYTES);
@@ -88,7 +90,8 @@ export function rowsOf(
   options?: object,
   memory?: ScanMemory,
 ): { next: RowSource; close: () => void } {
-  // With no row before `lo`, start at the first row: a seek could skip it unnoticed.
+  // If no row precedes `lo`, scan from the start of the table instead of seeking. On a corrupt
+  // page, a seek could skip the first row unnoticed.
   const start = hasRowBefore(database, table, lo, options) ? lo : NO_KEY;
   const cursor = new CheckedCursor(database, table, { start, options });
   const end = hi?.latin1Slice();

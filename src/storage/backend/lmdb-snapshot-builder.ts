@@ -38,7 +38,10 @@ export class SnapshotBuilder {
   readonly #transaction: { done(): void };
   #rows = 0;
 
-  /** Later writes are not in the snapshot. The caller keeps the environment and the descriptor. */
+  /**
+   * Opens the read transaction, so later writes are not in the snapshot. The caller remains
+   * responsible for closing the environment and the descriptor.
+   */
   constructor(environment: Environment, descriptor: number, content: SnapshotContent) {
     this.#content = content;
     this.#environment = environment;
@@ -90,7 +93,7 @@ export class SnapshotBuilder {
     return { ...planner.finish(), revision, applied };
   }
 
-  /** The caller owns the chunks. */
+  /** Yields the bytes of the bbolt file in chunks, which the caller may keep. */
   *chunks(plan: BboltPlan): Generator<Buffer | undefined, void> {
     const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
     const { index } = readApplied(this.#read);
@@ -119,7 +122,9 @@ export class SnapshotBuilder {
     yield* writer.finish();
   }
 
-  /** Call only after the generators of `plan` and `chunks` have ended. */
+  /**
+   * Ends the read transaction. Call only after the generators of `plan` and `chunks` have ended.
+   */
   close(): void {
     this.#transaction.done();
   }
@@ -165,7 +170,7 @@ export class SnapshotBuilder {
   }
 }
 
-/** Throws DamagedTable when a row is too short to have a checksum. */
+/** The size of a row's value without its checksum. Throws DamagedTable if the row is too short. */
 function valueBytesOf(table: Table, key: Buffer, storedBytes: number): number {
   if (storedBytes >= CHECKSUM_BYTES) return storedBytes - CHECKSUM_BYTES;
   throw new DamagedTable(table, `key ${key.toString("hex")} has no checksum`);

@@ -11,9 +11,9 @@ const { path, content } = workerData as {
   readonly path: string;
   readonly content: SnapshotContent;
 };
-// This fails for a missing file, which LMDB would create.
+// Open the file before LMDB does, so that a missing file is an error. LMDB would create it.
 const descriptor = openSync(path, "r");
-// Opening for writes would wait for a running commit.
+// Open read-only, because opening for writes would wait for a running commit.
 const environment = openStoreEnvironment(path, "read");
 const builder = new SnapshotBuilder(environment, descriptor, content);
 let plan: SnapshotPlan;

@@ -32,7 +32,7 @@ interface Source {
   close(): Promise<void>;
 }
 
-/** The caller holds `file` until the snapshot has ended. */
+/** Starts building a bbolt snapshot. The caller must keep `file` open until it has ended. */
 export function startSnapshot(file: OpenFile, content: SnapshotContent): StartedSnapshot {
   const ended = Promise.withResolvers<void>();
   // A compressed store never counts as small, because its rows can expand to any size.
@@ -104,7 +104,7 @@ function inMemory(file: OpenFile, content: SnapshotContent): Source {
   const cached = file.cache();
   const planned = cached.then(() => run(builder.plan()));
   const built = planned.then((plan) => run(builder.chunks(plan)));
-  // `plan` and `read` report the errors.
+  // Close the builder even if the build fails. `plan` and `read` report that failure.
   const ended = Promise.allSettled([built]).then(() => builder.close());
   return {
     viewed: Promise.resolve(),

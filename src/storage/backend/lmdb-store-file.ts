@@ -13,8 +13,8 @@ import { readHead } from "./page-file.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
 
 /**
- * Takes ownership of `view`, which must be of the latest transaction. The caller must prevent
- * commits between opening the view and this call's return.
+ * Opens the raw store file as `view` sees it, and takes ownership of the view. The view must be of
+ * the latest transaction: the caller must prevent commits from opening it until this call returns.
  */
 export function openStoreFile(path: string, view: ReadView): StoreFile {
   let descriptor = -1;
@@ -113,7 +113,10 @@ class LmdbStoreFile implements StoreFile {
   }
 }
 
-/** Reopens via /proc, as defragmentation may have removed the path. Undefined if unsupported. */
+/**
+ * Opens the same file again with O_DIRECT, or returns undefined if that is unsupported. Goes
+ * through /proc, because defragmentation may have removed the file's path.
+ */
 function openUncached(descriptor: number): number | undefined {
   const flags = constants.O_RDONLY | constants.O_DIRECT;
   return unlessCode(["EINVAL", "ENOENT"], () => openSync(`/proc/self/fd/${descriptor}`, flags));

@@ -21,12 +21,15 @@ import { TABLE_NAMES } from "./types.ts";
 
 const [BEGIN_BLOCK, END_BLOCK, JUMP, DELETE, PUT] = [1, 2, 3, 13, 15];
 const APPEND = 0x20000;
-/** Flags that the thread sets. */
+/** Flags that lmdb-js's writer thread sets on an instruction. */
 const [IS_WAITING, HAS_FAILED] = [0x2000000, 0x4000000];
 /** The maximum size of an instruction, excluding its key. */
 const INSTRUCTION_BYTES = 36;
 const JUMP_BYTES = 16;
-/** Holds over 10 000 revisions, and takes the main thread about a millisecond to fill. */
+/**
+ * The size of one slice of instructions. It holds over 10,000 revisions, and takes the main thread
+ * about a millisecond to fill.
+ */
 const SLICE_BYTES = 512 * 1024;
 const POLL_MS_MAX = 100;
 /** With no flags, `transactionSync` joins the writer thread's transaction and does not commit. */
@@ -144,7 +147,10 @@ class Slice {
 }
 
 const running = new Map<Environment, Transaction>();
-/** Process exit waits for the thread pool, so no writer thread may be left waiting for a slice. */
+/**
+ * Aborts all running transactions at process exit. Exit waits for the thread pool, so a writer
+ * thread that is waiting for its next slice would hang it.
+ */
 const abortAll = (): void => running.forEach((transaction) => transaction.abort());
 
 class Transaction {
@@ -174,7 +180,7 @@ class Transaction {
     });
   }
 
-  /** Returns false if the transaction has failed. */
+  /** Hands operations to the writer thread, in slices. Returns false if the transaction failed. */
   async write(parts: readonly Buffer[]): Promise<boolean> {
     // An instruction is less than four times as large as its operation.
     const bytes = parts.reduce((sum, { length }) => sum + 4 * length, 0);
@@ -198,7 +204,7 @@ class Transaction {
     });
   }
 
-  /** Does nothing once the commit has begun. */
+  /** Aborts the transaction, unless its commit has already begun. */
   abort(): void {
     if (this.#state !== "writing") return;
     this.#state = "ending";
@@ -276,7 +282,7 @@ function throwError(code: number): never {
   } catch (error) {
     const [detail] = FAILED_WRITE.exec(errorText(error)) ?? [];
     if (detail === undefined) throw error;
-    // LMDB has printed the cause without a newline, which would spoil the next line of the log.
+    // End the error message that LMDB printed without a newline, so the next log line is intact.
     process.stderr.write("\n");
     // A transaction of over 1 GiB writes pages before it commits. If such a write fails, later
     // operations overwrite the system's error code, so report EIO.

@@ -11,7 +11,8 @@ let installed: string | undefined;
 
 function installedVersion(): string {
   const require = createRequire(import.meta.url);
-  // The package exports only dist/index.cjs, and its `version` is that of the C library.
+  // Read lmdb-js's version from its package.json, by path. The package exports only dist/index.cjs,
+  // whose `version` is that of the C library.
   const manifest = isSea()
     ? getAsset("lmdb/package.json", "utf8")
     : readFileSync(join(require.resolve("lmdb"), "../../package.json"), "utf8");

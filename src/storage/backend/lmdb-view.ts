@@ -8,7 +8,7 @@ import type { OpenFile } from "./open-file.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import type { ReadView, Table } from "./types.ts";
 
-/** `onClose` is called once, after the view has released the file. */
+/** Opens a read view of `file`. `onClose` is called once, after the view has released the file. */
 export function openView(file: OpenFile, onClose: (view: ReadView) => void): ReadView {
   const { root, tables } = file.environment;
   root.resetReadTxn();

@@ -13,14 +13,20 @@ const SIGNATURES = {
 } as const;
 const [READ, SHARED] = [1, 1];
 const MIB = 1024 * 1024;
-/** An operation of a few bytes can make LMDB copy a leaf and a branch. */
+/**
+ * The most bytes that LMDB copies per byte written. It is high because an operation of a few bytes
+ * can make LMDB copy a leaf page and a branch page.
+ */
 const COPIED_PER_BYTE = 1024;
-/** Pages can be half empty, and tiny rows have large headers. */
+/** Bytes of file growth per byte written. Pages can be half empty, and each row has a header. */
 const ADDED_PER_BYTE = 3;
 
 let library: NativeLibrary<keyof typeof SIGNATURES> | undefined;
 
-/** Call before a transaction that writes `bytes` of rows to the file. Throws BackendFailed. */
+/**
+ * Throws BackendFailed if the memory map could not grow to hold `bytes` more bytes of rows. Call
+ * before each write transaction.
+ */
 export function requireMapSpace(environment: Environment, descriptor: number, bytes: number): void {
   const { used, mapped } = mapUse(environment);
   const added = ADDED_PER_BYTE * bytes + MIB;

@@ -24,10 +24,13 @@ export class OpenFile {
   readonly path: string;
   environment: Environment;
   size: EnvironmentSize;
-  /** Also keeps a removed file's blocks allocated until `closeGradually` frees them. */
+  /**
+   * A descriptor of the file. If the file is deleted, this keeps its blocks allocated until
+   * `closeGradually` frees them.
+   */
   readonly descriptor: number;
   readonly prefetcher: Prefetcher;
-  /** The file has format 2. */
+  /** Whether the file may hold compressed rows (format 2). */
   readonly isCompressed: boolean;
   readonly #mode: OpenMode;
   /** Open read views, including those of snapshot threads. */
@@ -95,7 +98,7 @@ export class OpenFile {
     this.prefetcher.committed();
   }
 
-  /** False while a view reads the file, and if its path no longer leads to it. */
+  /** Whether the file can be closed and reopened: no view reads it, and it is still at its path. */
   get canReopen(): boolean {
     return this.#readers === 0 && this.isAtPath;
   }
@@ -112,7 +115,10 @@ export class OpenFile {
     }
   }
 
-  /** With no transaction running, LMDB closes synchronously, so no read can see it closed. */
+  /**
+   * Closes and reopens the LMDB environment. No read can happen in between, because LMDB closes
+   * synchronously when no transaction is running.
+   */
   reopen(): void {
     void closeStoreEnvironment(this.environment);
     this.environment = openStoreEnvironment(this.path, this.#mode);

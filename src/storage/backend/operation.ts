@@ -33,7 +33,7 @@ export function readOperation(bytes: Buffer, at: number): Operation {
   return { table, isDelete, isAppended: bytes[at + 7] === FLAG_APPEND, keyAt, valueAt, end };
 }
 
-/** `stored` is the value followed by its checksum. */
+/** Encodes a put operation. `stored` is the value followed by its checksum. */
 export function putOperation(table: Table, key: Buffer, stored: Buffer): Buffer {
   const header = Buffer.alloc(OPERATION_HEADER_BYTES);
   header.writeUInt32LE(stored.length - CHECKSUM_BYTES, 0);

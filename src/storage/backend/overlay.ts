@@ -207,13 +207,15 @@ export class Overlay {
     this.current.add(table, key, undefined, false);
   }
 
-  /** The highest key of APPEND_TABLE in the store. */
+  /** Records the highest key of APPEND_TABLE in the store. Only higher keys can be appended. */
   setLastKey(key: Buffer): void {
     copyShort(key, this.#lastKey, 0);
     this.#lastKeyBytes = key.length;
   }
 
-  /** The value, null for a delete, undefined when no batch knows the key. */
+  /**
+   * Looks up a key's pending write: its value, null for a delete, or undefined if there is none.
+   */
   get(table: Table, key: Buffer): Buffer | null | undefined {
     return this.#find(table, key, valueIn);
   }
@@ -296,9 +298,9 @@ function sizeIn(batch: Batch, location: number): number | undefined {
 
 /** Iterates over a batch's operations in key order. */
 export interface OverlayCursor {
-  /** Undefined at the end. */
+  /** The current operation's key; undefined at the end. */
   readonly key: string | undefined;
-  /** Undefined for a delete. */
+  /** The current operation's value; undefined for a delete. */
   value(): Buffer | undefined;
   advance(): void;
 }

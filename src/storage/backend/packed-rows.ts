@@ -7,13 +7,16 @@ import type { TableRoot } from "./page-tree.ts";
 
 /** The main thread handles a slice in one step. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };
-/** The most passes whose scans are kept open. With more, scans restart, which only costs time. */
+/**
+ * The most table scans that are kept open between slices. Beyond that, a scan must seek to its
+ * position again, which only costs time.
+ */
 const PASSES_MAX = 4;
 
 /** Asks for the next records with lo <= key < hi. Keys are latin1 strings. */
 export interface PackJob {
   readonly kind: "pack";
-  /** The same for all slices of one pass. */
+  /** Identifies one pass over the table. All requests of that pass have the same number. */
   readonly pass: number;
   readonly root: TableRoot;
   readonly lo: string;
@@ -40,7 +43,10 @@ export class RowPacker {
     this.#decompressor = decompressor;
   }
 
-  /** Undefined if no record is left. Throws CorruptRecord, DamagedTable and DamagedPages. */
+  /**
+   * Reads and verifies the next slice of records, or returns undefined if none is left. Throws
+   * CorruptRecord, DamagedTable or DamagedPages.
+   */
   pack(job: PackJob): PackedSlice | undefined {
     const scan = this.#resume(job);
     if (scan === undefined) return undefined;

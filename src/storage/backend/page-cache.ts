@@ -37,7 +37,7 @@ function library(): NativeLibrary<keyof typeof SIGNATURES> | undefined {
   return (native ??= { library: bindNative(SIGNATURES) }).library;
 }
 
-/** Joins each run from index `from` on with those that follow it closely. Drops empty runs. */
+/** Merges nearby page ranges into larger reads, starting at `runs[from]`. Drops empty ranges. */
 export function* joinRuns(runs: readonly Run[], pageBytes: number, from = 0): Generator<Run> {
   let page = 0;
   let bytes = 0;
@@ -79,12 +79,12 @@ export function unlessDamaged(read: () => void): void {
   }
 }
 
-/** Each read gives a view that the next one overwrites. */
+/** Reads pages and counts page cache misses. Each read overwrites the previous one's result. */
 export class CachedFile implements PageFile {
   /** Reads so far that were not in the page cache. */
   misses = 0;
   readonly pageBytes: number;
-  /** The file grows while it is read. */
+  /** Unbounded, because the file grows while it is read. */
   readonly sizeBytes = Number.POSITIVE_INFINITY;
   readonly #descriptor: number;
   readonly #mayWait: boolean;

@@ -16,7 +16,7 @@ const NAMES: ReadonlySet<string> = new Set(TABLE_NAMES.map(storedName));
  */
 export type PageCheck = "structure" | "whole";
 
-/** Throws DamagedHeader or DamagedPages. A missing file passes. */
+/** Validates a store file, if it exists. Throws DamagedHeader or DamagedPages. */
 export function checkFile(path: string, check: PageCheck): void {
   const pageBytes = checkHeader(path);
   if (pageBytes === undefined) return;
@@ -29,7 +29,10 @@ export function checkFile(path: string, check: PageCheck): void {
   }
 }
 
-/** Throws DamagedPages. The caller must have checked the magic, version and page size. */
+/**
+ * Validates the file's trees and free list, or throws DamagedPages. The caller must have checked
+ * the magic, version and page size.
+ */
 export function checkPages(file: PageFile, check: PageCheck): void {
   const meta = currentMeta(file);
   const taken = new Uint8Array(meta.lastPage + 1);
@@ -61,9 +64,9 @@ function readValue(file: PageFile, row: PageNode): Buffer {
 }
 
 /**
- * A value of the free list is a count n and n numbers, as mdb_midl_xmerge reads them: a page, or -c
- * followed by the first of c consecutive pages. Nothing is retained, since a large list can exceed
- * the thread's heap.
+ * Marks the pages in one free list value as taken. The value is a count n followed by n numbers, as
+ * mdb_midl_xmerge reads them: a page, or -c followed by the first of c consecutive pages. The page
+ * numbers are not collected, since a large list can exceed the thread's heap.
  */
 function takeFreePages(walk: TreeWalk, list: Buffer): void {
   const count = list.length < 8 ? Number.NaN : readNumber(list, 0);

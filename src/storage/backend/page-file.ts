@@ -9,7 +9,7 @@ import type { Meta, Run } from "./page-layout.ts";
 export interface PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;
-  /** The result must not be modified. Undefined if the page lies past the end of the file. */
+  /** Reads a page, which must not be modified. Undefined if it lies past the end of the file. */
   read(page: number): Buffer | undefined;
   /** Announces reads, so that the disk can work on them in parallel. */
   readonly request?: ((runs: readonly Run[]) => void) | undefined;
@@ -65,7 +65,10 @@ export function readHead(descriptor: number): Meta & { readonly head: Buffer } {
   return { ...newerMeta(readMeta(head), second), head };
 }
 
-/** Reads through a cache of chunks, since pages mostly lie in key order. */
+/**
+ * Reads a file's pages in larger chunks, and caches those. Pages mostly lie in key order, so a
+ * chunk usually holds the next pages of a walk too.
+ */
 export class DiskPageFile implements PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;

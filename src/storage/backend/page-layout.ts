@@ -273,7 +273,7 @@ export function readNumber(bytes: Buffer, at: number): number {
   return u32(bytes, at) + u32(bytes, at + 4) * 0x1_0000_0000;
 }
 
-/** Faster than Buffer's methods. The callers check the bounds. */
+/** Reads a little-endian u16, faster than Buffer's methods. The callers check the bounds. */
 function u16(bytes: Buffer, at: number): number {
   return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
 }

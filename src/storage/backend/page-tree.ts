@@ -38,7 +38,10 @@ interface Place extends Run {
   readonly hi?: PageKey | undefined;
 }
 
-/** Reads runs in parallel. Leaves out those that it cannot read, or that `use` finds damaged. */
+/**
+ * Reads page ranges in parallel, and calls `use` for each. Skips a range that cannot be read, or
+ * for which `use` throws DamagedPages.
+ */
 export type ReadAll = <R extends Run>(runs: R[], use: (bytes: Buffer, run: R) => void) => void;
 
 /** Walks one tree. The rows that it returns point into the buffers of `PageFile.read`. */
@@ -226,7 +229,10 @@ export function readPage(file: PageFile, page: number): Buffer {
   return file.read(page) ?? fail(`page ${page} is beyond the end of the file`);
 }
 
-/** The caller must have checked the magic, version and page size. */
+/**
+ * Validates both meta pages and returns the current one. The caller must have checked the magic,
+ * version and page size.
+ */
 export function currentMeta(file: PageFile): Meta {
   const [first, second] = [0, 1].map((page) => {
     const bytes = file.read(page) ?? fail(`the file ends before meta page ${page}`);

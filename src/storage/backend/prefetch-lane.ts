@@ -37,10 +37,13 @@ export class PrefetchLane {
   readonly #options: PrefetchLaneOptions;
   /** Where records are in the thread's memory, oldest first. */
   readonly #records = new Map<string, { readonly start: number; readonly end: number }>();
-  /** The thread is working on the first job in the queue. */
+  /** The pending jobs. The thread is working on the first. */
   readonly #queue: Queued[] = [];
   readonly #thread: SupervisedThread<PrefetchMethods>;
-  /** Shared with the running thread. A ring: each request overwrites the oldest records. */
+  /**
+   * The ring buffer of prefetched records, shared with the running thread. Each request overwrites
+   * the oldest records.
+   */
   #memory: Buffer | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   #head = 0;
@@ -63,13 +66,19 @@ export class PrefetchLane {
     return this.#records.size === 0;
   }
 
-  /** A view that is valid until the next call of `read`, or until the event loop runs. */
+  /**
+   * Returns a prefetched record, if present. The buffer is valid only until the next call of
+   * `read`, or until the event loop runs.
+   */
   record(key: string): Buffer | undefined {
     const place = this.#records.get(key);
     return place && this.#memory?.subarray(place.start, place.end);
   }
 
-  /** Never rejects. While the thread is down, the main thread reads the records itself. */
+  /**
+   * Queues a prefetch job. Never rejects. Does nothing while the thread is down; the main thread
+   * then reads the records itself.
+   */
   read(job: PrefetchJob): Wait {
     if (!this.#thread.start()) return undefined;
     const last = this.#queue.length > 1 ? this.#queue.at(-1) : undefined;
@@ -85,7 +94,10 @@ export class PrefetchLane {
     return done.promise;
   }
 
-  /** Never rejects. Undefined at the end, and if the thread cannot deliver the slice. */
+  /**
+   * Has the thread read the next slice of records. Never rejects: resolves with undefined at the
+   * end of the range, or if the thread cannot deliver the slice.
+   */
   async pack(job: PackJob): Promise<PackedSlice | undefined> {
     if (!this.#thread.start()) return undefined;
     const queued: Queued = { job, done: Promise.withResolvers<void>() };
@@ -125,7 +137,7 @@ export class PrefetchLane {
       ...place,
     };
     const memory = queued.job.kind === "pack" ? queued.job.memory : undefined;
-    // If the thread fails or is closed, `#release` empties the queue.
+    // Ignore the reply if the job has left the queue, which happens if the thread fails or closes.
     this.#thread.call("read", request, { moved: memory && [memory] }).then(
       (reply) => this.#queue[0] === queued && this.#receive(reply),
       (error: unknown) => this.#queue[0] === queued && this.#thread.fail(error),
@@ -154,7 +166,7 @@ export class PrefetchLane {
       const key = keys[found[at] as number] as string;
       const start = this.#head;
       this.#head += found[at + 1] as number;
-      // The map must stay in the order of the ring.
+      // Delete before setting, so that the map's order matches the order in the ring buffer.
       this.#records.delete(key);
       this.#records.set(key, { start, end: this.#head });
     }
@@ -163,7 +175,10 @@ export class PrefetchLane {
     this.#send();
   }
 
-  /** Each new thread gets fresh memory, since an abandoned thread may still write to the old. */
+  /**
+   * Returns the options for a new thread. It gets fresh shared memory, because an abandoned thread
+   * may still write to the old memory.
+   */
   #prepare(): PrefetchThreadOptions {
     const { descriptor, pageBytes, isCompressed, memoryBytes } = this.#options;
     const memory = new SharedArrayBuffer(memoryBytes);

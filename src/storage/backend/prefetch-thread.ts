@@ -18,7 +18,7 @@ export interface PrefetchThreadOptions {
   readonly memory: SharedArrayBuffer;
 }
 
-/** Keys are latin1 strings. */
+/** A request to the prefetch thread. Keys are latin1 strings. */
 export type PrefetchJob =
   | PackJob
   | { readonly kind: "rows"; readonly keys: readonly string[] }

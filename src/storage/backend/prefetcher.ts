@@ -69,10 +69,10 @@ export class Prefetcher {
     this.#cachedPages?.refresh();
   }
 
-  /** Call after the main thread has read a row from LMDB, which took `ms`. */
+  /** Checks whether a read from LMDB on the main thread, which took `ms`, missed the page cache. */
   noteDirectRead(ms: number): void {
     if (ms < SLOW_READ_MS) return;
-    // Most slow reads are garbage collections, or the thread was preempted.
+    // Count a miss only after a major page fault. Most slow reads are due to GC or preemption.
     const before = this.#pageFaults;
     this.#pageFaults = process.resourceUsage().majorPageFault;
     if (this.#pageFaults > before) this.#noteReads(1, 1);
@@ -152,7 +152,7 @@ export class Prefetcher {
     const pages = (this.#cachedPages ??= new RecordPages(descriptor, pageBytes, false));
     pages.file.misses = 0;
     pages.readRows("key", keys, () => {});
-    // A miss is counted by the thread that then reads the rows.
+    // Count only hits here. After a miss, a prefetch thread reads the rows and reports the miss.
     if (pages.file.misses === 0) this.#noteReads(keys.length, 0);
     return pages.file.misses === 0;
   }

@@ -47,8 +47,9 @@ export async function prepareStore({ path, mode, check, compresses }: Preparatio
 }
 
 /**
- * A copy that an earlier release defragmented has no free list, and LMDB crashes if it must create
- * one in a transaction that frees many pages. Commit a small transaction first to create the list.
+ * Commits a small transaction so that LMDB creates its free list. A file that an earlier release
+ * defragmented has no free list, and LMDB crashes if it must create one in a transaction that frees
+ * many pages.
  */
 function beginFreelist(environment: Environment): void {
   if (!hasCommitRecord(environment)) return;
@@ -62,7 +63,7 @@ function setUpCompression(environment: Environment, compresses: boolean | undefi
   environment.root.transactionSync(() => {
     const hasPlainRows = !isOn || (!wasCompressed && countRows(environment, "key") > 0);
     if (hasPlainRows) markPartlyCompressed(environment);
-    // This checks the dictionaries, or writes the first.
+    // Opening the compressor verifies the stored dictionaries, or writes the first dictionary.
     if (isOn) openCompressor(environment).close();
     writeCommitRecord(environment);
   });

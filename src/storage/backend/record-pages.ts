@@ -17,7 +17,7 @@ const NEIGHBOR_ROWS = 2;
 /** A scan that misses the cache reads at least this much, since it will probably continue. */
 const READ_AHEAD_BYTES = 8 * 1024 * 1024;
 
-/** `stored` includes the checksum, has not been verified, and is valid during the call. */
+/** Receives a row. `stored` includes the checksum, is unverified, and is valid only in the call. */
 export type RowVisitor = (key: Buffer, stored: Buffer) => void;
 
 export class RecordPages {
@@ -78,7 +78,7 @@ export class RecordPages {
     loadBig();
   }
 
-  /** Undefined if the table's root cannot be found now. */
+  /** Returns the cached walker for a table's tree. Undefined if its root cannot be found now. */
   #walkOf(table: Table): TreeWalk | undefined {
     const { file } = this;
     if (!this.#walks.has(table)) {

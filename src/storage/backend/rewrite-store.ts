@@ -43,7 +43,7 @@ const NOTHING = Buffer.alloc(0);
 
 export interface RewriteOptions {
   readonly sourcePath: string;
-  /** Must not exist. The caller removes it after a failure. */
+  /** The path of the new file, which must not exist. The caller removes it after a failure. */
   readonly targetPath: string;
   readonly compresses: boolean;
 }
@@ -55,7 +55,10 @@ interface Copy {
   readonly sync: BackgroundSync;
 }
 
-/** The source must not be written meanwhile. The caller must sync the copy's last pages. */
+/**
+ * Copies the store's rows into a new file. Nothing may write to the source meanwhile. The caller
+ * must sync the copy, because its last pages are not yet durable.
+ */
 export async function rewriteStore(options: RewriteOptions): Promise<void> {
   const { sourcePath, targetPath, compresses } = options;
   const descriptors = [openSync(sourcePath, "r")];

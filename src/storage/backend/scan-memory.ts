@@ -11,7 +11,10 @@ export class ScanMemory {
   readonly #bytes = Buffer.allocUnsafeSlow(CAPACITY_BYTES);
   #usedBytes = 0;
 
-  /** The copy is valid until `reset`. What does not fit gets a buffer of its own. */
+  /**
+   * Copies a value into the reused memory, where it is valid until `reset`. A value that does not
+   * fit gets a buffer of its own.
+   */
   copy(source: Uint8Array, size: number): Buffer {
     const start = this.#usedBytes;
     if (start + size > CAPACITY_BYTES) return copyOf(source, size);

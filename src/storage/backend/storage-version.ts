@@ -7,7 +7,10 @@ import type { Row } from "./types.ts";
 const STORAGE_VERSION_KEY = Buffer.from("storageVersion");
 const FIRST_MINOR = 6;
 
-/** All rows of `meta` as a snapshot has them. Unchanged while the cluster version is undecided. */
+/**
+ * Adjusts `storageVersion` in the rows of `meta` to the cluster version, for a snapshot. Returns
+ * the rows unchanged while the cluster version is undecided.
+ */
 export function withStorageVersion(rows: Row[], clusterVersion: Buffer | undefined): Row[] {
   const minor = Number(/^3\.(\d+)\./.exec(clusterVersion?.toString() ?? "")?.[1] ?? 0);
   if (minor === 0) return rows;

@@ -58,7 +58,7 @@ export async function openStoreWriter(options: StoreWriterOptions): Promise<Stor
 
 export class StoreWriter {
   file: OpenFile;
-  /** After a failure nothing is written again. */
+  /** The error that stopped the writer. Once it is set, nothing is written again. */
   failure: BackendFailed | undefined;
   /** Set if the failure left no file to read from. */
   isUnreadable = false;
@@ -67,7 +67,7 @@ export class StoreWriter {
   #activity: Activity | undefined;
   /** Settles when the last queued activity has ended. Never rejects. */
   #queue: Promise<unknown> = Promise.resolve();
-  /** Runs only during a pass of `verify` over a large file, and while records are compressed. */
+  /** The worker thread. It runs only while a large file is verified or records are compressed. */
   #thread: SupervisedThread<StoreMethods> | undefined;
   /** Resolves when the last defragmentation thread has exited. A hung one may still write. */
   #copierExited: Promise<void> | undefined;
@@ -84,7 +84,7 @@ export class StoreWriter {
     return this.file.isCompressed && this.#options.compresses !== false;
   }
 
-  /** `onDurable` is called as soon as reads see the operations. */
+  /** Writes the operations in one transaction. `onDurable` is called as soon as reads see them. */
   commit(parts: readonly Buffer[], isOversized: boolean, onDurable: () => void): Promise<void> {
     return this.#inTurn("committing", async () => {
       const { environment, descriptor, path } = this.file;
@@ -182,7 +182,8 @@ export class StoreWriter {
         await prepare({ path: target, mode: "write", check: undefined, compresses });
         this.file = new OpenFile(target, "write", prefetch);
       } catch (error) {
-        // A restart would use the copy, so the old file must not be written again.
+        // Fail permanently: a restart would open the copy, and lose any more writes to the old
+        // file.
         throw await this.#fail(`cannot open ${target}`, error);
       }
       for (const name of [old.path, `${old.path}-lock`]) rmSync(name, { force: true });
@@ -191,9 +192,10 @@ export class StoreWriter {
   }
 
   /**
-   * LMDB keeps a buffer for each page of its largest transaction until every thread has closed the
-   * file. After a large delete, that can be a quarter of the memory limit. Call this again when a
-   * reader has released the file.
+   * Reopens the file after an oversized transaction, to free memory. LMDB keeps a buffer for each
+   * page of its largest transaction until every thread has closed the file. After a large delete,
+   * that can be a quarter of the memory limit. Open readers prevent the reopening, so call this
+   * again when one releases the file.
    */
   reopenIfDue(): void {
     if (!this.#isReopenDue) return;
@@ -213,7 +215,10 @@ export class StoreWriter {
     reopened.catch(() => undefined);
   }
 
-  /** Calls `closeReaders` when nothing more will be written. Rejects if a draft is not durable. */
+  /**
+   * Closes the store, calling `closeReaders` after the last write. Rejects if the store is a draft
+   * (written without syncs) and cannot be made durable.
+   */
   async close(closeReaders: () => Promise<void>): Promise<void> {
     await this.#inTurn("closing", async () => {
       this.#isReopenDue = false;
@@ -295,7 +300,7 @@ async function failureOf(what: string, error: unknown, path: string): Promise<Ba
   return backendError(`${what}: no space left on device (${directory})`, "ENOSPC");
 }
 
-/** Returns false if statfs fails, since the disk then has a different problem. */
+/** Whether the disk is full. Returns false if statfs fails, which indicates a different problem. */
 function isFull(directory: string): Promise<boolean> {
   return statfs(directory).then(
     ({ bavail, bsize }) => bavail * bsize < FULL_BYTES,

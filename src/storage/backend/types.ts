@@ -171,8 +171,9 @@ export interface Backend {
   /** Like `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
   prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait;
   /**
-   * Undefined when absent. Throws CorruptRecord on a bad checksum. With `isBorrowed` the value may
-   * be a view that is valid only until the next call of any backend, which saves a copy.
+   * Returns the key's value, or undefined if it is absent. Throws CorruptRecord on a bad checksum.
+   * With `isBorrowed` the value may be a view that is valid only until the next call of any
+   * backend, which saves a copy.
    */
   get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined;
   /** Bytes of the value, which is neither copied nor checked; undefined when absent. */
@@ -183,7 +184,7 @@ export interface Backend {
    * from one consistent view, so callers should page with a small `limit`. `lo` may be empty.
    */
   scan(table: Table, lo: Buffer, hi: Buffer | undefined, limit: number, bytesMax?: number): Row[];
-  /** Keys have 1 to KEY_BYTES_MAX bytes. Returns a checksum of key and value, kept with them. */
+  /** Writes a row, and returns the checksum stored with it. Keys have 1 to KEY_BYTES_MAX bytes. */
   put(table: Table, key: Buffer, value: Buffer): number;
   delete(table: Table, key: Buffer): void;
   /** Sets the log position of the writes so far. It is committed in the same batch. */

@@ -30,9 +30,9 @@ const SIGNATURES = {
 type Functions = NativeLibrary<keyof typeof SIGNATURES>["functions"];
 
 export interface Zstd {
-  /** Returns the size of the frame in `target`, or undefined if it does not fit. */
+  /** Compresses into `target`. Returns the compressed size, or undefined if it does not fit. */
   compress(value: Uint8Array, target: Uint8Array): number | undefined;
-  /** Returns false unless `frame` is valid and fills `target` exactly. */
+  /** Decompresses into `target`. Returns false unless `frame` is valid and fills it exactly. */
   decompress(frame: Uint8Array, target: Uint8Array): boolean;
   /** Frees memory that the garbage collector does not manage. */
   close(): void;
@@ -40,7 +40,10 @@ export interface Zstd {
 
 let native: { readonly functions: Functions | undefined } | undefined;
 
-/** `dictionary` is raw content, and must not begin with zstd's dictionary magic number. */
+/**
+ * Creates a zstd codec. `dictionary` is raw content, and must not begin with zstd's dictionary
+ * magic number.
+ */
 export function openZstd(dictionary: Buffer): Zstd {
   native ??= { functions: bindNative(SIGNATURES)?.functions };
   const { functions } = native;
@@ -48,8 +51,8 @@ export function openZstd(dictionary: Buffer): Zstd {
 }
 
 /**
- * Throws BackendFailed if only `node:zlib` is available, and it has no zstd or ignores its
- * dictionaries. Intact records would otherwise be taken for corrupt.
+ * Throws BackendFailed if this Node.js cannot use zstd with dictionaries, either natively or
+ * through `node:zlib`. Without this check, intact records would be reported as corrupt.
  */
 export function requireZstd(): void {
   native ??= { functions: bindNative(SIGNATURES)?.functions };

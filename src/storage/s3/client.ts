@@ -19,9 +19,12 @@ import { type HttpResponse, readDocument, type Transport } from "./transport.ts"
 import { afterAttempts, retryDelayMs, unlessAborted } from "./waiting.ts";
 import { type Element, rootOf, textOf } from "./xml.ts";
 
-/** Hashing this much takes under 1 ms. Up to four parts are hashed at a time. */
+/** Bytes hashed between yields, which takes under 1 ms. Up to four parts are hashed at a time. */
 const HASH_SLICE_BYTES = 256 * 1024;
-/** Services reject a signature that is 5 or 15 minutes off. */
+/**
+ * The clock skew above which the signing time is corrected. Services reject a signature whose time
+ * is off by 5 or 15 minutes.
+ */
 const SKEW_MS_MAX = 4 * 60_000;
 /** Immediate retries of a request: one each to correct the region, clock and credentials. */
 const CORRECTIONS_MAX = 3;
@@ -45,7 +48,7 @@ export interface ClientParts {
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** "" is the bucket itself. */
+  /** The object's key, or "" for a request to the bucket itself. */
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
@@ -163,7 +166,10 @@ export class S3Client {
     }
   }
 
-  /** Only the region is taken from a redirect. Requests never go to a host that a server names. */
+  /**
+   * Switches to the region that a redirect or error response reports. Only the region is used:
+   * requests never go to a host that a server supplies.
+   */
   #correctRegion(response: HttpResponse, root: Element | undefined, signing: Signing): boolean {
     if (![301, 302, 307, 400].includes(response.status)) return false;
     const region = textOf(root, "Region") || String(response.headers["x-amz-bucket-region"] ?? "");
@@ -190,8 +196,9 @@ export class S3Client {
 }
 
 /**
- * Data is protected by a signed Content-MD5: Object Lock requires a checksum, and this is the only
- * one that every service knows. SHA-256 in addition would more than double the CPU time.
+ * Computes the length and checksum headers of a request body. Object data gets a signed
+ * Content-MD5, because Object Lock requires a checksum and only MD5 works with every service.
+ * Adding SHA-256 would more than double the CPU time.
  */
 async function headersOfBody(request: S3Request): Promise<Record<string, string>> {
   const { method, body = new Uint8Array(), signal } = request;
@@ -252,7 +259,7 @@ function encode(text: string): string {
   );
 }
 
-/** The reply's root element, which must be `name`. Throws a transient Failure. */
+/** Returns the reply's root element, or throws a transient Failure if its name is not `name`. */
 export function documentOf({ root }: Reply, name: string): Element {
   if (root?.name === name) return root;
   throw invalidResponse(`expected the XML document ${name}`);

@@ -32,7 +32,7 @@ export interface WebIdentity {
   readonly sessionName: string;
 }
 
-/** Services on the host itself respond at once or never. */
+/** The timeout for credential services on this host. It is short: they respond at once or never. */
 const LOCAL_STALL_MS = 2_000;
 /** The addresses of the ECS agent and of the EKS Pod Identity agent. */
 const ECS_HOST = "169.254.170.2";
@@ -90,7 +90,8 @@ async function call(access: ServiceAccess, request: Call): Promise<Reply> {
   const mayPass =
     isTransientStatus(status) ||
     /^(Throttling|IDPCommunicationError)/.test(code) ||
-    // STS also calls a token invalid when the identity provider is slow to serve its keys.
+    // Retry this too: STS reports an invalid token when the identity provider serves its keys
+    // slowly.
     (code === "InvalidIdentityToken" && cause.includes("retrieve verification key"));
   const traits = mayPass ? { isTransient: true } : { code: "EACCES" };
   throw new Failure(`no credentials from ${source}: ${cause}; ${remedy}`, traits);
@@ -120,7 +121,7 @@ function fromJson(source: string, reply: Reply): Credentials {
   });
 }
 
-/** Token files are rotated, so they are read for every use. */
+/** Reads a token file. The result is not cached, because token files are rotated. */
 async function readToken(path: string): Promise<string> {
   const bytes = await readSettingsFile(path).catch((error: unknown) => {
     throw unreadable(`the token file ${path}`, error);
@@ -198,7 +199,7 @@ export function instanceMetadataUrl(env: Env): URL {
   return parseEndpoint(variable(env, name) ?? fallback, name);
 }
 
-/** IMDSv2 only: every instance supports it. */
+/** Gets credentials from EC2 instance metadata. Uses only IMDSv2, which every instance supports. */
 export async function fromInstanceMetadata(access: ServiceAccess, base: URL): Promise<Credentials> {
   const source = "instance metadata";
   const common = { source, remedy: "attach an IAM role to the instance", isLocal: true };

@@ -24,7 +24,9 @@ export interface CredentialSources {
   readonly access: ServiceAccess;
   readonly stsEndpoint: URL;
   readonly allowsInstanceMetadata: boolean;
-  /** How the user allows instance metadata, for the error when nothing else is found. */
+  /**
+   * The flag that enables instance metadata. Suggested in the error if there are no credentials.
+   */
   readonly instanceMetadataFlag: string | undefined;
 }
 
@@ -99,7 +101,7 @@ async function fromSettings(
 
 interface Cached {
   readonly credentials: Credentials;
-  /** Both are monotonic times. */
+  /** When to renew the credentials, and when they expire, on the monotonic clock. */
   renewAtMs: number;
   readonly expiresAtMs: number;
 }
@@ -117,7 +119,10 @@ export class CredentialCache {
     this.#log = log;
   }
 
-  /** Callers share one renewal, and wait for it only if there are no valid credentials. */
+  /**
+   * Returns the credentials, renewing them when due. Concurrent callers share one renewal, and wait
+   * for it only if there are no valid credentials.
+   */
   async get(): Promise<Credentials> {
     const cached = this.#cached;
     const nowMs = this.#clock.monotonicMs();
@@ -154,7 +159,8 @@ export class CredentialCache {
   async #fetch(): Promise<Credentials> {
     const startMs = this.#clock.monotonicMs();
     const credentials = await this.#find();
-    // During an outage, instance metadata serves expired credentials that AWS still accepts.
+    // Treat already expired credentials as having no expiry. During an outage, instance metadata
+    // serves expired credentials that AWS still accepts.
     const lifetimeMs = credentials.lifetimeMs > 0 ? credentials.lifetimeMs : Infinity;
     const usableMs = Math.max(lifetimeMs - RENEW_BEFORE_MS, lifetimeMs / 2);
     const renewAtMs = startMs + (lifetimeMs === Infinity ? RECHECK_MS : usableMs);

@@ -10,7 +10,7 @@ export async function* download(
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   let position = offset;
-  /** Set once bytes were delivered. The rest must come from the same version of the object. */
+  /** The object's ETag, set once bytes were delivered. A resumed download must match it. */
   let etag: string | undefined;
   for (let attempt = 1; ; attempt += 1) {
     const request: S3Request = {

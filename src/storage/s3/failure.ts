@@ -12,8 +12,8 @@ export interface FailureTraits {
 }
 
 /**
- * The message gives the cause and the remedy, and holds no secret. S3Store prefixes it with the
- * object's URL.
+ * A failed S3 operation. The message gives the cause and the remedy, and holds no secret. S3Store
+ * prefixes it with the object's URL.
  */
 export class Failure extends Error {
   override readonly name = "Failure";
@@ -33,7 +33,10 @@ export function hasServiceCode(error: unknown, serviceCode: string): boolean {
   return error instanceof Failure && error.traits.serviceCode === serviceCode;
 }
 
-/** For a response that no S3 service would send. A proxy may have damaged it, so it is retried. */
+/**
+ * The error for a response that no S3 service would send. The request is retried, because a proxy
+ * may have damaged the response.
+ */
 export function invalidResponse(problem: string): Failure {
   const remedy =
     "check that AWS_ENDPOINT_URL is the address of an S3 API, not of a web console, " +
@@ -65,7 +68,7 @@ export function isTransientStatus(status: number): boolean {
 
 export interface ServiceError {
   readonly status: number;
-  /** Both are empty if the response had no error document. */
+  /** The code and message of the response's error document. Both are empty if it had none. */
   readonly code: string;
   readonly message: string;
   readonly retryAfter: string | undefined;
@@ -105,11 +108,12 @@ export function explain(error: ServiceError, context: RequestContext): Failure {
 function classify(error: ServiceError, context: RequestContext): [string, FailureTraits] {
   const { status, code } = error;
   const { permission, credentialSource, origin } = context;
-  // The service took the bucket in the request's path for a key.
+  // NoSuchKey for a listing means that the service read the bucket name in the path as a key.
   if (code === "NoSuchKey" && context.isListing) {
     return ["remove the bucket's name from the host or path of AWS_ENDPOINT_URL", {}];
   }
-  // Any other 404 says nothing about the object, and must not look like "there is no backup".
+  // Only NoSuchKey proves that the object is missing. Any other 404 must not become ENOENT, which
+  // callers would read as "there is no backup".
   if (code === "NoSuchKey") {
     return ["check the location, and the bucket's lifecycle rules", { code: "ENOENT" }];
   }

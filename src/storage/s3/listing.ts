@@ -4,7 +4,7 @@ import { documentOf, type S3Client } from "./client.ts";
 import { invalidResponse } from "./failure.ts";
 import { childrenOf, type Element, textOf } from "./xml.ts";
 
-/** Services allow 1 000, but parsing that many would hold the event loop for 20 to 40 ms. */
+/** Keys per listing page. Services allow 1,000, but parsing that many blocks for 20 to 40 ms. */
 const PAGE_KEYS = 250;
 
 type Query = Readonly<Record<string, string>>;
@@ -34,7 +34,7 @@ export async function listObjects(
     "list-type": "2",
     prefix,
     delimiter: "/",
-    // XML cannot hold every character that a key can.
+    // Ask for percent-encoded keys, because a key can contain characters that XML cannot.
     "encoding-type": "url",
     "max-keys": String(PAGE_KEYS),
   };

@@ -6,7 +6,9 @@ export interface S3Location {
   readonly prefix: string;
 }
 
-/** Wider than AWS's rule for new buckets: old buckets, Ceph and GCS allow more. */
+/**
+ * Valid bucket names. Laxer than AWS's current rule, since old buckets, Ceph and GCS allow more.
+ */
 const BUCKET = /^[a-z0-9][\w.-]{1,253}[a-z0-9]$/i;
 /** Keys have at most 1 024 bytes. This leaves space for the names of the objects. */
 const PREFIX_BYTES_MAX = 768;
@@ -15,7 +17,10 @@ export function isS3Url(location: string): boolean {
   return /^s3:/i.test(location);
 }
 
-/** Throws an Error that says what to write. It never quotes `url`, which may hold a secret. */
+/**
+ * Parses `s3://BUCKET/PREFIX`, or throws an Error that gives the expected form. The message never
+ * quotes `url`, which may hold a secret.
+ */
 export function parseS3Url(url: string): S3Location {
   const [, bucket, path = ""] = /^s3:\/\/([^/]+)(?:\/(.*))?$/is.exec(url) ?? [];
   if (bucket === undefined) throw new Error("expected s3://BUCKET or s3://BUCKET/PREFIX");

@@ -1,4 +1,4 @@
-/** The proxy variables, and an HTTPS agent that looks after its connections to a proxy. */
+/** Reads the proxy environment variables, and provides an HTTPS agent for proxy tunnels. */
 import type { RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
 import { bypassesProxy } from "#host/outbound";

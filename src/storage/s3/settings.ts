@@ -66,7 +66,7 @@ function expandHome(path: string, env: Env): string {
 
 export interface Settings {
   readonly region: string;
-  /** Undefined means AWS. */
+  /** The custom S3 endpoint, or undefined to use AWS. */
   readonly s3Endpoint: URL | undefined;
   readonly stsEndpoint: URL;
   /** AWS is reached at its FIPS endpoints. */
@@ -127,7 +127,10 @@ export function settingsOf(env: Env, profile: Profile): Settings {
   };
 }
 
-/** These variables correspond to the AWS CLI's options --sse and --sse-kms-key-id. */
+/**
+ * Builds the server-side encryption headers from AWS_S3_SSE and AWS_S3_SSE_KMS_KEY_ID, which
+ * correspond to the AWS CLI's options --sse and --sse-kms-key-id.
+ */
 function encryptionHeadersOf(env: Env): Record<string, string> {
   const keyId = variable(env, "AWS_S3_SSE_KMS_KEY_ID");
   const method = variable(env, "AWS_S3_SSE") ?? (keyId && "aws:kms");
@@ -146,7 +149,10 @@ function encryptionHeadersOf(env: Env): Record<string, string> {
   return { [header]: method, [`${header}-aws-kms-key-id`]: keyId };
 }
 
-/** `source` names the setting. The error does not quote `text`, which may hold a password. */
+/**
+ * Parses an endpoint URL. An error mentions `source`, the setting's name, but does not quote
+ * `text`, which may hold a password.
+ */
 export function parseEndpoint(text: string, source: string): URL {
   const url = /^https?:\/\//i.test(text) ? URL.parse(text) : null;
   if (url !== null && url.username === "" && url.password === "") return url;

@@ -5,7 +5,7 @@ import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import { Failure } from "./failure.ts";
 
-/** Lowercase keys. A nested one is "parent.key", such as "s3.addressing_style". */
+/** A section's settings by lowercase name. Nested ones have names like "s3.addressing_style". */
 export type Section = ReadonlyMap<string, string>;
 
 /**
@@ -70,8 +70,8 @@ export interface SharedFile {
 }
 
 /**
- * A missing file reads as empty. So does an unreadable file at the default path (`isNamed` is
- * false), which systemd's ProtectHome may have hidden.
+ * Reads an AWS config or credentials file. A missing file is treated as empty. So is an unreadable
+ * file at the default path (`isNamed` is false), which systemd's ProtectHome may have hidden.
  */
 export async function readSharedFile(path: string, isNamed: boolean): Promise<SharedFile> {
   let bytes: Buffer;

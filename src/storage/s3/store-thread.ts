@@ -15,7 +15,10 @@ export interface LogLine {
   readonly fields: LogFields | undefined;
 }
 
-/** A fast upload would otherwise wake the main thread thousands of times a second. */
+/**
+ * The minimum time between progress reports. Without it, a fast upload would wake the main thread
+ * thousands of times a second.
+ */
 const PROGRESS_PERIOD_MS = 1_000;
 
 const logAt =

@@ -104,7 +104,7 @@ class S3Store implements ObjectStore {
       await client
         .call(request, () => undefined)
         .catch((error: unknown) => {
-          // GCS reports a missing object. S3 does not.
+          // Ignore an object that is already gone. GCS reports that as an error; S3 does not.
           if (!hasServiceCode(error, "NoSuchKey")) throw error;
         });
     });
@@ -136,7 +136,7 @@ class S3Store implements ObjectStore {
     return this.#key(directory === "" ? "" : `${directory}/`);
   }
 
-  /** Parts are invisible but billed until their upload is aborted. */
+  /** Aborts a failed upload. Until then, its parts do not appear in listings but are billed. */
   async #abandon(client: S3Client, upload: Upload, name: string, reason: unknown): Promise<void> {
     const unfinished = await upload.cancel(reason);
     if (unfinished === undefined) return;
@@ -168,7 +168,10 @@ class S3Store implements ObjectStore {
     });
   }
 
-  /** Settings are read once. If they are invalid, the next call reads them again. */
+  /**
+   * Returns the client, creating it from the settings on first use. If the settings are invalid,
+   * the next call reads them again.
+   */
   async #connect(): Promise<S3Client> {
     this.#closing.signal.throwIfAborted();
     this.#client ??= this.#newClient().catch((error: unknown) => {

@@ -6,7 +6,9 @@ import { describeObject, parseS3Url, type S3Location } from "./location.ts";
 import type { S3Options } from "./store.ts";
 import type { LogLine, StoreMethods, StoreThreadData } from "./store-thread.ts";
 
-/** A little more than the store itself waits for the service to abort its uploads. */
+/**
+ * How long `close` waits for the thread: a little longer than the thread waits to abort uploads.
+ */
 const CLOSE_MS_MAX = 1_200;
 const HEAP_MB = 256;
 
@@ -89,10 +91,10 @@ class ThreadStore implements ObjectStore {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const limit = setTimeout(() => void this.#thread.close(), CLOSE_MS_MAX);
-    // A thread that has failed or hangs cannot abort its uploads.
+    // Ask the thread to abort its uploads. Ignore errors: a failed or hung thread cannot do so.
     if (this.#isUsed) await Promise.allSettled([this.#thread.call("close", undefined)]);
     clearTimeout(limit);
-    // The thread may be in a name lookup, which nothing can interrupt.
+    // Do not wait for the thread to exit: it may be in a DNS lookup, which nothing can interrupt.
     void this.#thread.close();
   }
 

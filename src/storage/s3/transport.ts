@@ -17,11 +17,14 @@ const https = process.getBuiltinModule("node:https");
 
 /** A body is written in slices, so that TLS encrypts little at a time and progress is visible. */
 const SLICE_BYTES = 64 * 1024;
-/** A larger body waits for "100 Continue". */
+/** The largest request body that is sent without waiting for "100 Continue". */
 const UNASKED_BYTES_MAX = 256 * 1024;
 /** How many times the send queue is checked per stall timeout, while no write completes. */
 const QUEUE_CHECKS = 4;
-/** Above the largest page of a listing: 1 000 keys of 1 024 percent-encoded bytes. */
+/**
+ * The size limit of an XML response. It exceeds the largest page of a listing: 1,000 keys of 1,024
+ * percent-encoded bytes.
+ */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Idle connections are closed before a server or a NAT gateway drops them silently. */
 const IDLE_MS = 15_000;
@@ -48,7 +51,7 @@ export interface HttpRequest {
 export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** Must be iterated, or else the response must be discarded. */
+  /** The response body. The caller must either iterate over it or call `discard`. */
   readonly body: AsyncIterable<Buffer>;
   readonly discard: () => void;
 }
@@ -174,7 +177,7 @@ class Exchange {
     this.#request.onProgress?.();
   }
 
-  /** A server may reject a request before it has read the body. */
+  /** Whether to stop sending the body. A server may reject a request before reading all of it. */
   get #isOver(): boolean {
     return this.#hasResponse || this.#call.destroyed;
   }
@@ -198,7 +201,10 @@ class Exchange {
     }
   }
 
-  /** Only time spent waiting for the server counts as a stall. The consumer may be slow. */
+  /**
+   * Awaits `event` with the stall timeout. The timeout runs only while waiting for the server, so a
+   * slow consumer of the response does not trigger it.
+   */
   async #wait<T>(event: Promise<T>): Promise<T> {
     const { stallMs, signal, url } = this.#request;
     const stalled = (): void => this.#failed.abort(new Error(`silent for ${stallMs / 1000} s`));
@@ -231,7 +237,7 @@ function connectionFailure(error: unknown, { origin }: URL): Failure {
   if (code === "EPROTO" || code === "ERR_SSL_WRONG_VERSION_NUMBER") {
     return new Failure(`TLS handshake with ${origin} failed; check that this port serves HTTPS`);
   }
-  // An error of a proxy tunnel quotes the proxy's URL, which may hold a password.
+  // Strip credentials: a proxy tunnel's error quotes the proxy's URL, which may hold a password.
   const cause = (errorText(error) || code).replaceAll(/\/\/\S*@/g, "//").trim();
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     const remedy = "check the endpoint's name, or set AWS_CA_BUNDLE to its CA certificate";
@@ -241,7 +247,7 @@ function connectionFailure(error: unknown, { origin }: URL): Failure {
   return new Failure(message, { isTransient: true });
 }
 
-/** Reads a body that is a document, not an object. */
+/** Reads a small response body, such as an XML document, into memory. Not for object data. */
 export async function readDocument(response: HttpResponse): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;

@@ -9,13 +9,13 @@ import { listObjects, type UnfinishedUpload } from "./listing.ts";
 import { escapeXml, textOf } from "./xml.ts";
 
 const MIB = 1024 * 1024;
-/** S3 requires 5 MiB. This size allows objects of 78 GiB. */
+/** The smallest part size. S3 requires at least 5 MiB; 8 MiB allows objects of 78 GiB. */
 const PART_BYTES_MIN = 8 * MIB;
 const PARTS_MAX = 10_000;
 /** The memory limit for parts being sent or filled. Two parts are always allowed, however large. */
 const BUFFERED_BYTES = 32 * MIB;
 const FIRST_BUFFER_BYTES = 64 * 1024;
-/** Copied in one iteration of the event loop. */
+/** The most bytes copied in one iteration of the event loop. */
 const COPY_BYTES = 512 * 1024;
 const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
 
@@ -49,7 +49,9 @@ export class Upload {
     setMaxListeners(0, this.#cancelled.signal);
   }
 
-  /** If this rejects, or is no longer awaited, call `cancel`. */
+  /**
+   * Uploads the chunks. If this rejects, or is no longer awaited, the caller must call `cancel`.
+   */
   async run(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     // Most objects are small, so the first buffer grows with the data.
     let buffer: Buffer = Buffer.allocUnsafeSlow(FIRST_BUFFER_BYTES);
@@ -69,7 +71,7 @@ export class Upload {
         buffer.set(slice, filled);
         filled += slice.length;
         at += slice.length;
-        // A source that has its data in memory would otherwise hold the event loop.
+        // Yield periodically, or a source with its data in memory would block the event loop.
         if (filled % COPY_BYTES < slice.length) await yieldToLoop(holdingTimers);
       }
     }
@@ -162,8 +164,8 @@ export class Upload {
 }
 
 /**
- * An ETag is opaque: with KMS and on R2 it is not the MD5. A response without an ETag means that
- * nothing was stored.
+ * Returns the reply's ETag, or throws if there is none, which means that nothing was stored. The
+ * ETag is opaque: with KMS and on R2 it is not the MD5.
  */
 function etagOf({ headers }: Reply): string {
   if (headers.etag === undefined) throw invalidResponse("the stored data has no ETag");

@@ -3,7 +3,10 @@ import { parseXml, XmlElement, XmlError } from "@rgrove/parse-xml";
 
 export type Element = XmlElement;
 
-/** The root element, or undefined if `body` is not XML. The parser's error would quote the body. */
+/**
+ * Parses `body` and returns its root element, or undefined if it is not XML. The parser's error is
+ * dropped, because it would quote the body.
+ */
 export function rootOf(body: Buffer): Element | undefined {
   try {
     // A slow request is kept alive with white space, which may precede the XML declaration.

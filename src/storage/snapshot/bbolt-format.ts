@@ -80,7 +80,7 @@ export function putU64(into: Buffer, at: number, value: number): void {
   into.writeUInt32LE(Math.floor(value / 0x1_0000_0000), at + 4);
 }
 
-/** Values above 2^53 are rounded, but still fail every bounds check. */
+/** Reads a little-endian u64. Values above 2^53 are rounded, but still fail every bounds check. */
 export function getU64(from: Buffer, at: number): number {
   return from.readUInt32LE(at) + from.readUInt32LE(at + 4) * 0x1_0000_0000;
 }

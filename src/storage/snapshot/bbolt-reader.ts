@@ -84,7 +84,7 @@ export class BboltFile {
     return last === undefined ? undefined : Buffer.from(last.key);
   }
 
-  /** Undefined for a bucket that is not there. */
+  /** Reads a bucket's root page. Undefined if the bucket does not exist. */
   async #rootOf(bucket: string): Promise<Page | undefined> {
     const found = this.#buckets.get(bucket);
     if (found === undefined) return undefined;

@@ -52,7 +52,8 @@ export class BboltPages {
   }
 
   /**
-   * Throws SnapshotCorrupt for a file without a valid meta page. The caller must close the file.
+   * Opens a bbolt file for inspection, or throws SnapshotCorrupt if it has no valid meta page. The
+   * caller must close the file.
    */
   static async open(file: ReadableFile): Promise<BboltPages> {
     return new BboltPages(await PageSource.open(file));
@@ -128,7 +129,7 @@ export class BboltPages {
     return scan;
   }
 
-  /** Undefined: the file was written without a freelist. */
+  /** Reads the freelist page. Undefined if the file was written without a freelist. */
   async #listed(): Promise<RawPage | undefined> {
     const { freelistPage, pageCount } = this.#pages.meta;
     if (freelistPage >= pageCount) return undefined;

@@ -60,7 +60,10 @@ const WAL_SEGMENT: OtherFormat = {
   advice: "to restore scheduled backups, give their directory with --from",
 };
 
-/** Undefined for a snapshot, whether intact or not, and for a format that is not known. */
+/**
+ * Identifies a file that is in a known format other than a snapshot, such as gzip. Returns
+ * undefined for a snapshot, whether intact or not, and for an unknown format.
+ */
 export async function otherFormatOf(file: ReadableFile): Promise<OtherFormat | undefined> {
   const head = Buffer.alloc(HEAD_BYTES);
   await file.read(head, 0);

@@ -38,7 +38,7 @@ export interface RawPage {
 
 const PAGE_BYTES_MIN = 512;
 const PAGE_BYTES_MAX = 65_536;
-/** A page with more overflow is refused: no etcd request is that large. */
+/** The size limit of a page including its overflow pages. No etcd request is this large. */
 const RUN_BYTES_MAX = 256 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const CHUNKS_MAX = 16;

@@ -53,7 +53,7 @@ export class TreeCounter {
     this.#put(0, keyBytes, ELEMENT_BYTES + keyBytes + valueBytes);
   }
 
-  /** The id of the tree's root. */
+  /** Counts the remaining pages, and returns the ID of the tree's root page. */
   finish(): number {
     for (let level = 0; ; level += 1) {
       const page = this.#levels[level] as CountedPage;

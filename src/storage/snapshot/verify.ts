@@ -92,7 +92,10 @@ export interface SnapshotStatus {
   readonly version: string;
 }
 
-/** With `countsRows`, `totalKey` is the number of rows in all buckets, as up to etcd 3.5. */
+/**
+ * Computes what `snapshot status` prints. With `countsRows`, `totalKey` is the number of rows in
+ * all buckets, as in etcd 3.5 and earlier.
+ */
 export async function snapshotStatus(
   file: ReadableFile,
   countsRows = false,

@@ -58,7 +58,7 @@ export class ArchiveWriter {
     return this.#last;
   }
 
-  /** `entries` must directly follow those added before. */
+  /** Encodes entries, which must directly follow those added before. */
   add(entries: readonly Entry[]): void {
     for (const entry of entries) this.#crc = this.#records.addEntry(this.#crc, entry);
     this.#last = entries.at(-1) ?? this.#last;

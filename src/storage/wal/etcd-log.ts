@@ -131,7 +131,10 @@ class Collector {
     if (this.#isWanted(entry)) this.entries.push({ ...entry, data: Buffer.from(entry.data) });
   }
 
-  /** A snapshot is committed, so an entry that contradicts it and all later ones are void. */
+  /**
+   * Handles a snapshot record. A snapshot is committed, so an entry that conflicts with it is
+   * dropped, along with all later entries.
+   */
   #takeSnapshot(snapshot: WalSnapshot): void {
     this.snapshots.push(snapshot);
     const entry = this.entries.findLast(({ index }) => index === snapshot.index);

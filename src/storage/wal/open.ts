@@ -35,7 +35,10 @@ interface Draft {
   readonly to: string;
 }
 
-/** An existing directory is reused: it may be a mount point, or hold quarantined segments. */
+/**
+ * Chooses where a new WAL is built before it is renamed into place. An existing WAL directory is
+ * reused, because it may be a mount point or hold quarantined segments.
+ */
 async function draftOf(disk: Disk, directory: string, name: string): Promise<Draft> {
   const isThere = await disk.exists(directory);
   if (isThere && (await walExists(disk, directory))) {

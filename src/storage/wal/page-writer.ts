@@ -25,7 +25,7 @@ export function pageEnd(offset: number): number {
   return pageStart(offset + PAGE_BYTES - 1);
 }
 
-/** Resolves when durable. `pages` must be aligned, and is borrowed until then. */
+/** Writes pages durably. `pages` must be aligned, and must not change until this resolves. */
 export function writePages(file: PageFile, pages: Uint8Array, offset: number): Promise<void> {
   return file.writeUncached?.(pages, offset) ?? file.writeDurable(pages, offset);
 }
@@ -42,8 +42,8 @@ export class PageWriter {
   }
 
   /**
-   * Resolves when durable; `bytes` is borrowed until then. `offset` must be where the previous
-   * write ended, or 0 for a new file.
+   * Appends `bytes` and resolves when they are durable; they must not change until then. `offset`
+   * must be where the previous write ended, or 0 for a new file.
    */
   write(file: OpenFile, bytes: Uint8Array, offset: number): Promise<void> {
     const staged = this.#staged;

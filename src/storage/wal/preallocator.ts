@@ -55,7 +55,7 @@ export class Preallocator {
     return this.#run !== undefined && this.#run.lo < hi ? this.#run.done : undefined;
   }
 
-  /** Settles when nothing is being written and nothing will be. */
+  /** Stops preallocating, and waits for the write of zeros in progress, if any. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#run?.done;

@@ -60,7 +60,7 @@ const ENDS_MAX = 16;
 export class RangeReader {
   readonly #disk: Disk;
   readonly #log: GrowingLog;
-  /** Sorted by position in the WAL. */
+  /** Saved positions from which a read can start, sorted by their place in the WAL. */
   #marks: Mark[] = [];
   /** Where recent reads ended, and so where the next ones are likely to start. */
   #ends: Mark[] = [];
@@ -136,7 +136,7 @@ export class RangeReader {
     return best;
   }
 
-  /** Returns the running CRC where reading stopped. */
+  /** Reads the wanted entries of one segment, and returns the running CRC where it stopped. */
   async #readSegment(
     path: string,
     from: Mark,
@@ -214,7 +214,10 @@ function takeEntry(segment: SegmentReader, search: Search): void {
   search.isDone = search.next === search.hi || search.bytes >= search.bytesMax;
 }
 
-/** A snapshot beyond the last index was installed from the leader and replaced the log. */
+/**
+ * Handles a snapshot record. If it lies beyond the last index, the snapshot came from the leader
+ * and replaced the log.
+ */
 function takeSnapshot(segment: SegmentReader, search: Search): void {
   const snapshot = readSnapshot(segment.window, segment.frame.dataLo, segment.frame.dataHi);
   if (snapshot === undefined)

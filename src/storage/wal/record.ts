@@ -75,7 +75,7 @@ function encodeWalSnapshot(writer: ByteWriter, snapshot: WalSnapshot): void {
  * decoders return undefined on any unknown field.
  */
 
-/** `data` of the result is a view of `bytes`. */
+/** Decodes an entry, or returns undefined if it is malformed. Its `data` is a view of `bytes`. */
 export function readEntry(bytes: Buffer, lo: number, hi: number): Entry | undefined {
   const entry: Entry = { type: 0, term: 0, index: 0, data: EMPTY };
   const isRead = readFields(new ByteReader(bytes, lo, hi), (tag, reader) => {

@@ -210,7 +210,10 @@ export class SegmentReader {
     return 0;
   }
 
-  /** The frame at `#at` is invalid without a zero sector. It is torn if only zeros follow. */
+  /**
+   * Classifies the invalid frame at `#at`, which has no all-zero sector. It is a torn tail if only
+   * zeros follow, and otherwise corruption.
+   */
   async #checkTorn(fault: BrokenFrame): Promise<void> {
     const zeroFrom = await this.#zeroFrom(this.offset);
     if (zeroFrom > this.#base + fault.tornBelow) {

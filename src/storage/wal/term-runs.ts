@@ -54,7 +54,10 @@ export class TermRuns {
     this.#last = index - 1;
   }
 
-  /** Undefined outside [baseIndex, lastIndex]. The newest run is looked at first. */
+  /**
+   * The term of the entry at `index`, or undefined outside [baseIndex, lastIndex]. Checks the
+   * newest term first.
+   */
   term(index: number): number | undefined {
     const starts = this.#starts;
     if (index > this.#last || index < (starts[0] as number)) return undefined;

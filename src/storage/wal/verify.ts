@@ -13,8 +13,8 @@ export interface VerifyLogOptions {
 }
 
 /**
- * Returns the number of bytes verified, skipping segments that are purged meanwhile. Rejects with
- * WalCorrupt or a disk error.
+ * Verifies the WAL's CRCs, and returns the number of bytes verified. Skips segments that are purged
+ * meanwhile. Rejects with WalCorrupt or a disk error.
  */
 export async function verifyLog(options: VerifyLogOptions): Promise<number> {
   const { log } = options;

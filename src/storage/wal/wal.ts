@@ -39,7 +39,7 @@ export interface WalOptions {
 }
 
 const RECENT_FSYNCS = 128;
-/** The last bucket bound below the alert threshold of 0.1 s. */
+/** The threshold for a slow fsync: the last histogram bucket bound below the 0.1 s alert limit. */
 const SLOW_FSYNC_MS = 64;
 
 /**
@@ -90,7 +90,10 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is preallocated when this many bytes remain in the active one. */
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const PREALLOCATE_BYTES = 4 * 1024 * 1024;
-/** After a larger batch the disk is busy, so skip preallocation (docs/internals/storage.md). */
+/**
+ * After a batch larger than this, the disk is busy, so no zeros are written ahead of the tail
+ * (docs/internals/storage.md).
+ */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {
@@ -362,7 +365,8 @@ export class Wal {
           this.#segments = [...this.#segments, segment];
         }
         this.#offset = offset + bytes.length;
-        // The kernel reports a writeback error only once, possibly to the preallocation write.
+        // Fail this batch if preallocation has failed meanwhile. The kernel reports a writeback
+        // error only once, so the preallocation write may have received this batch's error.
         if (this.failure !== undefined) throw this.failure;
         batch.settled.resolve();
         this.#prepare(bytes.length);

@@ -13,7 +13,7 @@ export function encodeCompat(minorVersion: number): Buffer {
   return sealed(`3.${minorVersion}`);
 }
 
-/** Resolves when the file is durable. `<root>/member` must exist. */
+/** Durably records the etcd minor version to run as. `<root>/member` must exist. */
 export function writeCompat(disk: Disk, root: string, minorVersion: number): Promise<void> {
   return writeWhole(disk, pathsOf(root).compat, encodeCompat(minorVersion));
 }

@@ -40,7 +40,10 @@ const OWN_FILES = entriesIn("member/")
 
 const ENTRIES_SINCE_35 = ["clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
 
-/** Throws DataDirectoryError. If staging fails, the member's files are untouched. */
+/**
+ * Converts the data directory to etcd's format. Throws DataDirectoryError. If the new files cannot
+ * be written, the member's existing files are untouched.
+ */
 export async function exportEtcd(options: ExportEtcdOptions): Promise<Exported> {
   const { disk, paths, clock } = options;
   await requireHealthy(options);

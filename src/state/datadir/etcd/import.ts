@@ -42,14 +42,17 @@ export interface ImportEtcdOptions extends DataPlace {
   readonly openBackend: (directory: string) => Promise<Backend>;
 }
 
-/** Resolves with the suffix that etcd's files have now. If staging fails, they are untouched. */
+/**
+ * Converts etcd's data directory, and resolves with the suffix that was added to the names of
+ * etcd's files. If the new files cannot be written, etcd's files are untouched.
+ */
 export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): Promise<string> {
   const { disk, paths, clock } = options;
   const { metadata, point, membership, entries, hardState, minorVersion } = state;
   const snapshot = { ...point, confState: confStateOf(membership) };
   const segment = encodeLog({ metadata, snapshot, entries, hardState });
   const own: string[] = [];
-  /** Staged files are put in place in the order of these calls. */
+  /** Returns the staging path of a new file. Files are put in place in the order of these calls. */
   const stage = (kind: "store" | "bootEpoch" | "compat" | "format"): string => {
     own.push(entryName(kind));
     return stagedPath(paths, "member", entryName(kind));

@@ -35,7 +35,7 @@ export interface EtcdState {
 interface BboltState {
   readonly path: string;
   readonly index: number;
-  /** 0 if the file is from etcd before 3.5, which stored no term. */
+  /** The term of the last applied entry; 0 for etcd before 3.5, which stored no term. */
   readonly term: number;
   readonly membership: Membership;
   readonly incarnation: string | undefined;
@@ -48,7 +48,7 @@ const CLUSTER_ENTRY_BYTES_MAX = 4096;
 /** Matches the start of a v2 write (etcdserverpb.Request): ID, PUT or POST, a path under `/1`. */
 const V2_WRITE = /^\cH.{1,10}\cR(?:\cCPUT|\cDPOST)\cZ.{1,3}\/1\//s;
 
-/** Throws DataDirectoryError, WalCorrupt or SnapshotCorrupt. */
+/** Reads etcd's data directory. Throws DataDirectoryError, WalCorrupt or SnapshotCorrupt. */
 export async function inspectEtcd(place: DataPlace): Promise<EtcdState> {
   const { disk, paths } = place;
   const own = await readBbolt(disk, `${paths.snapshots}/db`);

@@ -9,8 +9,9 @@ import { requestOf } from "../replay.ts";
 import type { Membership } from "./v2-store.ts";
 
 /**
- * `copy` is the membership in the bbolt file. It tells whether etcd admitted a learner, which
- * depends on a flag that the WAL does not record.
+ * Returns the membership after applying `entries` to `start`. Whether etcd admitted a learner
+ * depends on a flag that the WAL does not record, so it is looked up in `copy`, the membership in
+ * the bbolt file.
  */
 export function replayMembership(
   start: Membership,

@@ -15,7 +15,7 @@ import { formatId } from "../ids.ts";
 export interface Membership {
   readonly members: readonly MemberRecord[];
   readonly removed: readonly bigint[];
-  /** "3.5.0"; undefined until the cluster has decided it. */
+  /** The cluster version, such as "3.5.0". Undefined until the cluster has decided it. */
   readonly version: string | undefined;
 }
 
@@ -41,7 +41,10 @@ export function idsOf(names: readonly string[]): bigint[] {
   return names.filter((name) => /^[0-9a-f]{1,16}$/.test(name)).map((name) => BigInt(`0x${name}`));
 }
 
-/** With `keysFrom`, the keys of the v2 API are included; etcd 3.6 and later refuse those. */
+/**
+ * Encodes the membership as etcd's v2 store. With `keysFrom`, also includes the keys of the v2 API,
+ * which etcd 3.6 and later refuse.
+ */
 export function encodeV2Store(
   { members, removed, version }: Membership,
   keysFrom?: Pick<Backend, "get" | "scan">,
@@ -60,7 +63,7 @@ function filesOf({ id, peerUrls, isLearner, name, clientUrls }: MemberRecord): [
   ];
 }
 
-/** Throws SyntaxError. */
+/** Reads the membership from the JSON of a v2 store. Throws SyntaxError. */
 export function decodeV2Store(data: Buffer): Membership & { readonly hasKeys: boolean } {
   const root = (JSON.parse(data.toString()) as { Root?: V2Node } | null)?.Root;
   const cluster = childrenOf(childrenOf(root)["0"]);
@@ -101,7 +104,7 @@ export function encodeSnapFile(snapshot: Snapshot): Buffer {
   return Buffer.concat([marshal(head, data), data]);
 }
 
-/** Undefined for a damaged file, which etcd skips as well. */
+/** Decodes a `.snap` file. Returns undefined for a damaged file, which etcd skips as well. */
 export function decodeSnapFile(bytes: Buffer): Snapshot | undefined {
   const reader = new ByteReader(bytes, 0, bytes.length);
   let crc: number | undefined;
