@@ -38,7 +38,7 @@ export interface ChartSample {
   readonly atMs: number;
   readonly readsPerSecond: number | null;
   readonly writesPerSecond: number | null;
-  /** The 99th percentile of the slowest member. */
+  /** The 99th percentile of fsync latency, on the member where it is highest. */
   readonly fsyncMs: number | null;
   readonly commitMs: number | null;
 }
@@ -208,9 +208,9 @@ export interface SubnetsView {
 }
 
 interface LoadCells {
-  /** The row's share of the sorted column, from 0 to 1. */
+  /** This row's share, from 0 to 1, of the column that the table is sorted by. */
   readonly share: number;
-  /** One text for each column. */
+  /** The formatted value of each column. */
   readonly cells: readonly string[];
 }
 
@@ -226,7 +226,7 @@ export interface LoadView {
 /** What an undo would do, or has done. */
 export interface UndoView {
   readonly counts: Readonly<Record<"create" | "change" | "delete" | "skip", number>>;
-  /** The first keys of each action. `reason` explains a skip. */
+  /** The first few keys that each action applies to. `reason` says why a key is skipped. */
   readonly steps: readonly {
     readonly action: keyof UndoView["counts"];
     readonly key: Key;

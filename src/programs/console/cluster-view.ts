@@ -120,7 +120,7 @@ export function sampleOf(now: ClusterObservation, before: ClusterObservation): C
   const seconds = (now.atMs - before.atMs) / 1000;
   const rates = (...names: string[]): number[] => {
     const sum = (page: MetricsPage) => total(names.map((name) => page.value(name) ?? 0));
-    // A restart resets the counters.
+    // Clamp at zero, because a member's counters go down when it restarts.
     return pairs.map(({ metrics, earlier }) => Math.max(0, sum(metrics) - sum(earlier)) / seconds);
   };
   const p99 = (name: string): number | null => {

@@ -13,7 +13,7 @@ const CHANGE_WAIT_MS = 20_000;
 const USAGE_STEP_MS = 500;
 const USAGE_PAGE = { keysMin: 16, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 
-/** Keys in [from, to). An empty `to` is the end of all keys. */
+/** Reads the keys in [from, to). An empty `to` means that there is no upper bound. */
 function range(client: Client, from: Buffer, to: Buffer, options: GetOptions) {
   const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
   return client.kv.get(from.length === 0 ? ZERO : from, { ...span, ...options });
@@ -140,7 +140,10 @@ async function historyOf(
   return { versions, end: "created" };
 }
 
-/** One step of a scan that sums up each directory. The browser asks for the next step. */
+/**
+ * Runs one step of the scan that totals the keys, bytes and writes of each directory. The browser
+ * calls this repeatedly until the scan is complete.
+ */
 export async function measureUsage(
   client: Client,
   fields: RequestFields,

@@ -80,7 +80,7 @@ export class Monitor {
     return { ...this.#state, samples: this.#samples };
   }
 
-  /** Queries the members on demand. No polling is needed, since they record their past load. */
+  /** Fetches load statistics on demand. Members record their past load, so it is not polled. */
   async load(query: LoadQuery): Promise<ClusterLoad> {
     const failures: unknown[] = [];
     try {
@@ -103,7 +103,7 @@ export class Monitor {
     const atMs = Date.now();
     const failures: unknown[] = [];
     const poll = await pollCluster(this.#reader(failures), this.#client.endpoints).finally(() => {
-      // Members that refuse the console's credentials would otherwise appear as if they were down.
+      // Report rejected credentials as an error. Otherwise the members would appear to be down.
       const refused = failures.find(isAboutCredentials);
       if (refused !== undefined) throw refusalOf(refused);
     });

@@ -20,8 +20,9 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * Refuses names that someone else's DNS could point at the console (DNS rebinding). The port is not
- * checked, so that a tunnel may use another.
+ * Rejects a request unless its Host header is localhost, an IP address or one of `names`. An
+ * attacker could point any other name at the console (DNS rebinding). The port is not checked, so
+ * that the console can be reached through a tunnel on a different port.
  */
 export function checkHost({ host = "" }: IncomingHttpHeaders, names: readonly string[]): void {
   const name = URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, "") ?? "";
@@ -30,7 +31,10 @@ export function checkHost({ host = "" }: IncomingHttpHeaders, names: readonly st
   throw new RequestRefused("denied", `The console is not served under this host name. ${remedy}`);
 }
 
-/** Browsers send Origin with every POST, and pages cannot forge it. */
+/**
+ * Rejects a request from another site, whose Origin header does not match its Host header. Browsers
+ * send Origin with every POST, and pages cannot forge it.
+ */
 export function checkOrigin({ host, origin }: IncomingHttpHeaders): void {
   if (origin === `http://${host}` || origin === `https://${host}`) return;
   throw new RequestRefused("denied", "The Origin header does not match the Host header.");

@@ -50,7 +50,10 @@ export function refusalOf(error: unknown): RequestRefused {
   return new RequestRefused("unavailable", message + detail);
 }
 
-/** Matches a substring, because a denied watch has this text inside a longer message. */
+/**
+ * Whether the error is "permission denied". A denied watch has this text inside a longer message,
+ * so a substring is matched.
+ */
 export function isDenied(error: unknown): boolean {
   return error instanceof ClientError && error.message.includes("permission denied");
 }

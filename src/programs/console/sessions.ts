@@ -44,7 +44,7 @@ export class Sessions {
   connection(session: string): Connection {
     const { mode } = this.#options.auth;
     const found = mode === "none" ? this.#shared : this.#sessions.get(session)?.connection;
-    // The message tells the browser which form to show.
+    // The error's message is the auth mode, which tells the browser which login form to show.
     if (found === undefined) throw new RequestRefused("login", mode);
     return found;
   }
@@ -80,7 +80,10 @@ export class Sessions {
     this.#client.close();
   }
 
-  /** Checks the password explicitly: connecting accepts any password while auth is disabled. */
+  /**
+   * Connects to the cluster as this user. The password is checked with a separate call, because
+   * connecting accepts any password while auth is disabled.
+   */
   async #connectAs(name: string, password: string): Promise<Connection> {
     if (this.#pendingLogins >= PENDING_LOGINS_MAX) {
       throw new RequestRefused("unavailable", "Too many logins are in progress. Try again.");

@@ -69,7 +69,8 @@ export async function readGuards(client: Client, fields: RequestFields): Promise
     };
   });
   if (switchover === undefined) return { guards: rows, switchover };
-  // To count all guards that the switchover affects, ask which are behind revision Infinity.
+  // Count all guards that the switchover affects. No guard can have reached revision Infinity, so
+  // with that revision `isBehind` is true for each of them.
   const unreachable = { ...switchover, revision: Number.POSITIVE_INFINITY };
   const total = guards.filter((guard) => isBehind(guard, unreachable)).length;
   const confirmed = total - rows.filter((row) => row.isBehind).length;

@@ -1,4 +1,4 @@
-/** Previews and makes an undo of a prefix, from the cluster's history. */
+/** Previews and performs an undo, which restores the keys under a prefix from an old revision. */
 import type { Client } from "#client";
 import {
   bytesOfItem,
@@ -14,7 +14,10 @@ import {
 import type { UndoView } from "./api.ts";
 import { type RequestFields, RequestRefused } from "./request.ts";
 
-/** A plan is held in memory. If it is larger, the user is sent to `holdfast ctl undo`. */
+/**
+ * The size limit of an undo plan, which is held in memory. For a larger undo, the user is told to
+ * run `holdfast ctl undo`.
+ */
 const PLAN_BYTES_MAX = 32 * 1024 * 1024;
 /** The maximum number of keys listed for each action. */
 const LISTED_KEYS = 50;

@@ -12,7 +12,7 @@ import {
 import type { ValueFormat } from "./api.ts";
 
 const SHOWN_CHARACTERS_MAX = 200_000;
-/** Parsing YAML is slow, and blocks every other request. */
+/** Larger values are not parsed as YAML, because parsing is slow and blocks all other requests. */
 const YAML_BYTES_MAX = 64 * 1024;
 
 const WORD = /^[a-z][\w./-]*$/i;
@@ -44,7 +44,7 @@ export function formatsOf(value: Buffer): [ValueFormat, ...ValueFormat[]] {
   return isYaml ? ["text", "yaml", "hex"] : ["text", "hex"];
 }
 
-/** A value that does not fit the format is shown as text, or else in hexadecimal. */
+/** Formats a value for display. If it is not valid in `format`, falls back to text, then to hex. */
 export function render(value: Buffer, format: ValueFormat): string {
   const whole = decode(value, format) ?? readableText(value) ?? hexDump(value);
   const hidden = whole.length - SHOWN_CHARACTERS_MAX;
@@ -66,7 +66,8 @@ function decode(value: Buffer, format: ValueFormat): string | undefined {
   const text = readableText(value);
   if (text === undefined || format === "text") return text;
   if (format === "json") return prettyJson(text, plain);
-  // YAML is shown as stored: writing it again could turn 1.10 into 1.1.
+  // Convert only JSON. A YAML value is shown as stored, since reformatting could turn 1.10 into
+  // 1.1.
   const document = prettyJson(text, plain) === undefined ? undefined : parseYaml(text);
   return document === undefined ? text : jsonAsYaml(document);
 }
@@ -75,7 +76,10 @@ function asProtobuf(value: Buffer): string | undefined {
   return prettyKubernetes(value, plain) ?? prettyProtobuf(value, plain);
 }
 
-/** Changes only the layout, and drops quotes that no version of YAML needs. */
+/**
+ * Formats JSON as YAML. Only the layout changes, and quotes are dropped where no version of YAML
+ * needs them.
+ */
 function jsonAsYaml(document: Document): string {
   visit(document, {
     Collection: (_, node) => {
@@ -90,8 +94,8 @@ function jsonAsYaml(document: Document): string {
 }
 
 /**
- * Undefined unless the text is a YAML map or list, which JSON objects and arrays are too. Every
- * scalar stays the text that it was written as.
+ * Parses a YAML map or list, which includes JSON objects and arrays. Returns undefined for anything
+ * else. Scalars are kept as strings, exactly as written.
  */
 function parseYaml(text: string): Document | undefined {
   if (text.length > YAML_BYTES_MAX) return undefined;

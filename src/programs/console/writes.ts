@@ -6,7 +6,7 @@ export async function putKey(client: Client, fields: RequestFields): Promise<voi
   await swap(client, fields, Buffer.from(fields.text("value")));
 }
 
-/** Copies the bytes of an earlier version, so it works for binary values too. */
+/** Sets a key back to an earlier version. It copies the bytes, so binary values work too. */
 export async function revertKey(client: Client, fields: RequestFields): Promise<void> {
   const revision = fields.count("toRevision");
   const [earlier] = (await client.kv.get(keyOf(fields), { revision })).kvs;

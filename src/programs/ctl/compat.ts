@@ -23,7 +23,10 @@ export interface Compat {
   readonly words: readonly string[];
 }
 
-/** Throws CliError for an unknown version, and CliExit for an unknown API. */
+/**
+ * Reads which etcdctl version and API to emulate. Throws CliError for an unknown version, and
+ * CliExit for an unknown API.
+ */
 export function readCompat(given: readonly string[], io: Io): Compat {
   const dash = given.indexOf("--");
   const before = dash === -1 ? given : given.slice(0, dash);

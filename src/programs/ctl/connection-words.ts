@@ -1,4 +1,4 @@
-/** The connection flags of this command, for a command that it prints for the user to run. */
+/** Copies the user's connection flags into a follow-up command that is printed for them to run. */
 import { CONNECTION_FLAGS, type FlagSpec, type Flags } from "#cli";
 import type { Context } from "./context.ts";
 import { envNameOf } from "./globals.ts";
@@ -6,8 +6,9 @@ import { envNameOf } from "./globals.ts";
 const SECRET_FLAGS = new Set(["password", "auth-jwt-token"]);
 
 /**
- * Leaves out passwords and tokens, since output is logged and pasted. It also leaves out what the
- * environment has set, since giving both the variable and the flag is an error.
+ * Returns the connection flags that the user typed. Passwords and tokens are left out, since output
+ * gets logged and pasted. So are settings from environment variables, since giving both the
+ * variable and the flag is an error.
  */
 export function connectionWords({ flags, io }: Pick<Context, "flags" | "io">): string[] {
   return CONNECTION_FLAGS.filter(

@@ -4,7 +4,7 @@ import { ClientError, type UnaryMethod } from "#client";
 import { Code } from "#errors";
 import type { Context } from "./context.ts";
 
-/** Throws a CliError with the text `lacking` if no endpoint has the method. */
+/** Calls a Holdfast-only method. If no endpoint has it, throws CliError with the text `lacking`. */
 export async function callExtension<Q, R>(
   context: Context,
   method: UnaryMethod<Q, R>,

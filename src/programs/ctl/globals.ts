@@ -30,7 +30,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   },
 ].toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
-/** Variables without a flag. They are read by `watch` and by compat.ts. */
+/** Environment variables that have no matching flag. `watch` and compat.ts read them. */
 const NO_FLAGS = new Set([
   "ETCDCTL_WATCH_KEY",
   "ETCDCTL_WATCH_RANGE_END",

@@ -26,7 +26,7 @@ export interface LoadResult {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** Never rejects: a put that fails is counted. */
+/** Runs the load and returns its statistics. Never rejects: failed puts are counted in `errors`. */
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   const run = new LoadRun(options);
   const workers = Array.from({ length: options.workers }, (_, worker) => run.work(worker));

@@ -1,7 +1,7 @@
-/** Peer URLs as they are typed, checked as etcd's client checks them before it sends them. */
+/** Parses and validates the peer URLs on the command line, by the same rules as etcd's client. */
 import { CliError } from "#cli";
 
-/** Throws CliError with etcd's messages. */
+/** Splits and validates a comma-separated list. Throws CliError with etcd's messages. */
 export function peerUrlList(text: string): string[] {
   const urls = text.split(",");
   for (const url of urls) {

@@ -15,7 +15,7 @@ import { readCompat } from "./compat.ts";
 import { Context } from "./context.ts";
 import { COMMANDS_V2, CTL } from "./registry.ts";
 
-/** `words` come after the program's name. Settles with the exit code; never rejects. */
+/** Runs `ctl` with the arguments `words`. Resolves with the exit code, and never rejects. */
 export async function runCtl(words: readonly string[], io: CliIo): Promise<number> {
   try {
     await run(words, io);
@@ -35,8 +35,8 @@ function exitCodeOf(error: Error): number {
 }
 
 /**
- * "context deadline exceeded" gives no cause. Log the underlying connection error on a separate
- * line first, so that the error message stays as scripts expect it.
+ * Logs the connection error behind a failure, because "context deadline exceeded" does not give the
+ * cause. It goes on a separate line, so that the error message stays as scripts expect it.
  */
 async function noteConnection(error: unknown, io: CliIo): Promise<void> {
   const { cause } = error as Error;
@@ -65,10 +65,13 @@ async function run(given: readonly string[], io: CliIo): Promise<void> {
   await closing(context, () => resolved.command.run(context, resolved.args, context.flags));
 }
 
-/** Commands that exist only in the v2 API, and so select it. */
+/** Commands that exist only in the v2 API. Running one selects that API automatically. */
 const V2_ONLY = new Set(["cluster-health"]);
 
-/** Like etcdctl, an unknown subcommand prints its group's help. Anything else throws. */
+/**
+ * Returns the group's help for an unknown subcommand of a known group, as etcdctl does. Throws for
+ * any other unknown command.
+ */
 function helpForUnknown(error: UnknownCommandError): string {
   if (error.args[0] === "migrate") {
     throw new CliError(

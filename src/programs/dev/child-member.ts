@@ -10,7 +10,10 @@ export type ChildState = "running" | "frozen" | "down";
 const STOP_MS_MAX = 7_000;
 const LOG_TAIL_BYTES = 8 * 1024;
 
-/** The Holdfast program itself, which runs a member if it is given no subcommand. */
+/**
+ * The arguments that make `process.execPath` run Holdfast. A single executable needs none. Without
+ * a subcommand, Holdfast runs a member.
+ */
 const MAIN = isSea() ? [] : [...process.execArgv, process.argv[1] as string];
 
 export class ChildMember {
@@ -57,7 +60,8 @@ export class ChildMember {
     });
     closeSync(log);
     this.#child = child;
-    // The pipe closes however this process ends, and the member treats that as SIGTERM.
+    // The member's stdin is a pipe that closes when this process ends, even if it is killed. The
+    // member treats the closing as SIGTERM.
     child.stdin?.on("error", () => undefined);
     child.on("error", (error) => this.#ended(child, error.message));
     child.on("exit", (code, signal) => this.#ended(child, signal ?? `exit code ${code}`));
@@ -96,7 +100,10 @@ export class ChildMember {
     clearTimeout(limit);
   }
 
-  /** The exit reason from the last log or error line. Skips the usage that follows a flag error. */
+  /**
+   * Why the member exited, taken from the last log or error line in its log file. The usage text
+   * that follows a flag error is skipped.
+   */
   get lastOutput(): string {
     if (!existsSync(this.plan.logFile)) return "";
     const text = readFileSync(this.plan.logFile).subarray(-LOG_TAIL_BYTES).toString("utf8");
@@ -111,7 +118,7 @@ export class ChildMember {
   }
 }
 
-/** Members are configured only by flags. Inherited ETCD_ variables would conflict with them. */
+/** The environment for a member, without the ETCD_ variables that would conflict with its flags. */
 function memberEnvironment(): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(process.env)) {

@@ -34,7 +34,9 @@ export class NetworkPath {
     this.#isCut = true;
   }
 
-  /** Delivers what was held up, as TCP's retransmissions would. */
+  /**
+   * Restores the link, and delivers the data held while it was cut, as TCP retransmission would.
+   */
   heal(): void {
     this.#isCut = false;
     const waiting = [...this.#onHeal];
@@ -54,7 +56,8 @@ export interface DelayProxyOptions {
   readonly targetPort: number;
   readonly path: NetworkPath;
   /**
-   * Picks a connection's path from its data. Called for each client chunk until it returns a path.
+   * Chooses the simulated link for a connection from the data that the client sends. It is called
+   * with each chunk until it returns a link.
    */
   readonly route?: (chunk: Buffer) => NetworkPath | undefined;
 }
@@ -82,7 +85,7 @@ export async function startDelayProxy(options: DelayProxyOptions): Promise<Delay
   };
 }
 
-/** One client's connection, and the one to the target. */
+/** One proxied connection: the socket from the client and the socket to the target. */
 class Relay {
   path: NetworkPath;
   readonly #directions: readonly Direction[];
@@ -120,7 +123,7 @@ class Relay {
   }
 }
 
-/** Data, or an event of the sender's socket: its FIN, its failure, and last its closing. */
+/** An item to deliver: data, or the news that the sender's socket sent FIN, failed or closed. */
 type Segment = Buffer | "end" | "reset" | "close";
 
 /** Copies one direction of a connection, each segment after its delay. */
@@ -163,7 +166,7 @@ class Direction {
     if (this.#timer === undefined) this.#deliver();
   }
 
-  /** Only the head of the queue is ever delivered, so jitter cannot reorder data. */
+  /** Delivers the segments that are due, strictly in queue order, so jitter cannot reorder data. */
   readonly #deliver = (): void => {
     const { path } = this.#relay;
     clearTimeout(this.#timer);

@@ -6,7 +6,10 @@ import type { DevPlan } from "./plan.ts";
 const DEFAULT_BASE_PORT = 2379;
 const CONSOLE_PORT = 2390;
 
-/** Tries the console's default port if the cluster uses default ports; else takes a free one. */
+/**
+ * Starts the console. Its default port is tried if the cluster uses the default ports. Otherwise it
+ * takes a free port.
+ */
 export async function startDevConsole({
   basePort,
   members,

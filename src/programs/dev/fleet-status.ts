@@ -13,7 +13,8 @@ export async function askFleet(ports: readonly number[]): Promise<FleetStatus | 
   const answers = await Promise.allSettled(ports.map(ask));
   const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const led = statuses.find(({ leader }) => leader !== undefined);
-  // Only agents at a cut-off replica's own site know its lag, so look in every response.
+  // Collect replica lag from every response: if a replica is cut off, only the agents at its own
+  // site know its lag.
   const lagging = statuses.flatMap(({ hosts }) => hosts).filter((one) => "lagSeconds" in one);
   const hosts = led?.hosts.map((host) => ({
     ...lagging.find(({ id }) => id === host.id),

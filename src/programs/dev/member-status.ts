@@ -18,7 +18,8 @@ export class StatusClient {
     try {
       return await this.#client.at(this.#endpoint).status();
     } catch {
-      // The screen shows "no response". A new client connects without the old one's backoff.
+      // Drop the client, so that the next request reconnects without a backoff delay. The failure
+      // appears on the screen as "no response".
       this.close();
       return undefined;
     }

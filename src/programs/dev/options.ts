@@ -17,7 +17,7 @@ import {
 export interface DevOptions {
   /** Defaults to the number stored in the data directory, or 3. */
   readonly members: number | undefined;
-  /** Set to run the members as fleet agents. If undefined, the data directory decides. */
+  /** Set to run the members as fleet agents. Defaults to the mode stored in the data directory. */
   readonly fleet?: { readonly size: number | undefined } | undefined;
   /** Set to spread the members over sites, with this round-trip time between any two. */
   readonly sites?: { readonly count: number; readonly latencyMs: number } | undefined;
@@ -33,7 +33,10 @@ export interface DevOptions {
 
 const MEMBERS_MAX = 9;
 const LATENCY_MS_MAX = 2_000;
-/** Node's timers overflow at about 24.8 days, and then fire after 1 ms. */
+/**
+ * The longest interval between leader kills. Node's timers overflow at about 24.8 days, and then
+ * fire after 1 ms.
+ */
 const KILL_INTERVAL_MS_MAX = 24 * 86_400_000;
 const PORTS_PER_MEMBER = 2;
 const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;

@@ -26,7 +26,8 @@ export interface PlannedMember {
   /** The port at which the other members reach this one. */
   readonly peerPort: number;
   /**
-   * The port that the member listens on. With --sites it differs, since a proxy takes `peerPort`.
+   * The peer port that the member listens on. It equals `peerPort`, except with --sites, where a
+   * delay proxy listens on `peerPort`.
    */
   readonly listenPeerPort: number;
   /** The number of the member's site, from 1. Undefined without sites. */
@@ -61,7 +62,10 @@ interface Shape {
   readonly basePort: number;
 }
 
-/** Creates the directory. Call `keepPlan` before starting the members. Throws PlanError. */
+/**
+ * Plans the cluster and creates its directory. Call `keepPlan` before starting the members. Throws
+ * PlanError.
+ */
 export function makePlan(options: DevOptions): DevPlan {
   const isTemporary = options.dataDirectory === undefined;
   const given = options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory);
@@ -108,7 +112,10 @@ export function makePlan(options: DevOptions): DevPlan {
   return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
 }
 
-/** The hosts that may create the fleet. With --voter-zones, the others run replicas. */
+/**
+ * The hosts that may bootstrap the fleet as voters. With --voter-zones, hosts outside those zones
+ * are left out, and run replicas.
+ */
 function votingPlaces<Place extends Pick<PlannedMember, "site">>(
   places: readonly Place[],
   memberFlags: readonly string[],
@@ -127,7 +134,10 @@ export function siteName(site: number): string {
   return `site${site}`;
 }
 
-/** Members are assigned to sites round-robin. Their advertised ports do not depend on the sites. */
+/**
+ * Assigns each member its ports and, round-robin, its site. The advertised ports are the same with
+ * or without sites.
+ */
 function placesOf({ members, basePort }: Shape, sites: number | undefined) {
   if (sites !== undefined && sites > members) {
     throw new PlanError(`${members} members cannot fill ${sites} sites; lower --sites`);

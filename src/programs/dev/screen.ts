@@ -1,4 +1,6 @@
-/** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
+/**
+ * The output of `holdfast dev`: a live table on a terminal, and otherwise a line for each event.
+ */
 import { allowsColors, eraseLines, styled, type TextStyle } from "#base";
 import { columns } from "#cli";
 import type { StatusResponse } from "#client";

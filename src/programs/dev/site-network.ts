@@ -1,6 +1,7 @@
 /**
- * The wide-area network of `holdfast dev --sites`: a delaying proxy at each member's peer URL.
- * Clients are not delayed, so a client is always at the site of the member that it talks to.
+ * The simulated wide-area network of `holdfast dev --sites`: a delaying proxy at each member's peer
+ * URL. Client traffic is not delayed, as if each client were at the same site as the member it
+ * uses.
  */
 import { type DelayProxy, NetworkPath, startDelayProxy } from "./delay-proxy.ts";
 import type { PlannedMember } from "./plan.ts";
@@ -8,7 +9,8 @@ import type { PlannedMember } from "./plan.ts";
 /** A round trip varies by up to this share of the latency. */
 const JITTER_SHARE = 0.05;
 /**
- * Identifies a caller by the peer URL in its headers, since all connections come from 127.0.0.1.
+ * Extracts the calling member's peer port from its request headers. The source address cannot
+ * identify the caller, since all connections come from 127.0.0.1.
  */
 const CALLER_PORT = /^(?:x-peerurls|x-holdfast-agent): http:\/\/127\.0\.0\.1:(\d+)/im;
 /**

@@ -5,7 +5,10 @@ import { replaceFile } from "#host/replace-file";
 import type { Clock } from "#io";
 
 const PREFIX = "HOLDFAST_GUARD_";
-/** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */
+/**
+ * Size limits for the environment. Linux allows 128 KiB for one variable, and a quarter of the
+ * stack size for all of them.
+ */
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
 /**
@@ -55,7 +58,10 @@ function variableOf(relativeKey: string): string {
   return suffix === "" ? `${PREFIX}VALUE` : `${PREFIX}VALUE_${suffix}`;
 }
 
-/** Replaces the file atomically. It is not synced: after a crash it has expired anyway. */
+/**
+ * Atomically replaces the command's JSON configuration file. There is no fsync, because the
+ * configuration will have expired by the time a crashed host is back.
+ */
 export function writeConfigFile(path: string, permit: Permit, clock: Clock): void {
   const { snapshot, token, expiresAtMs } = permit;
   const pairs = [...snapshot.values];

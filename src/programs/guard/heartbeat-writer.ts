@@ -1,6 +1,7 @@
 /**
- * Writes the heartbeat. Each beat is a compare-and-swap on the previous one, which also elects the
- * writer: a standby takes over when beats stop, and a writer whose swap fails stands by.
+ * Writes the heartbeat. Each heartbeat is a compare-and-swap on the previous one, which also elects
+ * a single writer: a standby takes over when heartbeats stop, and a writer whose compare-and-swap
+ * fails becomes a standby.
  */
 import {
   type Beat,

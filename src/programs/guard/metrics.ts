@@ -3,7 +3,10 @@ import type { Clock } from "#io";
 import { counter, exposition, gauge } from "#prometheus";
 import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
 
-/** Every series exists from the start, so that Prometheus's `increase` sees the first stop. */
+/**
+ * A zero count for each stop reason. Prometheus's `increase` would miss the first stop if the
+ * series did not exist before it.
+ */
 const NO_STOPS: Readonly<Record<StopReason, 0>> = {
   unreachable: 0,
   rejected: 0,

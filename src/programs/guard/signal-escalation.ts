@@ -14,14 +14,14 @@ export function escalationMs(escalation: SignalEscalation): number {
   return escalation.at(-1)?.atMs ?? 0;
 }
 
-/** Timers stand still during suspend, so the clock is checked at least this often. */
+/** The longest time between checks of the clock. Timers pause while the machine is suspended. */
 const TICK_MS_MAX = 200;
 /** SIGKILL is repeated, for processes that were forked while it was being sent. */
 const KILL_REPEAT_MS_MIN = 10;
 
 /**
- * Sends the stop signals in order, once the deadline passes or `stop` is called. They keep their
- * times even if this process was paused: after a long pause the first signal is SIGKILL.
+ * Sends the stop signals in order, once the deadline passes or `stop` is called. Pausing this
+ * process does not shift the schedule: after a long pause, it goes straight to SIGKILL.
  */
 export class StopTimer {
   readonly #clock: Clock;
@@ -53,7 +53,7 @@ export class StopTimer {
     return this.#sent !== undefined && !this.#isRequested;
   }
 
-  /** Has no effect once the stop has begun. */
+  /** Moves the deadline. Has no effect once stopping the command has begun. */
   extend(deadlineMs: number): void {
     if (this.#sent === undefined && !this.#isRequested) this.#beginMs = deadlineMs;
   }

@@ -1,10 +1,13 @@
-/** What the guard does with a signal, and when its command is stopped by one. Pure decisions. */
+/** Decides what the guard does when it gets a signal, or a signal suspends its command. No I/O. */
 import { constants } from "node:os";
 
 const { signals: S } = constants;
 const REAL_TIME = Array.from({ length: 31 }, (_, at) => 34 + at);
 
-/** Signals that cannot be caught, or that the guard's own children, writes and faults raise. */
+/**
+ * Signals that are not forwarded to the command: they cannot be caught, or they result from the
+ * guard's own children, writes and faults.
+ */
 const OWN = [
   S.SIGKILL,
   S.SIGSTOP,
@@ -35,7 +38,10 @@ export interface SignalEffect {
   readonly isFinal: boolean;
 }
 
-/** A signal that the caller ignores, as `nohup` does with SIGHUP, never ends the guard. */
+/**
+ * How a signal affects the guard itself. A signal that the guard's caller set to be ignored, as
+ * `nohup` does with SIGHUP, never ends the guard.
+ */
 export function effectOf(signal: number, isIgnoredByCaller: boolean): SignalEffect {
   const isFinal = !isIgnoredByCaller && FINAL.includes(signal);
   return { isFinal, endsIdleGuard: isFinal || (!isIgnoredByCaller && signal === S.SIGHUP) };
@@ -45,11 +51,13 @@ export function effectOf(signal: number, isIgnoredByCaller: boolean): SignalEffe
 export type Foreground = "guard" | "command" | "other" | "none";
 
 /**
- * The command has its own process group, so the caller's shell sees only the guard stop.
- * - "give-terminal": the command tried to use the terminal, which its job has.
+ * Decides what the guard does when a signal suspends the command. The command has its own process
+ * group, so the caller's shell notices only if the guard suspends itself too.
+ * - "give-terminal": the command tried to use the terminal while its job is in the foreground.
  * - "stop-job": the terminal stopped the command, and would have stopped the caller's whole group.
  * - "stop-guard": the signal was meant for the command alone.
- * - "nothing": a debugger or a CPU limiter paused the command, and the guard must keep it fresh.
+ * - "nothing": a debugger or a CPU limiter paused the command. The guard must keep running, to
+ *   keep the configuration fresh.
  */
 export function decideOnStop(
   signal: number,
@@ -61,7 +69,10 @@ export function decideOnStop(
   return foreground === "other" ? "stop-job" : "stop-guard";
 }
 
-/** Whether Ctrl-C or Ctrl-\ ended a command that had the terminal, unseen by the guard. */
+/**
+ * Whether the exit status shows that Ctrl-C or Ctrl-\ ended the command. While the command has the
+ * terminal, the guard does not receive those signals.
+ */
 export function isKeyboardInterrupt(status: number): boolean {
   return [S.SIGINT, S.SIGQUIT].some((signal) => status === -signal || status === 128 + signal);
 }

@@ -28,7 +28,10 @@ export const GuardExit = {
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 30_000;
 
-/** "guard-stalled": the watchdog stopped the command, because the guard did not. */
+/**
+ * Why the command was stopped. "guard-stalled" means that the guard hung, so the watchdog stopped
+ * the command.
+ */
 export type StopReason = GuardReason | "guard-stalled";
 export type RestartPolicy = "never" | "on-fresh" | "always";
 export type ChangeAction = "stop" | "restart" | "ignore" | { readonly signal: NodeJS.Signals };
@@ -36,7 +39,7 @@ export type ChangeAction = "stop" | "restart" | "ignore" | { readonly signal: No
 export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"> {
   readonly restart: RestartPolicy;
   readonly onChange: ChangeAction;
-  /** Limits the wait for the first start, whatever delays it. */
+  /** The longest wait for the command's first start, regardless of what delays it. */
   readonly startTimeoutMs?: number | undefined;
 }
 
@@ -190,7 +193,10 @@ export class Supervisor {
     this.#waitingFor = stop.reason;
   }
 
-  /** Whether the command may run. A frozen guard reports its own stall, not "unreachable". */
+  /**
+   * Decides whether the command may run. If the cluster seems unreachable but the guard itself was
+   * just frozen, the reason given is the guard's stall.
+   */
   #verdict(nowMs: number): GuardDecision | typeof STALLED {
     const verdict = this.monitor.verdict();
     const wasPaused = nowMs - this.#updatedAtMs > this.#options.maxStaleMs / 2;

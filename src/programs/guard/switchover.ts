@@ -74,8 +74,8 @@ export class Switcher {
   }
 
   /**
-   * Resolves with a revision at which the key has the value. The write is a compare-and-swap, so a
-   * delayed duplicate cannot undo a later switchover.
+   * Writes the value, and resolves with a revision at which the key has it. The write is a
+   * compare-and-swap, so a delayed duplicate cannot undo a later switchover.
    */
   async put(key: string, value: string): Promise<number> {
     const { kv } = this.#runtime.client;
@@ -192,7 +192,10 @@ function resetError(cause: string): SwitchError {
   return new SwitchError(`${cause}; check the value and run the switchover again`);
 }
 
-/** The longest time any registered guard may run on stale values. Assumed for erased guards too. */
+/**
+ * The longest time that any registered guard may run on stale values. The same bound is assumed for
+ * guards whose registrations a restore has erased.
+ */
 function longestBoundMs({ guards }: GuardRegistry): number {
   return guards.reduce(
     (longest, { registration }) => Math.max(longest, registration ? boundMsOf(registration) : 0),

@@ -148,7 +148,10 @@ function thisHost(): { name: string; peerUrls: string[] } {
 
 type Get = (url: string, path: string) => Promise<HttpPage>;
 
-/** Tries each secret in the file, since a host that is behind knows only some of them. */
+/**
+ * Returns a function that makes GET requests to peer ports. It tries each secret in the file, since
+ * a host with an older file knows only some of them.
+ */
 function getterOf(file: SecretFile, timeoutMs: number): Get {
   const { ca } = toolCredentials(file, "peer", "");
   const identities = secretsIn(file).map((current) => ({
@@ -161,7 +164,7 @@ function getterOf(file: SecretFile, timeoutMs: number): Get {
   // certificate, unless the client asks for the secret's certificate through ALPN.
   const ALPNProtocols = ["http/1.1", SECRET_PROTOCOL];
   return async (url, path) => {
-    // A member that is moving to TLS still advertises http, and serves both on one port.
+    // Always use TLS. A member that is moving to TLS still advertises http, but accepts both.
     const base = url.replace(/^(http|unix):/, "$1s:").replace(/\/$/, "");
     let refusal: unknown;
     for (const tls of identities) {

@@ -12,7 +12,10 @@ import type { HostAddress, HostResponses } from "./query-hosts.ts";
 /** Hosts first accept the new secret, then use it, and finally refuse the old one. */
 export type RotationStep = "add" | "switch" | "drop";
 
-/** No host can see which CA a client trusts, so the operator has to be told. */
+/**
+ * Tells the operator to restart clients. This cannot be checked automatically, because hosts cannot
+ * see which CA a client trusts.
+ */
 export const RESTART_ADVICE =
   "Restart every client once it has its new files. Many, such as kube-apiserver, read ca.pem " +
   "only\n" +
@@ -66,7 +69,10 @@ export function hostsBehind(
   return lines;
 }
 
-/** Each certificate once, with its connections to all hosts and its latest address. */
+/**
+ * Merges the clients that the hosts report: one entry for each certificate, with its connections to
+ * all hosts and its latest address.
+ */
 export function clientsOf({ reports }: HostResponses): Caller[] {
   const merged = new Map<string, Caller>();
   for (const client of reports.flatMap(({ clients }) => clients)) {
@@ -104,7 +110,10 @@ export interface RefusalReasons {
   readonly clients: readonly string[];
 }
 
-/** Why the next step is unsafe. Hosts are checked even for step 1, in case `file` is outdated. */
+/**
+ * The hosts and clients that make the next rotation step unsafe. Hosts are checked even before the
+ * first step, in case the operator's own `file` is outdated.
+ */
 export function reasonsToRefuse(responses: HostResponses, file: FileSummary): RefusalReasons {
   const clients = clientsBehind(responses, file).map(
     ({ name, address, secretId, serial }) =>

@@ -36,9 +36,9 @@ import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 
 /** Deadline for a graceful shutdown, from the first signal (FR-13). */
 const STOP_MS_MAX = 4_500;
-/** Time for the last log line of a stop that hangs. */
+/** When shutdown hangs, how long to wait for the last log line to be written. */
 const LAST_LINE_MS = 200;
-/** Time for the threads of side features to exit, before they count as stuck. */
+/** How long the threads of optional features get to exit, before they are considered stuck. */
 const THREADS_END_MS = 1_000;
 
 interface Plan {
@@ -134,7 +134,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
 function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
   let state: "closing" | "closed" | "overdue" = "closing";
   setTimeout(() => {
-    // Only the log or a side feature's thread is left.
+    // The member has closed, and only the log or a feature's thread is stuck, so exit with 0.
     if (state === "closed") endAtOnce(0);
     state = "overdue";
     logger.error(
@@ -151,7 +151,7 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
       state = "closed";
       logger.info("closed Holdfast member");
       await logger.flush();
-      // The log's last write counts as active until its callback has returned.
+      // Yield once, or the log's last write would still appear as a pending file request.
       await yieldToLoop(holdingTimers);
       if (isFileRequestPending() || !(await haveThreadsEnded(THREADS_END_MS))) endAtOnce(0);
       process.exit(0);
@@ -221,7 +221,10 @@ function endWithStdin(): void {
   process.stdin.resume();
 }
 
-/** `parts` are the command line arguments. texts.ts has already handled --help and --version. */
+/**
+ * Runs the server or the agent with the command line arguments `parts`. texts.ts has already
+ * handled --help and --version.
+ */
 export async function serve(parts: readonly string[], isAgent: boolean): Promise<void> {
   endAtSignal();
   ignoreUserSignals();
@@ -246,7 +249,7 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
     print(STDERR, `holdfast: --log-outputs cannot be opened: ${errorText(error)}; ${remedy}\n`);
     return endProcess(1);
   });
-  // The log may be on the file system that hangs.
+  // Make sure that the warning also reaches stderr, since the log may be on the hung file system.
   const warnOfHang = (text: string): void => {
     logger.warn(text);
     if (!logger.isOnStderr || !logger.isEnabled("warn")) print(STDERR, `holdfast: ${text}\n`);

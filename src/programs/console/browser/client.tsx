@@ -20,7 +20,7 @@ export function setSession(session: string): void {
   location.reload();
 }
 
-/** Rejects with CallError. */
+/** Makes one API call to the console's server. Rejects with CallError. */
 export async function call<Name extends CallName>(
   name: Name,
   request: RequestOf<Name>,
@@ -55,9 +55,9 @@ export interface Loaded<Data> {
 }
 
 /**
- * Makes an API call, and repeats it every `everyMs`, and when `tick` changes. A new tick waits for
- * the call in flight, so frequent changes cannot starve a slow call. An undefined request makes no
- * call.
+ * Makes an API call, and repeats it every `everyMs` and whenever `tick` changes. If `tick` changes
+ * during a call, that call finishes before the next starts, so a slow call completes even when
+ * changes are frequent. No call is made while `request` is undefined.
  */
 export function useCall<Name extends CallName>(
   name: Name,

@@ -7,7 +7,10 @@ function hexEscape(byte: string): string {
   return `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
 }
 
-/** Bytes that are not UTF-8, and characters that are invisible or reorder text, become `\xNN`. */
+/**
+ * Formats a key for display. Bytes that are not UTF-8, and characters that are invisible or reorder
+ * text, are written as `\xNN`.
+ */
 export function keyText(key: Key): string {
   try {
     const text = UTF8.decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0)));

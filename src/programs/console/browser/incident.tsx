@@ -1,4 +1,4 @@
-/** An incident at a glance: the hosts by zone with their broken links, and each cause. */
+/** The overview of an incident: its causes, and the hosts by zone with their broken links. */
 import type { HostView, IncidentView, ZoneView } from "../api.ts";
 import { capitalized, plural } from "./format.tsx";
 import { Badge, Prose, type Tone } from "./parts.tsx";

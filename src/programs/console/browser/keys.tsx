@@ -20,7 +20,7 @@ export function Keys({ params, allowsWrites }: ViewProps) {
   const close = () => setDialog(undefined);
   const tree = useRef<HTMLElement>(null);
   useEffect(() => {
-    // Entering a directory removes the link that had the focus.
+    // Entering a directory removes the link that had the keyboard focus, so focus the tree instead.
     if (document.activeElement === document.body && prefix !== "") tree.current?.focus();
   }, [prefix]);
   const mayWrite = allowsWrites && revision === 0;

@@ -119,7 +119,7 @@ export function Table(props: {
   );
 }
 
-/** A form whose submit handler receives a reader of its fields. */
+/** A form. `onSubmit` receives a function that returns the value of a field, given its name. */
 export function Form(
   props: Parent & { class: string; onSubmit(field: (name: string) => string): void },
 ) {
@@ -146,7 +146,7 @@ interface ConfirmProps extends Parent {
   readonly onClose: () => void;
 }
 
-/** A modal dialog that performs one change, and stays open to show why it failed. */
+/** A modal dialog that confirms and makes a change. If that fails, it stays open with the error. */
 export function Confirm(props: ConfirmProps) {
   const { title, verb, isDangerous, isDone, action, onClose, children } = props;
   const dialog = useRef<HTMLDialogElement>(null);

@@ -1,4 +1,4 @@
-/** The URL is the state of a view. Parameters are byte strings, like keys. */
+/** Routing. Each view keeps its state in the URL, whose parameters are byte strings, like keys. */
 import type { AnchorHTMLAttributes } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 

@@ -1,4 +1,4 @@
-/** Which prefixes take the space and the writes. */
+/** The usage view: how much space each prefix takes, and how often its keys are written. */
 import { useEffect, useState } from "preact/hooks";
 import { humanBytes } from "#base/human-bytes";
 import type { Key, PrefixUsage } from "../api.ts";

@@ -1,4 +1,7 @@
-/** Reads the password for `user add` and `user passwd`. Never truncates silently; rejects "". */
+/**
+ * Reads the password for `user add` and `user passwd`. An empty password is rejected, and a
+ * password is never silently truncated.
+ */
 import { userText } from "#base";
 import { badArgs, type CliError, type CliIo } from "#cli";
 
@@ -17,7 +20,10 @@ export function emptyPassword(where: string): CliError {
   return badArgs(`empty password ${where}; ${advice}`);
 }
 
-/** The first line that is not blank. etcdctl takes only its first word. */
+/**
+ * Reads the password from the first non-blank line of stdin. In contrast, etcdctl takes only the
+ * first word of that line.
+ */
 async function passwordFromStdin(io: CliIo): Promise<string> {
   const text = userText(await io.readStdin(), "the password on stdin");
   const [line, ...others] = text.split("\n").filter((one) => one.trim() !== "");

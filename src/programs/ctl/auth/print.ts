@@ -5,7 +5,7 @@ import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
 import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
 import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "./methods.ts";
 
-/** The response to a change. `line` is the message for the simple format. */
+/** Formats the response to an auth change. `line` is what the simple output format prints. */
 export function printDone(answer: Answer, line: string, style: PrintStyle): Printable {
   return {
     ...encoded(answer, {}),
@@ -71,7 +71,7 @@ function permissionFields({ type, key, rangeEnd }: Permission): string {
 
 const ALL = "\t[, <open ended>\n";
 
-/** Since 3.6, etcdctl shows the root role as having access to all keys. */
+/** Formats a role's permissions. Since 3.6, etcdctl shows the root role with access to all keys. */
 function roleLines(name: string, permissions: readonly Permission[], minor: number): string {
   if (minor >= 6 && name === "root" && permissions.length === 0) {
     return `Role ${name}\nKV Read:\n${ALL}KV Write:\n${ALL}`;

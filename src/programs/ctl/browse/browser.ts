@@ -3,7 +3,7 @@ import type { KeyValue } from "#client";
 import { type KeyReader, Level, type LevelEntry, shown, startsWith } from "#key-view";
 import type { Typed } from "./typed.ts";
 
-/** Entries loaded per level. Later ones can be reached by search. */
+/** The maximum number of entries loaded for one directory. Search can reach the later ones. */
 export const ENTRIES_MAX = 10_000;
 const SEARCH_MAX = 256;
 
@@ -112,7 +112,7 @@ export class Browser {
 
   async #typeInList(typed: Typed, height: number): Promise<boolean> {
     const here = this.#current;
-    // Type-ahead may have moved the selection past the loaded entries.
+    // Load more entries first: fast keystrokes may have moved the selection past those loaded.
     await this.#readAhead(here, height);
     if (typeof typed === "object") return await this.#typeLetter(typed.letter);
     if (typed === "up") here.chosen -= 1;

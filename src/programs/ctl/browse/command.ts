@@ -11,7 +11,7 @@ import { TypedReader } from "./typed.ts";
 /** Enter and leave the terminal's alternate screen, with the cursor hidden. */
 const ENTER = "\x1b[?1049h\x1b[?25l";
 const LEAVE = "\x1b[?25h\x1b[?1049l";
-/** Lines shown of one value. */
+/** The maximum number of lines shown for one value. */
 const LINES_MAX = 10_000;
 /** Input chunks that may be queued. Further input is dropped. */
 const TYPED_MAX = 64;
@@ -91,7 +91,7 @@ async function runInputLoop({ io }: Context, browser: Browser): Promise<void> {
   }
 }
 
-/** A terminal of unknown size reports 0 rows. */
+/** The terminal's height, or 24 if it reports 0 rows because its size is unknown. */
 function heightOf({ rows }: CliIo): number {
   return rows || 24;
 }

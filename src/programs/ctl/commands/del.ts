@@ -54,7 +54,10 @@ export function delRequest(
   return { key, request: { ...spanOf(args, flags), prevKv: flags.on("prev-kv") } };
 }
 
-/** Warns and waits, since the user may have meant two keys, not a range. Terminals only. */
+/**
+ * Warns that a whole range will be deleted, and gives the user time to cancel, since they may have
+ * meant just two keys. Used only on a terminal.
+ */
 async function warnAndWait({ io }: Context, args: readonly string[]): Promise<void> {
   io.stderr(
     `Warning: Keys between ${quote(args[0] as string)} and ${quote(args[1] as string)} will be ` +

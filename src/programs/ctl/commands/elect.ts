@@ -34,7 +34,8 @@ export const elect: Command = {
 
 async function observe(context: Context, name: string, interrupt: AbortSignal): Promise<void> {
   const client = await context.client();
-  // This read fails early if access is denied, and gives the header that `observe` lacks.
+  // Read once first, to fail early if access is denied, and to get a response header to print.
+  // `observe` does not provide one.
   const { header } = await client.kv.get(name, { countOnly: true, timeoutMs: context.timeoutMs });
   try {
     for await (const kv of client.election(name).observe({ signal: interrupt })) {

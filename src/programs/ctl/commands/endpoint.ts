@@ -32,7 +32,10 @@ export const endpointHealth: Command = {
   },
 };
 
-/** Unhealthy endpoints go to stderr. Up to etcdctl 3.4, healthy ones did too. */
+/**
+ * Prints a line for each endpoint: to stdout if it is healthy, else to stderr. When emulating
+ * etcdctl 3.4 or older, all lines go to stderr.
+ */
 function printHealthLines(context: Context, found: readonly EndpointHealth[]): void {
   for (const one of found) {
     if (one.isHealthy && context.minor > 4) context.out(healthLine(one));

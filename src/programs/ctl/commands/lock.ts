@@ -57,7 +57,7 @@ async function runHolding(context: Context, held: Lock, command: readonly string
     ETCD_LOCK_REV: String(held.revision),
   });
   const stopForwarding = context.io.onInterrupt((signal) => {
-    // The child gets SIGINT directly from the terminal.
+    // Forward only SIGTERM. The child gets SIGINT directly from the terminal.
     if (signal === "SIGTERM") child.kill("SIGTERM");
   });
   const dismiss = endWith(held.lost, child);

@@ -10,7 +10,10 @@ import { openOperation } from "../operate/steps.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 import { memberId } from "./member.ts";
 
-/** Names are not accepted: on a rerun, the old and the new member would have the same name. */
+/**
+ * Added to the error for an invalid member ID. A name is not accepted instead, because when the
+ * command is run again, the name could refer to either the old member or its replacement.
+ */
 const ID_HINT = "; give the member's ID from `holdfast health` or `member list`, not its name";
 
 export const memberReplace: Command = {

@@ -134,7 +134,7 @@ function lineOf(id: bigint, what: string, { header }: MemberListResponse): strin
   return `Member ${hexPadded(id)} ${what} cluster ${hexPadded(header.clusterId)}\n`;
 }
 
-/** Go's `%16x`. */
+/** Formats an ID in hexadecimal, padded with spaces to 16 characters, like Go's `%16x`. */
 function hexPadded(id: bigint): string {
   return id.toString(16).padStart(16);
 }
@@ -145,7 +145,7 @@ function peerUrls(flags: Flags): string {
   return text;
 }
 
-/** `hint` is appended to the error for an ID that is not hexadecimal. */
+/** Parses the member ID argument. If it is not hexadecimal, `hint` is appended to the error. */
 export function memberId(args: readonly string[], hint = ""): bigint {
   const [text] = args;
   if (text === undefined || args.length > 1) throw badArgs("member ID is not provided");

@@ -1,6 +1,7 @@
 /**
- * The commands that etcdctl had up to 3.5, and that then moved to etcdutl. They work with every
- * --compat, because recovery scripts call them after they have deleted the data directory.
+ * The commands that etcdctl had up to 3.5, and that then moved to etcdutl. They are available
+ * whichever version --compat selects: recovery scripts call them after deleting the data directory,
+ * when a missing command would leave the member without data.
  */
 import { loadUtlCommand } from "#utl";
 import type { Command } from "../command.ts";

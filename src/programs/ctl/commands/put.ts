@@ -48,7 +48,7 @@ export function putRequest(args: readonly string[], flags: Flags): PutRequest {
   return { lease, prevKv: flags.on("prev-kv"), ignoreValue, ignoreLease: flags.on("ignore-lease") };
 }
 
-/** An operation of `txn` has no stdin to read its value from. */
+/** The value for a `put` inside `txn`. It must be an argument, and cannot come from stdin. */
 export function valueOfTxnPut(args: readonly string[], request: PutRequest): string {
   if (request.ignoreValue === true) return "";
   const value = args[1];

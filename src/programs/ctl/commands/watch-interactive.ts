@@ -5,7 +5,10 @@ import { badArgs, CliError, Exit, FlagError, Flags, parseFlags } from "#cli";
 import { argify, byteString, shown } from "../txn/words.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
-/** Runs until EOF, which is an error. `preset` is the key and range from the environment. */
+/**
+ * Runs commands from stdin until EOF, which is reported as an error. `preset` holds the key and
+ * range end from environment variables.
+ */
 export async function watchInteractively(
   context: Context,
   preset: readonly string[],
@@ -44,7 +47,7 @@ export async function watchInteractively(
       context.err(`Invalid command: ${line} (watch and progress supported)\n`);
     } else if (words[0] === "progress") {
       for (const state of asked) state.isAsked = true;
-      // A watch that is not created yet would get no progress notification.
+      // Wait until all watches are created. One that is still pending would miss the notification.
       void Promise.allSettled(asked.map(({ watching }) => watching.created)).then(() =>
         client.requestProgress(),
       );

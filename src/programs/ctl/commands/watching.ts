@@ -21,7 +21,10 @@ export interface WatchPlan {
   readonly command: readonly string[];
 }
 
-/** `preset` is the key and range from the environment. Throws etcdctl's errors as CliError. */
+/**
+ * Parses the arguments of `watch`. `preset` holds the key and range end from environment variables.
+ * Throws CliError with etcdctl's messages.
+ */
 export function watchPlan(
   args: readonly string[],
   dashAt: number | undefined,

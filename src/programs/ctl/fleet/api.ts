@@ -1,4 +1,4 @@
-/** The calls that `ctl fleet` makes: two pages and a gRPC method, all with JSON bodies. */
+/** The requests that `ctl fleet` makes: two HTTP routes and a gRPC method, all with JSON bodies. */
 import type { FleetCommand, FleetStatus } from "#fleet";
 import { errorText, printable } from "#base";
 import { CliError } from "#cli";
@@ -15,7 +15,10 @@ import { sleep } from "#io";
 import { withTargets } from "../health/targets.ts";
 import { clustersWarning } from "./other-clusters.ts";
 
-/** The timeout for reading health findings. A hung host delays `fleet status` by half of it. */
+/**
+ * The timeout for reading health findings. If a host hangs, `fleet status` is delayed by half of
+ * this time.
+ */
 const FINDINGS_TIMEOUT_MS = 3_000;
 const RETRY_MS = 200;
 const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';
@@ -28,7 +31,7 @@ const COMMAND: UnaryMethod<FleetCommand, { decision: string }> = {
   decode: (bytes) => JSON.parse(bytes.toString()) as { decision: string },
 };
 
-/** Resolves when the leader has committed the command. */
+/** Sends a fleet command, and resolves when the leader has committed it. */
 export async function sendCommand(context: Context, command: FleetCommand): Promise<void> {
   const client = await context.client();
   const endMs = performance.now() + context.timeoutMs;

@@ -14,7 +14,10 @@ import { StopWait } from "./stop-wait.ts";
 const POLL_MS = 250;
 /** When the fleet has been at the same step for this long, the step is printed. */
 const TELL_WAIT_MS = 5_000;
-/** During a change of leader, a status may lack a committed command for up to this long. */
+/**
+ * How long after a command is committed the fleet status may still not reflect it, if the leader
+ * changes.
+ */
 const STALE_MS_MAX = 5_000;
 
 const WAIT_FLAGS = [
@@ -147,7 +150,8 @@ export const drain: Command = {
       now.hosts.filter(({ id, name, peerUrls }) => [id, name, ...peerUrls].includes(host));
     const isDone = (now: FleetStatus): boolean => {
       const rows = rowsOf(now);
-      // If the host votes or is not needed, whatever blocks the fleet is irrelevant here.
+      // Whether the host is a voter again, or a standby that the fleet does not need. If so,
+      // undoing the drain is complete, even if the fleet is blocked for some other reason.
       const isPlaced = rows.some(
         (row) => isVoter(row) || (row.role === "standby" && now.voters >= now.size),
       );
@@ -202,9 +206,9 @@ function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
 }
 
 /**
- * Prints the leader's decisions, starting with the one for this command, until `isDone`. `isStored`
- * says whether the fleet still aims for what the command asked. Resolves with the last status, or
- * with undefined under --no-wait.
+ * Polls the fleet status until `isDone` returns true, and prints the leader's decisions from this
+ * command on. `isStored` checks that the fleet's desired state still includes the command's change.
+ * Resolves with the last status, or with undefined under --no-wait.
  */
 async function follow(
   context: Context,

@@ -55,7 +55,10 @@ export function statusText(received: FleetStatus): string {
   ].join("");
 }
 
-/** The findings of `holdfast health`, without the one that repeats the plan. */
+/**
+ * Formats the findings of `holdfast health`. "fleet-blocked" is left out, because the plan in the
+ * fleet status already says the same.
+ */
 export function findingsText(findings: readonly Finding[] | undefined): string {
   if (findings === undefined) return "The hosts' health was not read; run `holdfast health`.\n";
   const others = incidentsOf(findings).filter(({ cause }) => cause.state !== "fleet-blocked");

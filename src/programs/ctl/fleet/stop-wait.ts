@@ -6,8 +6,8 @@
 import type { FleetStatus } from "#fleet";
 
 /**
- * A member stops within 3 s. A host still "waiting" after this has another fault, such as a bad
- * disk.
+ * How long to wait for removed members to stop, which takes at most 3 s. A host whose role is still
+ * "waiting" after this time has some other fault, such as a bad disk.
  */
 const STOP_MS_MAX = 5_000;
 

@@ -5,7 +5,7 @@ import { httpGet } from "#cli/http-get";
 import { tlsOf } from "#cli/open-client";
 import { type ClusterReader, isDetailsUrl, listByFirst } from "#health-report";
 
-/** `timeoutMs` is for each member. */
+/** Creates a ClusterReader. `timeoutMs` applies to each member separately. */
 export function clusterReaderOf(
   context: Context,
   client: Client,

@@ -104,7 +104,7 @@ interface Seen {
   readonly found: Assessment;
 }
 
-/** Repeats the check until Ctrl-C, which is not an error. A failed check does not end it. */
+/** Repeats the health check, even after failures, until Ctrl-C. Ctrl-C is a normal exit. */
 async function watch(
   context: Context,
   flags: Flags,

@@ -152,12 +152,15 @@ export function changes(before: Assessment, now: Assessment, at: string): string
   return lines.map((line) => `${at} ${line}\n`).join("");
 }
 
-/** Why the members could not be listed. Both lists are in the order of the endpoints. */
+/**
+ * Explains why the members could not be listed. `failures` and `waiting` are both in the order of
+ * the endpoints.
+ */
 export function failureLines(
   failures: readonly Error[],
   waiting: readonly (readonly string[])[],
 ): string[] {
-  // An endpoint that has answered over HTTP has no TLS problem.
+  // Omit the TLS hint for an endpoint that has answered over HTTP, since TLS is not its problem.
   const lines = failures.map(
     (one, at) => one.message + (waiting[at]?.length ? "" : tlsHintOf(one)),
   );

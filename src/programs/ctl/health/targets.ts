@@ -26,7 +26,8 @@ interface Caller {
 }
 
 /**
- * Settings from environment variables are not added, since the user's next command inherits them.
+ * Adds the connection flags that the user typed to the commands in `advice`. Settings from
+ * environment variables are not added, since the user's next command inherits them.
  */
 export function withTargets<T>(advice: T, { flags, io }: Caller): T {
   const typed = CARRIED.filter((name) => flags.isGiven(name) && !io.env[envNameOf(name)]);

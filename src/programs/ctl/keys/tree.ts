@@ -12,7 +12,7 @@ export interface TreeOptions {
   readonly bytesOf: ((from: Buffer, to: Buffer) => Promise<number>) | undefined;
 }
 
-/** Writes line by line, so that a large tree is never in memory. */
+/** Prints the tree under `path` line by line, so that a large tree is never held in memory. */
 export async function writeTree(
   reader: KeyReader,
   path: Buffer,

@@ -9,7 +9,10 @@ export const PLACEHOLDERS =
 /** Characters that are safe in a shell. Member names are untrusted, so allow no others. */
 const PLAIN = /^[A-Za-z0-9@+=:,._/[\]-]*$/;
 
-/** Throws CliError for an unknown placeholder or a value that is unsafe in a shell. */
+/**
+ * Fills in the template's placeholders for a member. Throws CliError for an unknown placeholder or
+ * a value that is unsafe in a shell.
+ */
 export function hostCommand(
   template: string,
   member: ClusterMember,

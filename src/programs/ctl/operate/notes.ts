@@ -15,7 +15,7 @@ export const STATE_FLAG: FlagSpec = textFlag(
   "file that records the progress, for resuming (default: in ~/.local/state/holdfast)",
 );
 
-/** `T` is plain JSON. */
+/** A state file that holds one value of type `T`, stored as JSON. */
 export class Notes<T> {
   readonly path: string;
   readonly #schema: Schema<T>;

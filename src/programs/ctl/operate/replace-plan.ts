@@ -33,7 +33,10 @@ export interface ReplaceGoal {
   readonly isCaughtUp: boolean;
 }
 
-/** Throws CliError if another member has the wanted peer URLs. */
+/**
+ * Returns the replacement's next step. Throws CliError if an unrelated member already has the peer
+ * URLs that the new member should get.
+ */
 export function nextStep(view: ClusterView, goal: ReplaceGoal): ReplaceStep {
   const old = view.members.find(({ member }) => member.id === goal.oldId);
   const fresh = view.members.find(
@@ -55,7 +58,8 @@ export function quorumProblem(view: ClusterView, old: PolledMember): string | un
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));
-  // The removal itself needs a quorum, and the old member may be lost or stop at any time.
+  // Committing the removal needs a quorum. Do not count the old member, which may stop at any time
+  // or be lost already.
   const needed = othersNeeded(voters.length, "stop");
   if (serving.length >= needed) return undefined;
   const silent = others.filter((one) => !serving.includes(one)).map(({ name }) => name);

@@ -58,7 +58,7 @@ export function memberChangesOf(client: Client, timeoutMs: number): MemberChange
   };
 }
 
-/** Longer than an election takes. */
+/** How long to wait for an election. It is longer than an election takes. */
 const ELECTION_MS = 10_000;
 
 export class Replacement {
@@ -95,7 +95,7 @@ export class Replacement {
       .join("");
   }
 
-  /** Throws CliError at the first failure. Running it again resumes. */
+  /** Replaces the member. Throws CliError at the first failure; a later run resumes from there. */
   async run(): Promise<void> {
     const { reader, io, notes } = this.#options;
     const wanted = this.#resolveWanted(await viewOf(reader));
@@ -184,7 +184,10 @@ export class Replacement {
     });
   }
 
-  /** Retries a membership change. It is refused until members have been connected for 5 s. */
+  /**
+   * Makes a membership change, with retries: the cluster refuses such a change until its members
+   * have been connected for 5 s.
+   */
   async #change(is: "remove" | "add", change: () => Promise<void>): Promise<void> {
     const { io, reader, oldId, timeoutMs } = this.#options;
     const hint = "see `holdfast health`; run the same command to resume";

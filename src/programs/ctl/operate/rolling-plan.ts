@@ -24,23 +24,30 @@ export const ROLLING_NOTES = object({
 });
 
 /**
- * An older state file is ignored: the operator may have finished that restart by hand and now want
- * a new one. Restarting a member twice is harmless; skipping one is not.
+ * The maximum age of the state file. An older file is ignored, since the operator may have finished
+ * that restart by hand and now want a new one. Restarting a member twice is harmless; skipping one
+ * is not.
  */
 export const NOTES_MS_MAX = 60 * 60 * 1000;
-/** Tolerance for start times, which some servers derive from coarse kernel counters. */
+/**
+ * Process start times that differ by no more than this are treated as equal, because some servers
+ * derive them from coarse kernel counters.
+ */
 const SAME_START_SECONDS = 1;
-/** Lag above this is more than the entries normally in flight under load. */
+/** The most entries that a healthy member may lag by. It allows for those in flight under load. */
 const LAG_ENTRIES_MAX = 1_000;
 
 /** The start time that the state file records for a replica that did not respond. */
 export const UNKNOWN_START = 0;
 
-/** False if the member does not report its start time, or its earlier one is unknown. */
+/**
+ * Whether the member has restarted since the state file recorded its start time. False if either
+ * the current or the recorded start time is unknown.
+ */
 export function isRestarted(notes: RollingNotes, { id, startSeconds }: PolledMember): boolean {
   const before = notes.startSeconds[id];
   if (startSeconds === undefined || before === UNKNOWN_START) return false;
-  // A member that is not in the state file joined later.
+  // A member that is not in the state file joined after the run began, and needs no restart.
   return before === undefined || Math.abs(startSeconds - before) > SAME_START_SECONDS;
 }
 
@@ -50,19 +57,25 @@ export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: PolledMem
   return { ...notes, current: id, startSeconds: { ...notes.startSeconds, [id]: startSeconds } };
 }
 
-/** A replica that is down or cut off could not catch up after a restart. It is left alone. */
+/**
+ * Whether the member is a replica that is down or cut off. Such a replica is not restarted, because
+ * it could not catch up afterwards.
+ */
 export function isSkipped(view: ClusterView, one: PolledMember): boolean {
   return one.isReplica && view.leader !== undefined && !isServing(view, one);
 }
 
-/** Learners, then followers, the leader last. */
+/** Sorts members into restart order: learners, then followers, then the leader. */
 export function inOrder({ leader }: ClusterView, members: readonly PolledMember[]): PolledMember[] {
   const rank = (one: PolledMember): number =>
     restartRank({ isVoter: !one.member.isLearner, isLeader: one === leader });
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** Throws CliError with advice if a member is unhealthy, except replicas and `turn`. */
+/**
+ * Throws CliError with advice if a member is unhealthy. Replicas are not checked, nor is `turn`,
+ * the member being restarted.
+ */
 export function checkOthers(view: ClusterView, turn: PolledMember | undefined): void {
   const problem = problemOfOthers(view, turn);
   if (problem === undefined) return;

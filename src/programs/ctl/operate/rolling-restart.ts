@@ -53,7 +53,7 @@ export class RollingRestart {
     return `${all.join("\n")}\n`;
   }
 
-  /** Throws CliError at the first failure. Running it again resumes. */
+  /** Restarts the members. Throws CliError at the first failure; a later run resumes from there. */
   async run(): Promise<void> {
     const { reader, io } = this.#options;
     let notes = this.#notes(await viewOf(reader));
@@ -168,8 +168,9 @@ export class RollingRestart {
   }
 
   /**
-   * Whether a member needs no more restart. With an expected version, only its version counts, not
-   * its start time. Rejects if it responds to Status but its /version cannot be fetched.
+   * Whether the rolling restart is finished with this member. If a version is expected, the member
+   * must run that version; otherwise its start time must have changed. Rejects if the member
+   * responds to Status but its /version cannot be fetched.
    */
   async #isDone(notes: RollingNotes, one: PolledMember): Promise<boolean> {
     const { expectVersion, actions } = this.#options;

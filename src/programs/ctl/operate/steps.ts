@@ -24,7 +24,7 @@ const MOVES_MAX = 3;
 
 /** Calls directed at one specific member. */
 export interface MemberActions {
-  /** `endpoint` must be the leader's. */
+  /** Transfers leadership to `target`. `endpoint` must be the current leader's endpoint. */
   moveLeader(endpoint: string, target: bigint): Promise<void>;
   /** Lets leader priorities choose the leader again. `moveLeader` suspends them. */
   releaseLeader(endpoint: string): Promise<void>;
@@ -38,8 +38,9 @@ export interface MemberActions {
 const POLL_TIMEOUT_MS = 2_000;
 
 /**
- * Makes all voters the client's endpoints, since the given ones may be about to go down. Rejects if
- * no endpoint can list the members. `cluster` is the cluster's ID in hex.
+ * Connects for a replacement or a rolling restart. The client is switched to the endpoints of all
+ * voters, since the endpoints that the user gave may be about to go down. Rejects if no endpoint
+ * can list the members. `cluster` in the result is the cluster ID in hex.
  */
 export async function openOperation(context: Context, timeoutMs: number) {
   const client = await context.client();
@@ -143,14 +144,18 @@ export async function releaseLeadership(
 }
 
 /**
- * Tracks a member's catch-up to the commit index at the time it first followed the leader. Create
- * one each time a member starts, and poll `check`.
+ * Tracks whether a member has caught up after starting. The target is the leader's commit index
+ * when the member is first seen following the leader. Create an instance each time a member starts,
+ * and poll `check`.
  */
 export class CatchUp {
   #target: number | undefined;
   #from = 0;
 
-  /** A voter must also serve a linearizable read. A learner cannot, so it is exempt. */
+  /**
+   * Checks whether the member has reached the target index. A voter must also answer a linearizable
+   * read; learners cannot serve those.
+   */
   async check(
     { actions }: Operation,
     view: ClusterView,

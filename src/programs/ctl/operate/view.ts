@@ -40,7 +40,7 @@ export interface ClusterView {
   readonly committed: number;
 }
 
-/** Rejects when no endpoint can list the members. */
+/** Polls all members for the cluster's current state. Rejects if no endpoint can list them. */
 export async function viewOf(reader: ClusterReader): Promise<ClusterView> {
   const { members: polls, alarms, clusterReport } = await pollCluster(reader);
   const members = polls.map((poll, at) =>

@@ -56,7 +56,10 @@ export function printHashKv(found: readonly At<HashKvResponse>[], style: PrintSt
   };
 }
 
-/** The command prints the simple format itself, since it uses both stdout and stderr. */
+/**
+ * Formats the results of `endpoint health`. For the simple format the command does its own
+ * printing, because the lines are split between stdout and stderr.
+ */
 export function printHealth(found: readonly EndpointHealth[], { minor }: PrintStyle): Printable {
   return {
     simple: () => found.map((one) => healthLine(one)).join(""),
@@ -135,7 +138,7 @@ function lines(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${row.join(", ")}\n`).join("");
 }
 
-/** An empty list is null since etcdctl 3.6, which leaves the slice nil. */
+/** A list for JSON output. Since 3.6, etcdctl prints an empty list as null (a nil slice in Go). */
 function list(items: readonly GoJson[], minor: number): GoJson {
   return items.length === 0 && minor >= 6 ? null : items;
 }

@@ -15,7 +15,7 @@ export type GoJson =
   | readonly GoJson[]
   | { readonly [name: string]: GoJson };
 
-/** Fields that are undefined are left out; null is a nil slice or pointer. */
+/** Encodes a value as JSON. Undefined fields are left out; null stands for Go's nil. */
 export function goJson(value: GoJson): string {
   if (value === null || value === undefined) return "null";
   if (typeof value === "string") return jsonString(value);

@@ -128,7 +128,7 @@ function txnJson(answer: TxnResponse, minor: number): GoJson {
   });
 }
 
-/** Up to etcdctl 3.4, the printed name is that of the Go struct's field. */
+/** One transaction result as JSON. Up to 3.4, etcdctl uses the Go field's name as the JSON key. */
 function resultJson(result: TxnResult, minor: number): GoJson {
   const isOld = minor <= 4;
   switch (result.kind) {

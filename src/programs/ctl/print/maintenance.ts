@@ -25,13 +25,16 @@ export function alarmName(kind: AlarmKind): string {
   return kind.toUpperCase();
 }
 
-/** The enum is open, so numbers that etcd does not define pass through despite the cast. */
+/**
+ * The protobuf enum number of an alarm. Despite the return type, it may be a number that etcd does
+ * not define, which protobuf allows.
+ */
 function alarmNumber(kind: AlarmKind): 0 | 1 | 2 {
   const found = Object.entries(AlarmType).find(([name]) => name === alarmName(kind));
   return (found?.[1] ?? 0) as 0 | 1 | 2;
 }
 
-/** `header` is undefined if the result combines several responses. */
+/** Formats a list of alarms. `header` is undefined if the list combines several responses. */
 export function printAlarms(
   header: ResponseHeader | undefined,
   alarms: readonly MemberAlarm[],
@@ -90,7 +93,10 @@ export function printDowngrade(
   };
 }
 
-/** Omits a header that the server did not send. A real one has a nonzero cluster ID. */
+/**
+ * The `header` field for JSON output. It is omitted if the server sent no header, which shows as a
+ * cluster ID of zero.
+ */
 function headerPart(header: ResponseHeader | undefined): Record<string, GoJson> {
   return header === undefined || header.clusterId === 0n ? {} : { header: headerJson(header) };
 }

@@ -21,7 +21,10 @@ export function printMembers(answer: MemberListResponse, style: PrintStyle): Pri
   };
 }
 
-/** For add, remove, update and promote: `line` in the simple format, else the response. */
+/**
+ * Formats the response to `member add`, `remove`, `update` or `promote`. The simple format prints
+ * only `line`.
+ */
 export function printMemberChange(
   answer: MemberListResponse & { readonly member?: ClusterMember },
   line: string,
@@ -43,7 +46,7 @@ export function printMemberChange(
 
 const MEMBER_COLUMNS = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
 
-/** Learners were introduced in etcd 3.4. */
+/** The number of columns in the member list. etcdctl 3.4 added the learner column. */
 function columnsOf(minor: number): number {
   return minor >= 4 ? 6 : 5;
 }
@@ -75,7 +78,7 @@ function membersJson(
   return `${goJson(isHex ? fields : omitEmpty(fields))}\n`;
 }
 
-/** Since 3.6, --hex also applies to IDs. */
+/** Whether to print member IDs in hexadecimal. etcdctl applies --hex to them since 3.6. */
 function isHexIn({ minor, isHex }: PrintStyle): boolean {
   return isHex && minor >= 6;
 }

@@ -55,7 +55,7 @@ function eventFields(event: WatchEvent, style: PrintStyle): string {
 function watchJson({ header, events, end }: Shown, minor: number): GoJson {
   return {
     Header: headerJson(header),
-    // etcdctl 3.7 leaves an empty list nil.
+    // Since 3.7, etcdctl prints an empty event list as null.
     Events: minor >= 7 && events.length === 0 ? null : events.map(eventJson),
     CompactRevision: end?.compactRevision ?? 0,
     Canceled: end !== undefined,

@@ -135,7 +135,7 @@ function rateOf(text: string): number | undefined {
   }
 }
 
-/** An unknown user causes only a warning, because the user may be added after the quota. */
+/** Warns if the quota's user is unknown. This is not an error: the user may be added later. */
 async function warnOfUnknownUser(context: Context, user: string): Promise<void> {
   const name = JSON.stringify(user);
   if (!(await call(context, AUTH.status, {})).enabled) {
@@ -146,7 +146,8 @@ async function warnOfUnknownUser(context: Context, user: string): Promise<void> 
 }
 
 /**
- * Waits until the cluster has counted the existing keys. Counting continues if this is interrupted.
+ * Waits until the cluster has counted the existing keys toward a new quota. The cluster keeps
+ * counting if the command is interrupted.
  */
 async function untilCounted(context: Context, subject: Subject): Promise<QuotaRow> {
   for (let polls = 0; ; polls += 1) {

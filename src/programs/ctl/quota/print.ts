@@ -88,7 +88,7 @@ export function printQuotas({ header, bytes, quotas }: QuotasAnswer, style: Prin
   };
 }
 
-/** The limits that were just set, with the usage of a prefix. */
+/** Formats the limits that were just set. For a prefix quota, includes the current usage. */
 export function limitsText(row: QuotaRow): string {
   const limits =
     row.user === ""

@@ -62,7 +62,10 @@ function viewOf(flags: Flags, by: LoadView["by"]): LoadView {
   return { by, sort, seconds, agoSeconds, limit };
 }
 
-/** Redraws after each interval and each key, until q or Ctrl-C. A failed poll does not end it. */
+/**
+ * Redraws the view after each interval and each keystroke, until the user types q or Ctrl-C. It
+ * keeps running if a poll fails.
+ */
 async function showLive(
   context: Context,
   intervalMs: number,

@@ -4,7 +4,7 @@ import { parseInt64 } from "#cli";
 import { quote } from "#base";
 import { invalid, shown, unquote } from "./words.ts";
 
-/** `line` is a trimmed byte string. Throws CliError with etcdctl's messages. */
+/** Parses one condition from a trimmed byte string. Throws CliError with etcdctl's messages. */
 export function parseCompare(line: string): Compare {
   const open = line.indexOf("(");
   if (open === -1) throw invalid(`malformed comparison: ${shown(line)}`);

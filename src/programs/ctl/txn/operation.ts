@@ -8,8 +8,8 @@ import { FlagError, Flags, type FlagSpec, parseFlags } from "#cli";
 import { argify, invalid, shown } from "./words.ts";
 
 /**
- * `line` is a byte string. Throws CliError with etcdctl's messages, after passing any flag parsing
- * error to `explain`.
+ * Parses one operation from `line`, a byte string. Throws CliError with etcdctl's messages. If a
+ * flag is invalid, `explain` is first called with the reason.
  */
 export function parseOperation(line: string, explain: (why: string) => void): Op {
   const [name = "", ...words] = argify(line);

@@ -5,7 +5,7 @@
 import { latin1FromBytes, latin1FromText } from "#base";
 import { CliError, Exit } from "#cli";
 
-/** Whitespace is ASCII only, as in Go's regular expressions. */
+/** Matches a quoted or bare word. Only ASCII whitespace ends a word, as in Go's regexps. */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
 
 /** A typed line as a byte string. */

@@ -103,7 +103,7 @@ async function write(job: Job, plan: UndoPlan, report: Report): Promise<Tally> {
   const { context, cluster, span, leased } = job;
   const before = await positionOf(cluster, span);
   checkSameTimeline(job.start, before);
-  // This is printed first, because the process may be killed.
+  // Print how to resume before writing anything, because the process may be killed midway.
   context.err(
     `Writing after revision ${before.revision}. If this is interrupted, run it again with ` +
       `--keep-after ${plan.keepAfter}, which keeps what others write meanwhile.\n`,

@@ -49,7 +49,8 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
     (one) => incarnation === undefined || one.incarnation === incarnation || one.id === incarnation,
   );
   const isOwn = incarnation !== undefined && own !== undefined && chosen[0]?.incarnation === own;
-  // The timelines of a forked cluster use the same revision numbers for different writes.
+  // After a fork, each timeline uses the same revision numbers for different writes, so a revision
+  // number alone may not identify one state.
   const hasForked = chosen.some((one) => one.id !== one.incarnation);
   const isUndecided = hasForked && chosen.length > 1;
   const end = isUndecided ? undefined : chosen.at(-1)?.last;
@@ -103,8 +104,9 @@ async function planFromState(job: Job, state: StoredState, source: string): Prom
 }
 
 /**
- * Throws ForeignState unless the state came from this cluster. etcd has no incarnations, so member
- * IDs are compared instead. That is weaker evidence, and `planUndo` makes further checks.
+ * Throws ForeignState unless the backup or snapshot came from this cluster. It compares
+ * incarnations or, with etcd, which has none, member IDs. Member IDs are weaker evidence, so
+ * `planUndo` makes further checks.
  */
 async function checkOrigin({ start, cluster }: Job, state: StoredState): Promise<void> {
   if (state.incarnation !== undefined && start.incarnation !== undefined) {

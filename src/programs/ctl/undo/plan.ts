@@ -1,4 +1,7 @@
-/** Works out all steps of an undo before the first is made, so no compaction can cut it short. */
+/**
+ * Plans all steps of an undo before anything is written, so that a compaction of the old revision
+ * cannot leave the undo half done.
+ */
 import { badArgs, CliError } from "#cli";
 import { isRefusal } from "#client";
 import {

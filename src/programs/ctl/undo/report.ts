@@ -20,7 +20,10 @@ const REMEDIES: Partial<Record<SkipReason, string>> = {
 export interface UndoOutcome {
   readonly tally: Tally;
   readonly isComplete: boolean;
-  /** The revisions before the first change and of the last one. Undefined if nothing changed. */
+  /**
+   * The revisions needed to revert this undo: the one before its first write, and the one of its
+   * last write. Undefined if it changed nothing.
+   */
   readonly revert: { readonly toRevision: number; readonly keepAfter: number } | undefined;
 }
 

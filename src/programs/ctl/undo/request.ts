@@ -53,7 +53,7 @@ export interface Request {
   readonly leased: LeasePolicy;
 }
 
-/** Throws CliError. */
+/** Parses and validates the arguments and flags of `undo`. Throws CliError. */
 export function readRequest(args: readonly string[], flags: Flags): Request {
   const leased = LEASE_POLICIES.find((policy) => policy === flags.text("leased"));
   if (leased === undefined) throw badArgs(`--leased must be one of ${LEASE_POLICIES.join(", ")}`);

@@ -29,7 +29,7 @@ export const backup: Command = {
     const target = flags.text("backup-dir");
     const restore = ["snapshot", "restore", "--skip-hash-check", `--data-dir=${target}`];
     restore.push(`--wal-dir=${flags.text("backup-wal-dir")}`);
-    // As in etcd, each backup gets IDs of its own.
+    // A random token gives each backup new cluster and member IDs, as in etcd.
     restore.push(`--initial-cluster-token=${randomUUID()}`);
     throw new CliExit(
       await withStoreCopy(flags.text("data-dir"), target, (copy) => runUtl([...restore, copy], io)),

@@ -61,7 +61,10 @@ async function check(context: Context, session: V2Session, isForever: boolean): 
   else if (!(await report())) throw new CliExit(EXIT_NOT_HEALTHY);
 }
 
-/** The Ctrl-C handler is installed before the first report, so the exit is always clean. */
+/**
+ * Repeats the report until Ctrl-C. The signal handler is installed before the first report, so that
+ * an early Ctrl-C also exits cleanly.
+ */
 async function reportForever(context: Context, report: () => Promise<unknown>): Promise<void> {
   const interrupt = untilInterrupted(context);
   try {

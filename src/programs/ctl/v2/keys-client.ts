@@ -6,7 +6,7 @@ import { AllFailed, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
 /** The server refused the request, or no endpoint responded. */
 const EXIT_SERVER_ERROR = 4;
-/** A listing of a whole tree can be large. */
+/** The response size limit. It is high, because a recursive listing can be large. */
 const BODY_BYTES_MAX = 500 * 1024 * 1024;
 
 export interface KeyNode {
@@ -69,7 +69,7 @@ export class KeysClient {
     return response;
   }
 
-  /** Events from `waitIndex` on (0 = from now), without a gap when a member goes away. */
+  /** Yields the events from `waitIndex` on (0 = from now). None is missed if a member goes down. */
   async *watch(
     key: string,
     options: { recursive: boolean; waitIndex: number; signal: AbortSignal },
@@ -120,7 +120,7 @@ export class KeysClient {
         if (!(error instanceof HttpGetError)) throw error;
         if (options.signal?.aborted === true) return undefined;
         reasons.push(error.message);
-        // A write that may have arrived is not sent twice.
+        // Retry a write on the next endpoint only if it certainly did not reach this one.
         const isUnsent = error.code !== "ECONNRESET" && goDialText("", error.code) !== undefined;
         if (options.method !== "GET" && !isUnsent) break;
       }

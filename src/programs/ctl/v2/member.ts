@@ -8,7 +8,10 @@ import { quote } from "#base";
 import { V2_FLAGS } from "./flags.ts";
 import { AllFailed, listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
-/** Runs `ask` with the cluster's client URLs as endpoints, as etcdctl does unless --no-sync. */
+/**
+ * Calls `ask` with the client URLs of all members as the endpoints. With --no-sync, the given
+ * endpoints are kept, as in etcdctl.
+ */
 async function withMembers(
   context: Context,
   flags: Flags,

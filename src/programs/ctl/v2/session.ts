@@ -31,7 +31,7 @@ export interface V2Session {
   readonly debug: (line: string) => void;
 }
 
-/** The caller must close the session's client. */
+/** Opens a session from the v2 connection flags. The caller must close the session's client. */
 export async function openV2(context: Context, flags: Flags): Promise<V2Session> {
   const { io } = context;
   const given = (flag: string): string => {

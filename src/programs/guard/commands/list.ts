@@ -46,7 +46,10 @@ export const list: Command = {
   },
 };
 
-/** Adds the time since the guard's lease was renewed, or since a later leader change. */
+/**
+ * Adds `lastSeenSeconds`, the time since the guard renewed its lease. A leader change also resets
+ * this time, because a new leader renews all leases.
+ */
 async function withLastSeen(client: Client, guard: RegisteredGuard): Promise<Row> {
   const { ttlSeconds, grantedTtlSeconds } = await client.lease.timeToLive(guard.lease);
   const lastSeenSeconds = ttlSeconds < 0 ? undefined : Math.max(0, grantedTtlSeconds - ttlSeconds);

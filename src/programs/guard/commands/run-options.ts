@@ -112,7 +112,10 @@ function parseSignal(flag: string, text: string): NodeJS.Signals {
   throw usageError(`--${flag}: ${JSON.stringify(text)} is not a signal name such as TERM`);
 }
 
-/** "INT:5s,TERM:10s,KILL". A missing KILL at the end is added: the stop must be certain. */
+/**
+ * Parses a signal escalation such as "INT:5s,TERM:10s,KILL". If it does not end in KILL, KILL is
+ * added, so that the command is certain to stop.
+ */
 function parseEscalation(text: string): SignalEscalation {
   const steps: EscalationStep[] = [];
   const parts = text.split(",");

@@ -79,7 +79,10 @@ interface Setting {
   readonly io: CliIo;
 }
 
-/** Drops lines while the reader of stderr is stalled. Logging must not delay a start or a stop. */
+/**
+ * Returns a logger that drops lines while nothing reads stderr, so that logging never delays
+ * starting or stopping the command.
+ */
 function nonBlockingLogger(io: CliIo): (line: string) => void {
   const log = loggerOf(io);
   let dropped = 0;
@@ -149,7 +152,8 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
 }
 
 /**
- * The startup banner. It is printed with the first log line, so that an early error appears alone.
+ * The startup banner. It is held back until the first log line, so that a startup error is printed
+ * without the banner.
  */
 function bannerOf(options: RunOptions, limits: string): string[] {
   const bound = formatDuration(options.maxStaleMs + options.stopMs);
@@ -231,7 +235,10 @@ function forwardSignals(
   maskSignals("block", signalSet(osConstants.signals.SIGTTOU));
 }
 
-/** Checks up front that the command exists, so that a standby does not find out at a switchover. */
+/**
+ * Checks at startup that the command exists. Otherwise a standby would discover a missing command
+ * only when it has to take over.
+ */
 function checkExecutable(program: string, searchPath: string): void {
   const directories = program.includes("/") ? ["."] : searchPath.split(":");
   const candidates = directories.map((directory) => resolve(directory, program));

@@ -14,7 +14,7 @@ import type { Client } from "#client";
 import { bootClock, holdingTimers } from "#host/supervision";
 import { GuardExit } from "../supervisor.ts";
 
-/** `--key` is the guarded key, so ctl's flag for the TLS private key has another name here. */
+/** Renames ctl's `--key` (the TLS private key) to `--cert-key`. Here `--key` is the guarded key. */
 function renamed(spec: FlagSpec): FlagSpec {
   return spec.name === "key" ? { ...spec, name: "cert-key" } : spec;
 }
@@ -35,8 +35,9 @@ export function registryPrefixOf(flags: Flags): string {
 }
 
 /**
- * Connects as ctl does, ETCDCTL_* variables included, and closes the client afterwards. Commands
- * that repeat their own requests leave `waitsForQuota` off, so that each ends at its timeout.
+ * Connects as ctl does, including its ETCDCTL_* variables, calls `use`, and closes the client.
+ * Commands that do their own retries leave `waitsForQuota` off, so that each request ends at its
+ * timeout.
  */
 export async function withRuntime<T>(
   flags: Flags,

@@ -100,7 +100,7 @@ async function runSwitchover(
   io.stdout(`no guard is running on anything older than revision ${revision}\n`);
 }
 
-/** Redraws its lines in place. */
+/** Returns a progress display for a terminal, which redraws its lines in place. */
 function terminalView(io: CliIo): (progress: SwitchProgress) => void {
   let shown: string[] = [];
   return (progress) => {
@@ -111,7 +111,7 @@ function terminalView(io: CliIo): (progress: SwitchProgress) => void {
   };
 }
 
-/** Prints again only when something other than the countdowns has changed. */
+/** Returns a progress display for a log. It prints only changes, and ignores the countdowns. */
 function logView(io: CliIo): (progress: SwitchProgress) => void {
   let shown = "";
   return (progress) => {

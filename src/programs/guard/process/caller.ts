@@ -1,7 +1,8 @@
 /**
- * What the command would have inherited from the guard's caller. Node changes much of it when it
- * starts, so the launcher records it first, in variables named HOLDFAST_CALLER_*. Without them,
- * as under plain `node`, the command gets the guard's own environment and limits.
+ * The environment and process state that the command would have inherited if the guard's caller had
+ * run it directly. Node changes much of that state at startup, so the launcher first saves it in
+ * HOLDFAST_CALLER_* variables. If those are missing, as under plain `node`, the command gets the
+ * guard's own environment and limits.
  */
 
 /** Process state of the guard's caller that the command must inherit. Passed on as JSON. */
@@ -16,12 +17,16 @@ export interface CallerState {
 
 const PREFIX = "HOLDFAST_CALLER_";
 
-/** `environ` holds the guard's own variables as /proc has them, one byte per character. */
+/**
+ * Recovers the caller's process state and environment. `environ` is the guard's own environment as
+ * read from /proc, one byte per character.
+ */
 export function callerOf(environ: string): { state: CallerState; env: string[] } {
   const own = splitAtNul(environ);
   const recorded = (name: string): string | undefined =>
     own.find((entry) => entry.startsWith(`${PREFIX}${name}=`))?.slice(`${PREFIX}${name}=`.length);
-  // Base64, in chunks, because Linux limits one variable to 128 KiB.
+  // The caller's environment is saved as base64 in several variables, since Linux limits each to
+  // 128 KiB.
   const chunks: string[] = [];
   for (
     let chunk = recorded("ENV_0");
@@ -46,8 +51,9 @@ export function callerOf(environ: string): { state: CallerState; env: string[] }
 }
 
 /**
- * The command's arguments as latin1 byte strings. Node has replaced bytes that are not UTF-8 in
- * `words`, so each is taken from the end of `cmdline` (from /proc) if it matches there.
+ * Returns the exact bytes of the command's arguments, as latin1 strings. In `words`, Node has
+ * replaced any bytes that are not UTF-8, so each argument is taken from the raw `cmdline` in /proc
+ * if the two match.
  */
 export function exactWords(words: readonly string[], cmdline: string): string[] {
   const given = splitAtNul(cmdline).slice(-words.length);

@@ -33,7 +33,10 @@ function ownCgroup(): string {
   throw new Error("no cgroup2 file system is mounted");
 }
 
-/** Children that `spawn` forks are born inside the cgroup; this process does not stay there. */
+/**
+ * Moves this process into the cgroup, calls `spawn`, and moves it out again, so that the child is
+ * in the cgroup from its start.
+ */
 export function spawnInCgroup<T>(path: string, pid: number, spawn: () => T): T {
   writeFileSync(join(path, "cgroup.procs"), String(pid));
   try {

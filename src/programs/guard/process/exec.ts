@@ -1,9 +1,10 @@
 /**
- * The process that becomes the command. It waits for the watchdog's request, which comes only once
- * the kernel will kill this group together with the watchdog. Then it restores what the command
- * would have inherited from the guard's caller, and executes it.
+ * The helper process that execs the guarded command. It waits for a request from the watchdog,
+ * which first arranges for the kernel to kill this process group if the watchdog dies. The helper
+ * then restores the process state of the guard's caller, and execs the command.
  *
- * Its arguments are two descriptors: the request, and a pipe for the error code of a failed exec.
+ * Its arguments are two file descriptors: one to read the request from, and a pipe for the error
+ * code of a failed exec.
  */
 import { lstatSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import {
@@ -27,7 +28,8 @@ function execute({ command, env, caller, callerPid, takesTerminal }: ExecRequest
   const exec = prepareExec(command, own);
   keepOutputBlocking();
   if (takesTerminal) setForegroundGroup(process.pid);
-  // This also closes the /dev/null that Node opens in place of a closed standard descriptor.
+  // Let the command inherit only the descriptors that the caller had open. This also closes the
+  // /dev/null that Node opens in place of a closed stdin, stdout or stderr.
   for (const descriptor of readdirSync("/proc/self/fd").map(Number)) {
     const isOpen = lstatSync(`/proc/self/fd/${descriptor}`, { throwIfNoEntry: false });
     if (isOpen) setInherited(descriptor, caller.descriptors.includes(descriptor));

@@ -13,13 +13,16 @@ export class JobControl {
   readonly #group = ownProcessGroup();
   #hasLentTerminal = false;
 
-  /** Call before each start of the command. Returns whether it is to get the terminal. */
+  /** Decides whether the command gets the terminal. Call it before each start of the command. */
   lendTerminal(): boolean {
     this.#hasLentTerminal = this.#isAloneInForeground();
     return this.#hasLentTerminal;
   }
 
-  /** The command, whose group is `pid`, was stopped. Blocks while the job is suspended. */
+  /**
+   * Handles a signal having suspended the command, whose process group is `pid`. If the guard
+   * suspends itself too, this blocks until it is resumed.
+   */
   stopped(pid: number, signal: number): void {
     const action = decideOnStop(signal, this.#foreground(pid));
     if (action === "nothing" || !isStopped(pid)) return;
@@ -43,8 +46,9 @@ export class JobControl {
   }
 
   /**
-   * In a pipeline or a script, the other processes of the guard's group keep the terminal until the
-   * command reads from it or configures it.
+   * Whether the guard is the only process in the terminal's foreground group. In a pipeline or a
+   * script it is not, and that group keeps the terminal until the command reads from it or
+   * configures it.
    */
   #isAloneInForeground(): boolean {
     return foregroundGroup() === this.#group && membersOfGroup(this.#group).length === 1;

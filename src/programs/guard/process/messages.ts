@@ -7,7 +7,7 @@ export interface ExecRequest {
   readonly command: readonly string[];
   readonly env: readonly string[];
   readonly caller: CallerState;
-  /** The pid that the caller started, which is the guard's. */
+  /** The guard's pid, which the caller knows as the process that it started. */
   readonly callerPid: number;
   readonly takesTerminal: boolean;
 }

@@ -30,7 +30,10 @@ export interface RunnerOptions {
 type Listener = Pick<Supervisor, "exited" | "signalled" | "fail" | "endAfterThisRun">;
 
 export class ProcessRunner implements Runner {
-  /** Resolves when the watchdog is up. Await it before reading configuration, which goes stale. */
+  /**
+   * Resolves when the watchdog is up. Await it before reading the configuration, which would
+   * otherwise grow stale during the wait.
+   */
   readonly ready: Promise<void>;
   readonly #options: RunnerOptions;
   readonly #listener: () => Listener;

@@ -1,4 +1,7 @@
-/** Finds and signals processes through /proc. A subreaper keeps its orphaned descendants. */
+/**
+ * Finds and signals this process's descendants through /proc. If this process is a subreaper,
+ * orphans are reparented to it, so they are found too.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { unlessCode } from "#base";
 import { killCgroup } from "./cgroup.ts";
@@ -19,17 +22,23 @@ export function signalTree(
   for (const pid of descendantsOf(process.pid, unrelated)) {
     if (pid === exceptPid) continue;
     send(pid, signal);
-    // A stopped process handles no signal until it is continued.
+    // Also send SIGCONT, because a suspended process handles no signal until it is resumed.
     if (signal !== "SIGKILL" && signal !== "SIGSTOP") send(pid, "SIGCONT");
   }
 }
 
-/** A negative `pid` is a process group. One that is gone, or is another user's, is skipped. */
+/**
+ * Signals a process or, if `pid` is negative, a process group. Does nothing if the target is gone
+ * or belongs to another user.
+ */
 export function send(pid: number, signal: NodeJS.Signals | number): void {
   unlessCode(["ESRCH", "EPERM"], () => process.kill(pid, signal));
 }
 
-/** Lists parents first, so that when signalled in order, none can respawn a killed child. */
+/**
+ * Lists the descendants of `root`, parents first. Signalling them in this order keeps a parent from
+ * respawning a killed child.
+ */
 function descendantsOf(root: number, unrelated?: ReadonlySet<number>): number[] {
   const pids = allPids().filter((pid) => !unrelated?.has(pid));
   const children = Map.groupBy(pids, (pid) => statOf(pid)?.parent);

@@ -28,12 +28,15 @@ export class WatchdogClient {
   readonly #child: ChildProcess;
   readonly #cgroup: string | undefined;
   readonly #gone = Promise.withResolvers<void>();
-  /** Children inherited from the caller, not the command's, such as bash's `> >(logger)`. */
+  /**
+   * Child processes that the guard inherited from its caller, such as bash's `> >(logger)`. They
+   * are not part of the command.
+   */
   readonly #unrelated = new Set(ownChildren());
   #backstop: StopTimer | undefined = undefined;
   #isClosing = false;
 
-  /** `descriptors` are those that the command inherits. */
+  /** Starts the watchdog. `descriptors` are the file descriptors that the command inherits. */
   constructor(cgroup: string | undefined, descriptors: readonly number[], events: WatchdogEvents) {
     becomeSubreaper();
     this.#cgroup = cgroup;
@@ -64,7 +67,7 @@ export class WatchdogClient {
     if (this.#child.connected) this.#child.send(message, () => undefined);
   }
 
-  /** Call when no command is running. Resolves when the watchdog has exited. */
+  /** Kills the watchdog and waits for it to exit. Call it only when no command is running. */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#child.kill("SIGKILL");
@@ -90,7 +93,7 @@ export class WatchdogClient {
     if (!this.#isClosing) events.lost(cause);
   }
 
-  /** Returns whether a process of the command is left. */
+  /** Reaps exited children, and returns whether any of the command's processes is left. */
   #reap(): boolean {
     const unrelated = this.#unrelated;
     const hasChildren = reapChildren(({ kind, pid }) => {

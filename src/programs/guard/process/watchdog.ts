@@ -1,7 +1,8 @@
 /**
- * The process between a guard and its command. It stops the command at the last deadline that it
- * was given, so a frozen guard cannot keep it running, and at once when the guard is gone. If this
- * process is killed too, the kernel kills the command's process group.
+ * The watchdog process, which is the guard's child and the command's parent. It stops the command
+ * when the latest deadline from the guard passes, so the command stops even if the guard is frozen.
+ * If the guard dies, it stops the command at once. If the watchdog is killed too, the kernel kills
+ * the command's process group.
  *
  * Its only argument is the command's cgroup, if there is one.
  */
@@ -78,12 +79,12 @@ class Run {
     if (pid !== undefined) send(goesToGroup(signal) ? -pid : pid, signal);
   }
 
-  /** Ends the run when no process is left. */
+  /** Reaps exited children, and ends the run once none of the command's processes is left. */
   reap(): void {
     const wasRunning = this.#main !== undefined && !this.stopTimer.hasExpired;
     if (reapChildren((event) => this.#changed(event))) {
       if (this.#main !== undefined) return;
-      // Descendants that outlive the main process would be unguarded.
+      // Stop any descendants that outlive the command's main process, or they would run unguarded.
       this.stopTimer.stop();
       if (wasRunning && this.#status === 0) tell({ kind: "daemonized" });
       return;
@@ -159,12 +160,13 @@ function leave(): void {
   process.exit(0);
 }
 
-// Whatever stops the guard's process group must not stop this process. It stays in the session,
-// because the command needs the controlling terminal.
+// Move into a new process group, so that a signal that suspends the guard's group does not suspend
+// the watchdog. Do not start a new session: the command needs the controlling terminal.
 leadProcessGroup();
 keepOutputBlocking();
 becomeSubreaper();
-// Signals for the command come through the guard. SIGUSR1 would open Node's inspector.
+// Ignore these signals. Any that are meant for the command are forwarded by the guard, and an
+// unhandled SIGUSR1 would open Node's inspector.
 for (const signal of [
   "SIGTERM",
   "SIGINT",

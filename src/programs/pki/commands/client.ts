@@ -49,7 +49,10 @@ export const client: Command = {
   },
 };
 
-/** Replaces no file until all are written, so that a full disk leaves the old ones usable. */
+/**
+ * Writes the files into `directory`. Existing files are replaced only after all new ones are
+ * written, so that a full disk leaves the old set usable.
+ */
 async function writeFiles(directory: string, files: Record<string, string>): Promise<void> {
   const stack = new DisposableStack();
   try {

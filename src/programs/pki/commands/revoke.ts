@@ -79,7 +79,7 @@ function withoutSerial(file: SecretFile, serial: string): Revocation {
 
 function serialOf(file: SecretFile, flags: Flags): string {
   if (flags.isGiven("serial")) {
-    // OpenSSL prints `serial=11AB…` or `11:ab:…`.
+    // Accept a serial number in the forms that OpenSSL prints: `serial=11AB…` or `11:ab:…`.
     const serial = flags
       .text("serial")
       .toLowerCase()

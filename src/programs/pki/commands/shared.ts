@@ -38,7 +38,7 @@ export function indented(lines: readonly string[]): string {
   return lines.map((line) => `  ${line}\n`).join("");
 }
 
-/** Throws CliError if neither the flag nor its variable is set. */
+/** The secret file's path, from its flag or its variable. Throws CliError if neither is set. */
 export function secretPathOf(flags: Flags, io: CliIo): string {
   applyEnvironment(flags, io.env, "ETCDCTL", [SECRET_FILE_FLAG]);
   const path = flags.text(SECRET_FILE_FLAG.name);

@@ -19,7 +19,10 @@ import { addressToward, SYSTEM_NETWORK } from "./own-address.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
-/** With a shorter --dead-after, an election could be mistaken for a member's death. */
+/**
+ * The minimum --dead-after, in election timeouts. With less, an election could be mistaken for a
+ * member's death.
+ */
 const DEAD_AFTER_ELECTIONS_MIN = 2;
 
 /** Returns a copy of `given` with the agent's defaults. Throws ConfigError. */
@@ -73,7 +76,10 @@ export function derivesAddress(given: Settings): boolean {
   return !given.get("advertise-address") && !given.get("initial-advertise-peer-urls");
 }
 
-/** The --join entries, plus the other --initial-cluster members of a member that had no agent. */
+/**
+ * The entries of --join, plus the other members in --initial-cluster, for a member that used to run
+ * without an agent.
+ */
 export function joinEntriesOf({
   flags,
   advertisePeerUrls,
@@ -85,7 +91,10 @@ export function joinEntriesOf({
   return texts.map((text) => parseJoinEntry(text, { scheme, port: Number(port) }));
 }
 
-/** `usedMachineId`: the data directory's host id is the raw machine ID. Throws ConfigError. */
+/**
+ * Validates the flags and builds the agent's settings. `usedMachineId` is true if the data
+ * directory has the unhashed machine ID as its host id. Throws ConfigError.
+ */
 export function agentSettingsOf(config: ServerConfig, usedMachineId = false): AgentSettings {
   const { flags, name, dataDirectory, walDirectory, advertisePeerUrls: peerUrls } = config;
   if (flags.size > SIZE_MAX) throw new ConfigError(`--size must be at most ${SIZE_MAX}`);

@@ -1,6 +1,7 @@
 /**
- * Looks for backups while a host has no cluster. The agent asks on every tick, so the location is
- * listed in the background, and less often if that is slow: a bucket charges for each page.
+ * Looks for backups while a host has no cluster. The agent needs the result on every tick, so it is
+ * cached and refreshed in the background. A slow listing is repeated less often, since a bucket
+ * charges for each page of results.
  */
 import { errorText } from "#base";
 import { type FoundBackups, hasLaterWrites, type HostBackups } from "#fleet";
@@ -12,7 +13,7 @@ const INTERVAL_MS_MAX = 300_000;
 const PAUSE_FACTOR = 50;
 /** A result stays valid for this long after the next check was due. */
 const GRACE_MS = 10_000;
-/** Backups that could not be restored are offered again after this long. */
+/** After a failed restore, this host stops offering its backups to the fleet for this long. */
 const WITHDRAWN_MS = 60_000;
 
 export interface BackupProbeOptions {
@@ -20,7 +21,7 @@ export interface BackupProbeOptions {
   /** --initial-restore-from and --backup-location; "" if not set. */
   readonly restoreFrom: string;
   readonly location: string;
-  /** Undefined if the location holds no backups. */
+  /** Describes the backups at a location. Resolves with undefined if there are none. */
   readonly describe: (location: string) => Promise<HostBackups | undefined>;
   readonly isSnapshotFile: (location: string) => Promise<boolean>;
 }
@@ -36,7 +37,10 @@ export class BackupProbe {
     this.#options = options;
   }
 
-  /** The latest result. Never "none" unless a recent listing of each location succeeded. */
+  /**
+   * The result of the latest check. It reports that there are no backups only if every configured
+   * location was recently listed without error.
+   */
   find(): FoundBackups {
     const { clock, restoreFrom, location } = this.#options;
     if (restoreFrom === "" && location === "") return { backups: "none" };

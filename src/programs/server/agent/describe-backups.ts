@@ -1,4 +1,7 @@
-/** What a host tells the others about its backups, so that the one with the newest restores. */
+/**
+ * Summarizes a host's backups for the other hosts, so that the host with the newest backups is
+ * chosen to restore the cluster.
+ */
 import { basename } from "node:path";
 import {
   type BackupLocation,
@@ -22,7 +25,7 @@ const EARLIER_MAX = 32;
 /** The maximum number of lineage spans in a report. */
 const SPANS_MAX = 64;
 
-/** Undefined if the location holds no backups. Rejects if it cannot be read. */
+/** Summarizes a location's backups; undefined if there are none. Rejects if it cannot be read. */
 export async function describeBackups(location: BackupLocation): Promise<HostBackups | undefined> {
   const listing = await listBackups(location.store);
   if (!(await hasBackups(location, listing))) return undefined;
@@ -55,7 +58,8 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
 }
 
 /**
- * Identifies a snapshot file by its checksum, so that hosts with different files do not restore.
+ * Describes a snapshot file by its checksum, so that hosts can detect that they were given
+ * different files, and refuse to restore.
  */
 export async function describeSnapshot(path: string): Promise<HostBackups> {
   const checksum = await closing(hostDisk.open(path, "read"), checksumIn);

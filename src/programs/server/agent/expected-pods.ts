@@ -12,7 +12,7 @@ export class ExpectedPods {
   constructor(path: string, logger: Pick<Logger, "warn">) {
     this.#check = new FileCheck(path, async (lastFailure) => {
       try {
-        // The volume is optional.
+        // The file may be missing, because its Kubernetes volume is optional.
         const text = await readFile(path, "utf8").catch(ignoring("ENOENT"));
         this.#names = text?.match(/\S+/g) ?? [];
         return undefined;
@@ -29,7 +29,10 @@ export class ExpectedPods {
     return this.#check.run();
   }
 
-  /** `hosts` lists every host that the fleet knows, whether they respond or not. */
+  /**
+   * Reports each expected pod that is not in `hosts`, the list of all hosts that the fleet knows,
+   * including unreachable ones.
+   */
   findings(hosts: readonly { readonly name: string }[], place: Place): Finding[] {
     return this.#names
       .filter((name) => !hosts.some((host) => host.name === name))

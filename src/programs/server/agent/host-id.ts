@@ -27,8 +27,9 @@ export function hostIdentityOf({ flag, usedMachineId, machineId }: HostIdSources
 }
 
 /**
- * machine-id(5): the ID is confidential, and programs are to use a keyed hash of it. The hash is
- * shorter than a machine ID, so it is never hashed again. Any other id is returned as it is.
+ * Replaces a machine ID with a keyed hash of it, because machine-id(5) says that the ID is
+ * confidential. Any other id is returned unchanged. That includes an id that is already hashed,
+ * since the hash is shorter than a machine ID.
  */
 export function publicHostId(id: string): string {
   if (!MACHINE_ID.test(id)) return id;

@@ -74,7 +74,10 @@ export interface JoinOptions {
   readonly logger: Logger;
 }
 
-/** A host name with one address is dialed by name, so that TLS verifies the name, not the IP. */
+/**
+ * Resolves one --join entry to peer URLs. A host name with a single address is dialed by name, so
+ * that TLS verifies the name and not the IP address.
+ */
 async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<JoinTarget[]> {
   const { dns, isLocalFleet } = options;
   const name = nameOf(entry);
@@ -86,8 +89,8 @@ async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Joi
   }
   const addresses = await dns.addresses(host);
   const direct = addresses.length > 1 ? addresses.map((one) => urlOf(scheme, one, entry.port)) : [];
-  // /etc/hosts often maps a host's own name to a loopback address, and a host may have an address
-  // in each family. Neither is another host.
+  // Count the hosts behind the name. Skip loopback addresses, to which /etc/hosts often maps a
+  // host's own name. Count only one address family, since a host may have both IPv4 and IPv6.
   const counted = addresses.filter((address) => isLocalFleet || !isLoopback(address));
   const ipv6 = counted.filter((address) => isIP(address) === 6).length;
   return [{ name, urls: [name, ...direct], hosts: Math.max(ipv6, counted.length - ipv6) }];
@@ -95,7 +98,7 @@ async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Joi
 
 export class JoinAddresses {
   readonly #options: JoinOptions;
-  /** The last answer for each entry. It stays while DNS fails. */
+  /** The last successful DNS result for each entry. It is kept while lookups fail. */
   readonly #answers = new Map<JoinEntry, readonly JoinTarget[]>();
   readonly #failing = new Set<JoinEntry>();
   readonly #asking = new Set<JoinEntry>();
@@ -116,7 +119,7 @@ export class JoinAddresses {
     return [...new Map(all.map((listing) => [listing.name, listing])).values()];
   }
 
-  /** Never rejects. */
+  /** Resolves each entry again, unless its lookup is still running. Never rejects. */
   async refresh(): Promise<void> {
     const idle = this.#options.entries.filter((entry) => !this.#asking.has(entry));
     await Promise.all(idle.map((entry) => this.#refresh(entry)));

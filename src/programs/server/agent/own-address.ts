@@ -21,7 +21,7 @@ export interface Network {
   hasAddress(address: string): boolean;
 }
 
-/** Any port will do: connecting a UDP socket sends nothing. */
+/** The port for finding a source address. Any port works: connecting a UDP socket sends nothing. */
 const PROBE_PORT = 2380;
 
 /**
@@ -44,7 +44,7 @@ export const SYSTEM_NETWORK: Network = {
     Object.values(networkInterfaces()).some((list) => list?.some((one) => one.address === address)),
 };
 
-/** An IPv6 address has many spellings. This is the one that the system reports. */
+/** Normalizes an IPv6 address to the spelling that the system reports. */
 function canonical(address: string): string {
   return isIP(address) === 6 ? new SocketAddress({ address, family: "ipv6" }).address : address;
 }
@@ -56,8 +56,9 @@ function readIpv6Table(): string {
 }
 
 /**
- * The kernel prefers to send from a temporary IPv6 address (RFC 8981), which expires within days.
- * Returns the address of the same interface and prefix that it was derived from, if there is one.
+ * If `source` is a temporary IPv6 address (RFC 8981), returns a stable address with the same
+ * interface and prefix, if there is one. Otherwise returns `source`. The kernel prefers to send
+ * from temporary addresses, but they expire within days.
  */
 export function lastingAddress(source: string, ipv6Table: string): string {
   const rows = [...ipv6Table.matchAll(/^(\w{32}) (\w+) \w+ \w+ (\w+) /gm)].map(
@@ -73,8 +74,11 @@ export function lastingAddress(source: string, ipv6Table: string): string {
 }
 
 /**
- * A host's own name often resolves to a loopback address, even before DNS is up. So the result is
- * a loopback address only if all of --join resolves, and to nothing else. Throws ConfigError.
+ * Returns the local address from which this host reaches the hosts in --join. Throws ConfigError.
+ *
+ * Loopback targets are ignored unless every entry resolves, and only to loopback addresses. A
+ * host's own name often resolves to loopback before DNS is up, and the host would otherwise
+ * advertise an address that no other host can reach.
  */
 export async function addressToward(join: readonly JoinEntry[], network: Network): Promise<string> {
   const failures: string[] = [];
@@ -111,8 +115,9 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
 }
 
 /**
- * The address to move to, if the host has lost `current` or only had a loopback address. Undefined
- * while it has no better one. A change of routes alone is no reason to move.
+ * Returns a new address to advertise if the host no longer has `current`, or if `current` is a
+ * loopback address. Returns undefined if there is no better address. A change of routes alone does
+ * not change the address.
  */
 export async function nextAddress(
   current: string,

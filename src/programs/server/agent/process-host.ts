@@ -118,7 +118,8 @@ export class ProcessHost implements MemberHost {
       standbys: () => agent.standbys(),
       agentState: () => agent.healthState(),
     }).catch((error: unknown) => {
-      // Another host may have an intact copy of the same state.
+      // If the restore failed and other hosts respond, withdraw this host's backups instead of
+      // failing: another host may have an intact copy.
       if (!(error instanceof RestoreFailed) || agent.neighborNames.length === 0) throw error;
       logger.error("cannot restore this host's backups", { error: error.message });
       this.#backupProbe.restoreFailed(error.message);
@@ -129,7 +130,10 @@ export class ProcessHost implements MemberHost {
     return running;
   }
 
-  /** The agent's listener outlives the member, which closes its own outgoing connections only. */
+  /**
+   * Lends the agent's peer ports to a member. Closing the result closes only the member's outgoing
+   * connections, and the agent keeps listening.
+   */
   #sharePeerPorts(): PeerPorts {
     const { peerPorts, agent } = this.#options;
     const http = guardedClient(peerPorts.openClient(), agent());
@@ -140,7 +144,9 @@ export class ProcessHost implements MemberHost {
     return { ...peerPorts, http, open: (handle) => this.answerPeers(handle), close };
   }
 
-  /** Only the leader reports missing pods, so that each is shown once. */
+  /**
+   * Findings for expected pods that are missing. Only the leader reports them, to avoid repeats.
+   */
   #missingPods(): Finding[] {
     const { agent, config } = this.#options;
     if (this.#expectedPods === undefined) return [];
@@ -149,7 +155,10 @@ export class ProcessHost implements MemberHost {
     return leader === config.name ? this.#expectedPods.findings(hosts, placeOf(config, true)) : [];
   }
 
-  /** Only a bootstrap may restore from --initial-restore-from, or finish doing so. */
+  /**
+   * The member's configuration for this start. The cluster state is "new", which enables
+   * --initial-restore-from, only for a bootstrap or to finish an interrupted restore.
+   */
   async #configFor(start: Start): Promise<ServerConfig> {
     const { config } = this.#options;
     const isNew =
@@ -159,7 +168,7 @@ export class ProcessHost implements MemberHost {
       backup: config.backup && { ...config.backup, hasOneUploader: true },
       initialCluster: [{ name: config.name, peerUrls: config.advertisePeerUrls }],
       initialClusterState: isNew ? "new" : "existing",
-      // Two bootstraps at one address must not give the same cluster id.
+      // A random token, so that two bootstraps at the same address get different cluster IDs.
       clusterToken: systemEntropy.bytes(8).toString("hex"),
     };
   }
@@ -167,8 +176,9 @@ export class ProcessHost implements MemberHost {
   async standBy(): Promise<void> {
     if (this.#standbyPorts !== undefined) return;
     const { config, logger, agent, peerPorts } = this.#options;
-    // HTTP/2 connections are closed before their handshake, so that a gRPC client never takes this
-    // host for ready and sends it a write. Monitors that offer both protocols must get HTTP/1.1.
+    // A standby closes HTTP/2 connections before their handshake, so that a gRPC client never
+    // considers it ready and sends it a write. Prefer HTTP/1.1, so that monitoring tools that offer
+    // both protocols still get a response.
     this.#standbyPorts = await bindClientPorts(config, logger, {
       secret: peerPorts.secret,
       prefersHttp1: true,
@@ -217,7 +227,7 @@ export class ProcessHost implements MemberHost {
 
   get cannotRestart(): boolean {
     const { secret, tls, diallingTls } = this.#options.peerPorts;
-    // Reread the key in the background. The next report uses the result.
+    // Reread the --auth-token key in the background. The next report uses the result.
     void this.#tokenKey.refresh();
     return [secret, tls, diallingTls, this.#clientTls, this.#tokenKey].some(
       (files) => files?.failure !== undefined,
@@ -244,7 +254,10 @@ export class ProcessHost implements MemberHost {
   }
 }
 
-/** After an address change, blocks requests to stored peer URLs that --join does not lead to. */
+/**
+ * Wraps `http` to refuse the peer URLs that the agent may not contact. After this host's address
+ * changes, a stored URL is blocked until it has been discovered again through --join.
+ */
 function guardedClient(http: HttpClient, agent: Agent): HttpClient {
   return {
     request: (request) =>

@@ -57,7 +57,7 @@ export async function startAgent(
   for (const finding of agentFindings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
-  // Fail now, and not only when this host is needed as a member.
+  // Check that the audit log can be opened now, instead of failing when a member is needed here.
   await (await prepareAudit({ config, logger }))?.abandon?.();
   // Load this code now: an upgrade may replace its files before it is needed.
   await import("../recovery/disaster-work.ts");

@@ -9,12 +9,12 @@ const STDOUT = ["-", "stdout", "/dev/stdout"];
 const STDERR = ["stderr", "/dev/stderr"];
 
 export interface AuditSettings {
-  /** Undefined for stdout. */
+  /** The audit log's file, or undefined to write to stdout. */
   readonly path: string | undefined;
   readonly rotation: LogRotation;
 }
 
-/** Undefined if the audit log is off. Throws ConfigError. */
+/** The audit log's settings, or undefined if it is off. Throws ConfigError. */
 export function auditOf(parsed: ParsedFlags, warnings: string[]): AuditSettings | undefined {
   const { flags, isSet } = parsed;
   const given = flags["audit-log"];

@@ -1,4 +1,4 @@
-/** From the auth flags to the member's password hasher and token signer. */
+/** Builds the member's password hasher and token signer from the auth flags. */
 import { availableParallelism } from "node:os";
 import { bcryptHasher } from "#auth";
 import { openJwtSigner } from "#host";
@@ -8,7 +8,10 @@ import { parseAuthToken } from "./auth-token.ts";
 import type { ServerConfig } from "./config.ts";
 
 const BCRYPT_COST = { min: 4, max: 31, default: 10 };
-/** libuv's pool may have only four threads, and the WAL is written through it. */
+/**
+ * Limits concurrent bcrypt hashes. They share libuv's pool, which may have only four threads, with
+ * WAL writes.
+ */
 const BCRYPT_THREADS_MAX = 2;
 
 /** Reads the JWT keys. Rejects with a ConfigError or a HostError. */

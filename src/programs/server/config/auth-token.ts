@@ -6,7 +6,10 @@ import { readDurationMs } from "./flag-value.ts";
 const JWT_OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"];
 const DEFAULT_TTL = "5m";
 
-/** Undefined for simple tokens. Options that etcd would ignore are reported through `warn`. */
+/**
+ * Parses the JWT options of --auth-token, or returns undefined for simple tokens. Options that etcd
+ * would ignore are reported through `warn`.
+ */
 export function parseAuthToken(
   value: string,
   warn: (text: string) => void,

@@ -5,7 +5,10 @@ import type { Logger } from "#io";
 import { ThreadMonitor } from "#thread";
 import type { ServerConfig } from "./config.ts";
 
-/** The options include no decryption key, so a member cannot read its own encrypted backups. */
+/**
+ * The options for opening a backup location. They include no decryption key, so a member cannot
+ * read its own encrypted backups.
+ */
 export function backupAccess(
   { flags }: ServerConfig,
   logger: Logger,

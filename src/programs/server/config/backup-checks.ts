@@ -1,4 +1,6 @@
-/** Checks the backup flags before anything is logged: a mistaken value may be a secret. */
+/**
+ * Validates the backup flags before they are logged, in case a secret was put in one by mistake.
+ */
 import { errorText } from "#base";
 import type { ServerConfig } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
@@ -6,7 +8,7 @@ import { ConfigError } from "./config-error.ts";
 const LOCATIONS = ["backup-location", "initial-restore-from"] as const;
 const CHECKED = [...LOCATIONS, "initial-restore-identity", "backup-encrypt-to"] as const;
 
-/** Rejects with a ConfigError that does not quote the value. */
+/** Rejects with ConfigError if a backup flag is invalid. The message does not quote the value. */
 export async function checkBackupFlags(flags: ServerConfig["flags"]): Promise<void> {
   if (CHECKED.every((name) => flags[name].length === 0)) return;
   const { checkLocation, checkRecipients, holdsSecretKey } = await import("#backup");

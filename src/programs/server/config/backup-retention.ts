@@ -5,7 +5,7 @@ import { readLongDurationMs } from "./flag-value.ts";
 
 const DIRECTORY_DEFAULT = "24h";
 const BUCKET_DEFAULT = "24h,hourly=7d,daily=30d";
-/** The longest time for each tier, which keeps it below the limit on snapshots. */
+/** The longest retention for each tier, chosen to keep the number of snapshots within the limit. */
 const TIER_MAX: Readonly<Record<RetentionTier["every"], string>> = {
   hourly: "40d",
   daily: "2y",
@@ -13,7 +13,10 @@ const TIER_MAX: Readonly<Record<RetentionTier["every"], string>> = {
   monthly: "75y",
 };
 
-/** An empty `text` selects the default for the kind of location. Throws ConfigError. */
+/**
+ * Parses the flag. If `text` is empty, uses the default for a bucket or for a directory. Throws
+ * ConfigError.
+ */
 export function readBackupRetention(
   text: string,
   isBucket: boolean,

@@ -15,8 +15,8 @@ type Wanted = Pick<
 >;
 
 /**
- * Whether the start takes its members from the flags. That also holds after a first start that
- * failed, which leaves a format file and an empty store behind, but no WAL.
+ * Whether the member has no WAL yet, and so must take the member list from its flags. This is also
+ * true after a failed first start, which leaves only a format file and an empty store.
  */
 export function needsInitialCluster(
   config: Pick<ServerConfig, "dataDirectory" | "walDirectory">,
@@ -28,14 +28,14 @@ export function needsInitialCluster(
   try {
     return !readdirSync(paths.wal).some((name) => name.endsWith(".wal"));
   } catch (error) {
-    // Any other error ends the start, with its remedy, when the WAL is opened.
+    // Errors other than ENOENT are reported later, with advice, when opening the WAL fails.
     return (error as NodeJS.ErrnoException).code === "ENOENT";
   }
 }
 
 /**
- * Refuses discovery flags that a first start cannot use: each member would form its own cluster.
- * Later starts ignore them, as etcd's do. Throws ConfigError.
+ * Throws ConfigError on a first start if the discovery flags cannot be used. Ignoring them would
+ * make each member form its own cluster. Later starts do ignore them, as in etcd.
  */
 export function refuseDiscoveryService(config: ServerConfig, isAgent = false): void {
   const problem = discoveryProblemOf(config, isAgent);
@@ -62,7 +62,7 @@ function discoveryProblemOf(config: ServerConfig, isAgent: boolean): string | un
   );
 }
 
-/** Throws ConfigError. */
+/** Checks --initial-cluster against this member's name and peer URLs. Throws ConfigError. */
 export async function checkInitialCluster(config: Wanted, resolve: Resolve): Promise<void> {
   const { name, initialCluster, initialClusterState } = config;
   const mine = initialCluster.find((member) => member.name === name);

@@ -20,11 +20,16 @@ const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
 export interface CommandLine {
   readonly settings: Settings;
   readonly isHelpWanted: boolean;
-  /** For repeated flags such as --backup-location, where the user may have meant both values. */
+  /**
+   * Warnings that a flag such as --backup-location was repeated, and only its last value is used.
+   */
   readonly warnings: readonly string[];
 }
 
-/** A repeated flag has its last value, unless it accumulates. Throws FlagError or ConfigError. */
+/**
+ * Parses the command line. If a flag is repeated, the last value wins, unless the flag is declared
+ * with `accumulates`. Throws FlagError or ConfigError.
+ */
 export function readCommandLine(parts: readonly string[]): CommandLine {
   const settings: Settings = new Map();
   const overridden = new Set<string>();
@@ -83,7 +88,7 @@ export function addSetting(settings: Settings, flag: Flag, value: string): void 
   settings.set(flag.name, before === undefined ? value : `${before},${value}`);
 }
 
-/** ETCD_DATA_DIR for data-dir. */
+/** The environment variable for a flag, such as ETCD_DATA_DIR for data-dir. */
 export function variableOf(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll("-", "_")}`;
 }
@@ -93,7 +98,10 @@ export function variableOf(flagName: string): string {
  */
 const FOREIGN_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|VERSION)$/;
 
-/** Syntax that a shell removes from an environment file, and that Docker or systemd passes on. */
+/**
+ * Stray syntax in a variable's value, such as quotes. A shell would strip it when reading an
+ * environment file, but Docker or systemd may leave it in the value.
+ */
 const LEFTOVERS: readonly (readonly [pattern: RegExp, what: string, remedy: string])[] = [
   [/\r/, "has a carriage return", "save the file that sets it with LF line ends"],
   [/^(["']).*\1$/s, "has quotes", "remove them"],
@@ -138,7 +146,8 @@ export function readEnvironment(
         `invalid value ${JSON.stringify(value)} for ${variable}: ${parseError(flag)}`,
       );
     }
-    // Keep the value whole, as etcd does: an existing data directory may have such a name.
+    // Only warn, and use the value unchanged as etcd does: an existing data directory may really
+    // have these characters in its name.
     const [, what, remedy] = LEFTOVERS.find(([pattern]) => pattern.test(value)) ?? [];
     if (what !== undefined) {
       warn(`environment variable ${what}, taken as part of the name or path; ${remedy}`, variable);

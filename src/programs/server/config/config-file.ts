@@ -20,12 +20,12 @@ import { FLAG_BY_NAME, type Flag, isOwn } from "./flag-table.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** A duration without a unit below this is rejected for Holdfast's own keys: 100 ms. */
+/** The smallest duration without a unit that Holdfast's own keys accept: 100 ms. */
 const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
 /** For etcd's keys, a duration without a unit below this only causes a warning: 1 ms. */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
-/** The keys of a mapping, each with its flag or its own keys. */
+/** A section of the file. Maps each key to the name of its flag, or to a nested section. */
 interface Section {
   readonly [key: string]: string | Section;
 }
@@ -79,7 +79,7 @@ const NESTED: Readonly<Record<string, Section>> = {
       },
       auth: { username: "discovery-user", password: "discovery-password" },
     },
-    // etcd does not read these spellings.
+    // Holdfast also accepts the flag names as keys in this section. etcd does not.
     "discovery-token": "discovery-token",
     "discovery-endpoints": "discovery-endpoints",
     "discovery-dial-timeout": "discovery-dial-timeout",
@@ -109,7 +109,8 @@ export function readConfigFile(
     throw new ConfigError(`${path} is larger than ${FILE_BYTES_MAX} bytes`);
   }
   const lineCounter = new LineCounter();
-  // YAML also ends a line at a lone CR. The parser does not, and would see one long comment.
+  // Normalize line endings. YAML allows a lone CR, but the parser does not treat it as a line end,
+  // and could read the whole file as one comment.
   const document = parseDocument(text.replaceAll(/\r\n?/g, "\n"), {
     lineCounter,
     // With "silent", a second document would be dropped without an error.
@@ -188,7 +189,10 @@ class Reader {
     }
   }
 
-  /** If a key is repeated, the last value wins, as in etcd, unless its flag accumulates. */
+  /**
+   * The entries that take effect. If a key is repeated, the last wins, as in etcd, unless its flag
+   * is declared with `accumulates`.
+   */
   #effective({ items }: Keys): (readonly [key: string, pair: KeyAndValue])[] {
     const last = new Map(items.map((pair) => [keyOf(pair), pair]));
     return items.flatMap((pair) => {
@@ -220,8 +224,10 @@ class Reader {
   }
 
   /**
-   * A bare number counts nanoseconds, so a small one was meant in another unit. Taken literally,
-   * `backup-retention: 86400` would delete the backups. A file that etcd accepts must still start.
+   * Checks for a duration whose unit was forgotten. A bare number means nanoseconds, so
+   * `backup-retention: 86400` would delete the backups. Such a small number is an error for
+   * Holdfast's own keys, but only a warning for etcd's keys, since a file that etcd accepts must
+   * still work.
    */
   #checkUnit(flag: Flag, key: string, pair: KeyAndValue): void {
     const value = isScalar(pair.value) ? pair.value.value : undefined;
@@ -264,7 +270,8 @@ function textOf(node: Node, flag: Flag): string | undefined {
   const { value } = node;
   if (typeof value === "string") return value;
   if (flag.takesNanoseconds && Number.isInteger(value)) return `${Number(value)}ns`;
-  // Use the source text, as etcd does: a retention may be 08 or 1e3, and a name may be "no".
+  // Use the text as written, as etcd does. YAML would turn a retention of 08 or 1e3 into a number,
+  // and the name "no" into a boolean.
   if (flag.kind === "string" || flag.kind === "list") return node.source;
   if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : node.source;
   if (typeof value !== "number") return undefined;

@@ -62,7 +62,7 @@ export interface ServerConfig {
   readonly retention: Retention;
   /** Undefined if scheduled backups are disabled. */
   readonly backup: BackupSettings | undefined;
-  /** Undefined without a memory limit. */
+  /** The memory budgets, or undefined if there is no memory limit. */
   readonly memory: MemoryBudgets | undefined;
   readonly log: LogOptions;
   /** Undefined if the audit log is off. */

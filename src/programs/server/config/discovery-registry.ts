@@ -5,7 +5,10 @@ import { FlagError, parseInitialCluster } from "#cli";
 import type { BootstrapMember } from "#recovery";
 import { ConfigError } from "./config-error.ts";
 
-/** Deleting a registration is not enough, because a waiting etcd member never forgets one. */
+/**
+ * The advice for a bad registration. Deleting it would not be enough, because a waiting etcd member
+ * remembers every registration that it has seen.
+ */
 const START_OVER = "restart all members with a new token";
 
 /** A member's key, and its value in the syntax of --initial-cluster. */
@@ -32,14 +35,17 @@ export function registryKeys(token: string): { size: string; members: string } {
   return { size: posix.join(prefix, "_config/size"), members: posix.join(prefix, "members") };
 }
 
-/** The first registrations form the cluster. Throws ConfigError if `own` cannot be among them. */
+/**
+ * Decides this member's next step in discovery. The earliest registrations, up to the cluster size,
+ * form the cluster. Throws ConfigError if `own` cannot be among them.
+ */
 export function nextDiscoveryStep(
   registry: DiscoveryRegistry,
   own: Registration,
   hasRegistered = false,
 ): DiscoveryStep {
   const size = sizeOf(registry);
-  // etcd skips values without "=", and all members must select the same registrations.
+  // Skip values without "=" as etcd does, since all members must select the same registrations.
   const first = registry.registrations.filter(({ value }) => value.includes("=")).slice(0, size);
   const others = first.filter(({ key }) => key !== own.key);
   if (others.length === size) {

@@ -24,9 +24,9 @@ type Flags = ServerConfig["flags"];
 
 const POLL_MS = 250;
 const RETRY_MS = 2_000;
-/** Go's gRPC raises a shorter keepalive time to this. Servers drop clients that ping too often. */
+/** The minimum keepalive interval, as in Go's gRPC. Servers drop clients that ping too often. */
 const KEEPALIVE_MS_MIN = 10_000;
-/** Wrong credentials, which no retry corrects. */
+/** Status codes that mean wrong credentials, so a retry would not help. */
 const REFUSALS: readonly Code[] = [Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED];
 
 /**

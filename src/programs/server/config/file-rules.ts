@@ -8,7 +8,8 @@ type Warn = (message: string, key: string) => void;
 
 /** Changes the settings from a file into the flags that would have the same effect. */
 export function applyFileRules(settings: Settings, warn: Warn): void {
-  // Old sample files, which many configurations were copied from, turn on features that are gone.
+  // Drop keys that the emulated etcd version has removed. Many files still have them, because they
+  // were copied from old samples.
   const minorVersion = minorVersionOf(settings.get("compat"));
   for (const name of settings.keys()) {
     if (!isRemoved(FLAG_BY_NAME.get(name) as Flag, minorVersion)) continue;

@@ -49,7 +49,7 @@ type ValueOf<Spec> = Spec extends { readonly choices: readonly (infer Choice)[] 
 
 export type FlagName = keyof Specs;
 
-/** The flags on whose effect the hosts must agree. */
+/** The flags that are compared between hosts by their effect, such as a file's content. */
 export type EffectFlagName = {
   [Name in FlagName]: Specs[Name] extends { readonly agreement: "effect" } ? Name : never;
 }[FlagName];

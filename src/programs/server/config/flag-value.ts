@@ -6,7 +6,10 @@ import type { FlagValues } from "./flags/spec.ts";
 
 export type FlagValue = FlagValues[keyof FlagValues];
 
-/** etcd's flags take only what etcd takes, so that a configuration can move back to etcd. */
+/**
+ * Parses a flag's value. A flag that etcd also has accepts only etcd's syntax, so that the
+ * configuration still works after a move back to etcd.
+ */
 export function readValue(flag: Flag, text: string): FlagValue | undefined {
   switch (flag.kind) {
     case "string":
@@ -26,7 +29,7 @@ export function readValue(flag: Flag, text: string): FlagValue | undefined {
   }
 }
 
-/** "1h30m", "5s", "-1.5ms", "0" in milliseconds. */
+/** Parses a Go duration, such as "1h30m", "5s", "-1.5ms" or "0", into milliseconds. */
 export function readDurationMs(text: string): number | undefined {
   return ifValid(parseGoDuration, text);
 }
@@ -51,8 +54,9 @@ function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
 
 /**
  * Reads an integer: decimal, or with the prefix 0x, 0o, 0b or 0 (octal); underscores may separate
- * digits. Go rejects "09", but earlier releases read it as 9. A 64-bit value above the largest safe
- * integer, which operators use for "unlimited", is clamped to that integer.
+ * digits. Unlike in Go, "09" is read as 9, because earlier Holdfast releases accepted it. A 64-bit
+ * value above the largest safe integer, which operators use for "unlimited", is clamped to that
+ * integer.
  */
 export function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|\d[\d_]*)$/.exec(text);

@@ -5,7 +5,7 @@ import { ConfigError } from "./config-error.ts";
 
 export { formatInitialCluster as showInitialCluster } from "#cli";
 
-/** Sorted by name, and each member's URLs sorted. Throws ConfigError. */
+/** Parses the flag into members sorted by name, each with sorted URLs. Throws ConfigError. */
 export function readInitialCluster(text: string): BootstrapMember[] {
   try {
     return parseInitialCluster(text);

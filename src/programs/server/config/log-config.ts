@@ -15,7 +15,7 @@ const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([
   ["dpanic", "panic"],
 ]);
 
-/** Throws ConfigError. */
+/** Builds the log options from the flags. Throws ConfigError. */
 export function logOf(flags: Flags, warnings: string[]): LogOptions {
   if (flags.logger === "capnslog") warnings.push("--logger=capnslog is deprecated: using zap");
   else if (flags.logger !== "zap") throw new ConfigError(`unknown logger option "${flags.logger}"`);

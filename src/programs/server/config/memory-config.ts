@@ -7,7 +7,7 @@ import type { Flags } from "./flag-table.ts";
 
 const MINIMUM = `${MEMORY_LIMIT_BYTES_MIN / 2 ** 20}MiB`;
 
-/** Undefined without a limit. Throws ConfigError. */
+/** The member's memory budgets, or undefined if there is no limit. Throws ConfigError. */
 export function memoryOf(
   flags: Pick<Flags, "memory-limit" | "max-request-bytes">,
   warnings: string[],

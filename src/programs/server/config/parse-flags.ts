@@ -11,7 +11,7 @@ export interface ParsedFlags {
   readonly isSet: (name: FlagName) => boolean;
 }
 
-/** The texts in `given` must have passed `isValue`. Throws ConfigError. */
+/** Converts the values in `given`, which must have passed `isValue`. Throws ConfigError. */
 export function parseFlags(given: Settings, warnings: string[]): ParsedFlags {
   const texts = underCurrentNames(given, warnings);
   const flags: Record<string, FlagValue> = {};

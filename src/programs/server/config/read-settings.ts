@@ -9,7 +9,7 @@ import { TransientConfigError } from "./config-error.ts";
 import { applyFileRules } from "./file-rules.ts";
 import { AGENT_FLAGS } from "./flags/agent.ts";
 
-/** Throws FlagError or ConfigError. */
+/** Reads the options from all sources. Throws FlagError or ConfigError. */
 export async function readSettings(
   parts: readonly string[],
   isAgent: boolean,

@@ -30,7 +30,7 @@ export interface Resolved {
   readonly warnings: readonly string[];
 }
 
-/** The zone travels in a header of each request to a peer. */
+/** The zone's name is limited in length, because it is sent in a header of each peer request. */
 const ZONE_LENGTH_MAX = 255;
 const REQUEST_BYTES_WARNED = 10 * 1024 * 1024;
 /** What grpc-go uses when etcd passes it no keepalive settings. */
@@ -38,8 +38,8 @@ const GRPC_GO_KEEPALIVE = { minTimeMs: 300_000, timeMs: 7_200_000, timeoutMs: 20
 const KEEPALIVE_TIME_MS_MIN = 1_000;
 
 /**
- * The bootstrap flags are checked later, and only if the data directory has no member yet
- * (bootstrap-checks.ts). Throws ConfigError.
+ * Validates the settings and builds the configuration. Throws ConfigError. The bootstrap flags are
+ * checked later, in bootstrap-checks.ts, and only if the data directory has no member yet.
  */
 export function resolveConfig(given: Settings): Resolved {
   const warnings: string[] = [];
@@ -100,7 +100,10 @@ function dataDirectoryOf({ flags, isSet }: ParsedFlags): string {
   return (isSet("data-dir") && flags["data-dir"]) || `${flags.name}.etcd`;
 }
 
-/** As in etcd, a malformed list stops only a member that has no data. */
+/**
+ * Parses --initial-cluster. As in etcd, a malformed value is fatal only if the member has no data
+ * yet.
+ */
 function listedMembers(parsed: ParsedFlags, warnings: string[]): ServerConfig["initialCluster"] {
   try {
     return readInitialCluster(parsed.flags["initial-cluster"]);
@@ -111,7 +114,8 @@ function listedMembers(parsed: ParsedFlags, warnings: string[]): ServerConfig["i
     };
     if (!(error instanceof ConfigError) || needsInitialCluster(place)) throw error;
     warnings.push(`${error.message}; it is ignored, because the member has data`);
-    // The check for a copy at other addresses still needs the number of members.
+    // Return a placeholder for each entry: the check for a copied data directory still needs the
+    // number of members.
     return parsed.flags["initial-cluster"].split(",").map((name) => ({ name, peerUrls: [] }));
   }
 }
@@ -136,8 +140,9 @@ function bootstrapOf(
         '"discovery-endpoints" or "discovery-srv"',
     );
   }
-  // By default a new member forms a cluster by itself. An empty value stays empty and is rejected
-  // later: it is usually an unset shell variable, and each member would form its own cluster.
+  // Without --initial-cluster, a new member forms a cluster by itself. An explicitly empty value
+  // does not get this default, and is rejected later: it usually comes from an unset shell
+  // variable, and each member would form its own cluster.
   const isAlone = !isSet("initial-cluster") || (isDefault && flags.name !== "default");
   return {
     initialCluster: isAlone
@@ -254,7 +259,8 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
 }
 
 /**
- * No gate changes Holdfast's behavior, so an unknown gate from a later etcd must not stop a start.
+ * Validates --feature-gates. No gate changes Holdfast's behavior, so an unknown gate, perhaps from
+ * a later etcd, is not an error.
  */
 function checkGates(text: string, warnings: string[]): void {
   for (const part of readList(text)) {

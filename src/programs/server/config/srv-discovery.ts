@@ -61,7 +61,7 @@ async function peerUrlsIn(domain: string, suffix: string, failures: string[]): P
         urls.push(`${scheme}://${record.name}:${record.port}`);
       }
     } catch (error) {
-      // Most domains have only one of the two services.
+      // A failed lookup is not fatal by itself: most domains have only one of the two SRV services.
       failures.push(errorText(error));
     }
   }
@@ -69,8 +69,9 @@ async function peerUrlsIn(domain: string, suffix: string, failures: string[]): P
 }
 
 /**
- * Returns `url`, and a copy for each IP address of its host. A host that does not resolve yet stays
- * a member: dropping it would give this member another cluster ID than the others.
+ * Returns `url`, plus a variant for each IP address of its host. A failed lookup is ignored, and
+ * the host stays in the member list. If it were dropped, this member would compute a different
+ * cluster ID than the others.
  */
 async function resolved(url: string): Promise<string[]> {
   const [, scheme, host = "", port] = /^(\w+):\/\/\[?(.*?)\]?:(\d+)\/?$/.exec(url) ?? [];

@@ -6,7 +6,10 @@ import { readBool } from "./flag-value.ts";
 import { agentHelpText, helpText, versionText } from "./help.ts";
 import { MINOR_VERSION_DEFAULT } from "./versions.ts";
 
-/** Returns undefined if the server should start, or if `serve` must report an invalid flag. */
+/**
+ * Returns the text to print for --help or --version. Returns undefined if neither is given, or if
+ * the command line is invalid, which `serve` then reports.
+ */
 export function textFor(parts: readonly string[], isAgent = false): string | undefined {
   try {
     const { settings, isHelpWanted } = readCommandLine(parts);

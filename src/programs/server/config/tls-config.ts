@@ -8,7 +8,7 @@ import type { ParsedFlags } from "./parse-flags.ts";
 
 type Prefix = "" | "peer-";
 
-/** Throws ConfigError. */
+/** Builds the client and peer TLS settings from the flags. Throws ConfigError. */
 export function tlsOf(flags: Flags): { clientTls: TlsSide; peerTls: TlsSide } {
   return { clientTls: sideOf(flags, ""), peerTls: sideOf(flags, "peer-") };
 }
@@ -18,7 +18,7 @@ const URL_FLAGS = {
   "peer-": ["listen-peer-urls", "initial-advertise-peer-urls"],
 } as const;
 
-/** Adds what --cluster-secret-file implies: https in the default URLs, and certificate users. */
+/** Applies the defaults that --cluster-secret-file implies: https URLs and --client-cert-auth. */
 export function withSecretDefaults(parsed: ParsedFlags): ParsedFlags {
   const flags = { ...parsed.flags };
   if (flags["cluster-secret-file"] === "") return parsed;
@@ -68,7 +68,10 @@ export function peerSecretUseOf(config: ServerConfig): "transition" | "only" | u
   return config.peerTls.usesSecret && config.advertisePeerUrls.every(isTlsUrl) ? "only" : undefined;
 }
 
-/** Rejects flags that restrict or extend trust, which would otherwise be ignored silently. */
+/**
+ * For a port that uses the cluster secret, rejects the TLS flags that change who is trusted. They
+ * would otherwise be silently ignored.
+ */
 function checkSecretSide(flags: Flags, prefix: Prefix): void {
   const side = prefix === "" ? "client" : "peer";
   const names = [
@@ -86,7 +89,7 @@ function checkSecretSide(flags: Flags, prefix: Prefix): void {
   );
 }
 
-/** Whether no client port has TLS. etcd then starts whatever is wrong with the certificate. */
+/** Whether no client port uses TLS. In that case etcd starts even with an invalid certificate. */
 export function isClientTlsUnused(flags: Flags): boolean {
   const names = ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"] as const;
   return flags["cluster-secret-file"] === "" && !names.some((name) => flags[name].some(isTlsUrl));

@@ -5,7 +5,7 @@ import type { Flags } from "./flag-table.ts";
 
 const MILLION = 1_000_000;
 
-/** Undefined if tracing is off. As in etcd, a bad address does not stop the start. */
+/** The tracing settings, or undefined if tracing is off. As in etcd, a bad address is not fatal. */
 export function tracingOf(flags: Flags, warnings: string[]): TracingSettings | undefined {
   if (!flags["enable-distributed-tracing"]) return undefined;
   const samplesPerMillion = flags["distributed-tracing-sampling-rate"];
@@ -33,7 +33,8 @@ export function tracingOf(flags: Flags, warnings: string[]): TracingSettings | u
 }
 
 /**
- * etcd takes a gRPC target, in which a resolver may come first and an empty host means localhost.
+ * Converts a gRPC target, as etcd accepts it, to the collector's address. A target may begin with a
+ * resolver scheme, and an empty host means localhost.
  */
 function addressOf(target: string): string | undefined {
   const path = /^unix:(?:\/\/)?(\/.+)$/.exec(target)?.[1];

@@ -37,8 +37,9 @@ export function advertiseUrlsOf(
 }
 
 /**
- * Rejects listen URLs that would take each other's port, which the kernel reports as if another
- * process had it. URLs of one flag that bind the same address share a socket. Throws ConfigError.
+ * Throws ConfigError if two listen URLs need the same port. The kernel's own error would suggest
+ * that another process has it. URLs in the same flag may bind the same address, since they share a
+ * socket.
  */
 export function checkListenOverlap(config: ServerConfig): void {
   if (config.flags["socket-reuse-port"]) return;

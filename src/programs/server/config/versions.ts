@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { etcdVersionOf, MINOR_VERSION_DEFAULT, MINOR_VERSIONS } from "#host/etcd-version";
 import { ConfigError } from "./config-error.ts";
 
-/** package.json is the only source. The package's own name finds it from src/ and from dist/. */
+/** Read from package.json, which is found by package name so that both src/ and dist/ work. */
 export const HOLDFAST_VERSION: string = (
   createRequire(import.meta.url)("holdfast/package.json") as { version: string }
 ).version;

@@ -66,7 +66,10 @@ export async function convert(
   }
 }
 
-/** etcd 3.4 panics on the entry with which a member publishes its name. */
+/**
+ * Returns a reason to refuse the conversion if a peer still runs etcd 3.4 or older. That peer would
+ * panic on the log entry in which a Holdfast member publishes its name.
+ */
 async function peerConflict(state: EtcdState, http: HttpClient): Promise<string | undefined> {
   if ((state.minorVersion ?? 0) > 4) return undefined;
   const peers = state.newest.members.filter(({ id }) => id !== state.metadata.nodeId);

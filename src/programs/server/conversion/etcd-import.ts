@@ -8,7 +8,10 @@ import { givenVersion } from "../config/migration.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
-/** Call with the directories locked. Resolves with the configuration to run with. */
+/**
+ * Imports etcd's data, if there is any, and resolves with the configuration to run with. The caller
+ * must hold the directory locks.
+ */
 export async function adoptEtcdData(
   config: ServerConfig,
   peers: Pick<PeerPorts, "http" | "urls">,

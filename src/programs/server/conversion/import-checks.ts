@@ -20,7 +20,7 @@ import { requireLogs, requireWitness, requireWritable } from "../process/writabl
 
 export const PEER_RESPONSE_MS_MAX = 2_000;
 
-/** Tries the steps that a start takes after the conversion. Rejects as they would. */
+/** Tries out the startup steps that follow the conversion, and rejects if one fails. */
 export async function tryLaterSteps(config: ServerConfig): Promise<void> {
   const secret = await openClusterSecret(config, SILENT_LOGGER);
   await (await bindClientPorts(config, SILENT_LOGGER, { secret })).close();
@@ -37,8 +37,9 @@ export interface TriedStart {
 }
 
 /**
- * Makes the checks of a start without opening a port, since etcd may be running, and writes only
- * to `scratch`. `state` is undefined for a snapshot. A start would write to `directories`.
+ * Runs the startup checks as a dry run. It opens no port, since etcd may be running, and writes
+ * only to `scratch`. `state` is undefined when rehearsing with a snapshot. `directories` are those
+ * that a real start would write to.
  */
 export async function rehearseStart(
   given: ServerConfig,
@@ -90,7 +91,10 @@ async function startWarnings(
 
 type Member = Pick<EtcdState, "metadata" | "newest">;
 
-/** A member that was removed while it was down has no trace of that in its own data. */
+/**
+ * Asks the peers whether this member is still in the cluster. Its own data would not show a removal
+ * that happened while it was down.
+ */
 export async function askPeers(
   { metadata, newest }: Member,
   http: HttpClient,

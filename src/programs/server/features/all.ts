@@ -1,4 +1,4 @@
-/** The features of the server around its member. They are prepared, and started, in this order. */
+/** Lists the server's features, such as backups and the audit log, in the order that they start. */
 import { systemClock, systemTimers } from "#host";
 import { ClientLoad, loadFindings } from "#load";
 import { peerMetrics } from "#metrics-and-probes";
@@ -22,7 +22,10 @@ import type { Running, Starting } from "./needs.ts";
 import { startSettings, tlsFileFindings } from "./settings.ts";
 import { prepareV2 } from "./v2.ts";
 
-/** Returns the function that starts the features. Its type is inferred to give `Services`. */
+/**
+ * Prepares all features, and returns the function that starts them. The return type is left to
+ * inference, because `Services` is derived from it.
+ */
 export async function prepareFeatures(
   starting: Starting,
   parts: Parts,
@@ -68,7 +71,7 @@ function startCertificates({ config, member: { name }, ports, peerPorts }: Runni
   };
 }
 
-/** The process itself: its log, its threads and its connections. */
+/** Starts the findings and metrics about the process itself: its log, threads and connections. */
 function startProcess({ config, logger, threads, member, ports, peers }: Running): Feature {
   const { name } = member;
   const version = announceVersion(member, systemTimers, logger);

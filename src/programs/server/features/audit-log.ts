@@ -13,7 +13,10 @@ import { ConfigError } from "../config/config-error.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Starting } from "./needs.ts";
 
-/** The longest possible line, for a 1.5 MiB request of only keys, takes a fifth of this buffer. */
+/**
+ * The audit log's buffer size: five times the longest possible line, which is that of a 1.5 MiB
+ * request made up of keys.
+ */
 const BUFFER_BYTES_MAX = 16 * 1024 * 1024;
 const WRITING = { batchMs: 10, retryMs: 500 };
 const STDOUT = 1;
@@ -21,7 +24,7 @@ const PATH_CODES = ["ENOENT", "ENOTDIR", "EACCES", "EPERM", "EROFS"];
 
 type Needs = { readonly member: AuditedMember & Pick<RaftMember, "observeChanges"> };
 
-/** Throws ConfigError if the file cannot be opened. */
+/** Opens the audit log, if it is enabled. Throws ConfigError if the file cannot be opened. */
 export async function prepareAudit(
   starting: Pick<Starting, "config" | "logger">,
 ): Promise<Prepared<Needs, Audit> | undefined> {
@@ -54,7 +57,10 @@ function writeFindings(name: string, cause: string | undefined, error: unknown):
   return cause ? [diagnose("audit-log-failing", { name, cause, isPathUnusable })] : [];
 }
 
-/** A power loss can leave half a line, which would spoil the line that is appended to it. */
+/**
+ * Whether the file ends in a partial line, as it may after a power loss. The next line appended
+ * would be joined to it.
+ */
 async function endsMidLine(path: string, logger: Logger): Promise<boolean> {
   try {
     const stats = await stat(path);

@@ -8,7 +8,7 @@ import type { Finding } from "#runbook";
 const STAGES = [
   // Clients are still served. Close here anything that would keep their calls open.
   "serving",
-  // Open calls end, and then the client connections.
+  // In this stage, open calls are ended, and then client connections are closed.
   "calls",
   // No client is left. The member runs until the end of this stage.
   "member",

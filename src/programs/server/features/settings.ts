@@ -8,18 +8,24 @@ import { transitionStep } from "../listeners/transition-step.ts";
 import type { Feature } from "./feature.ts";
 import type { Running } from "./needs.ts";
 
-/** An agent logs these when it starts, since a standby has no member. */
+/**
+ * Findings about an agent's exposed peer port. The agent logs them itself at startup, since a
+ * standby has no member to do so.
+ */
 export function agentFindings(config: ServerConfig): Finding[] {
   return config.peerTls.movesFrom === undefined ? agentExposure(config) : [];
 }
 
-/** Reports a secret file that has become unusable since the start. The secret logs this itself. */
+/** Reports a secret file that has become unusable since startup. ClusterSecret already logs it. */
 export function secretFileFindings(name: string, secret: PeerPorts["secret"]): Finding[] {
   const failure = secret?.failure;
   return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];
 }
 
-/** Findings about the host's own secret and certificates. A generated certificate renews itself. */
+/**
+ * Findings about the host's secret file and certificate files. Generated certificates are not
+ * checked, since they are renewed automatically.
+ */
 export function tlsFileFindings(
   { name, clientTls, peerTls }: ServerConfig,
   ports: Pick<Running["ports"], "tls">,
@@ -32,7 +38,10 @@ export function tlsFileFindings(
   ];
 }
 
-/** Logs unsafe settings. The findings check them again, since auth can change. */
+/**
+ * Logs unsafe settings at startup. They are checked again for each health report, since auth can be
+ * turned on or off at run time.
+ */
 export function startSettings(running: Running): Feature {
   const { config, logger, member, ports, peerPorts, isAgent } = running;
   const { name, listenPeerUrls } = config;

@@ -1,4 +1,4 @@
-/** The v2 API (--enable-v2). A member without it still expires v2 keys while it leads. */
+/** The v2 API (--enable-v2). The leader expires v2 keys even if it does not have the flag. */
 import type { Audit } from "#audit";
 import { systemClock, systemTimers } from "#host";
 import type { ClientLoad } from "#load";

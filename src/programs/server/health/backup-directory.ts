@@ -18,13 +18,14 @@ export class BackupDirectory {
   }
 
   /**
-   * Undefined if the listing is slow. Only one runs at a time, so a hung mount blocks one thread.
+   * Lists the backup directory, or returns undefined if that takes too long. Only one listing runs
+   * at a time, so a hung mount blocks at most one thread.
    */
   async read(incarnation: string | undefined): Promise<HostHealth["backupDirectory"]> {
     const path = this.#path;
     if (path === "" || incarnation === undefined || this.#isListing) return undefined;
     this.#isListing = true;
-    // The backups themselves report a directory that cannot be read.
+    // Ignore read errors here: the backup feature already reports an unreadable directory.
     const listing = readdir(path)
       .catch(() => undefined)
       .finally(() => (this.#isListing = false));

@@ -1,4 +1,4 @@
-/** The fingerprints of the settings on which hosts must agree, as the flags' declarations say. */
+/** Fingerprints of the settings that must match on all hosts, as set by each flag's `agreement`. */
 import { createHash } from "node:crypto";
 import { QUOTA_BYTES_DEFAULT } from "#base";
 import type { TlsMaterial } from "#host";
@@ -33,7 +33,7 @@ const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
     Math.max(0, config.flags["quota-backend-bytes"] || QUOTA_BYTES_DEFAULT),
   "auto-compaction-retention": ({ config }) => config.retention,
   "auth-token": ({ signer }) => signer && [signer.keyId, signer.ttlMs, signer.canSign],
-  // The revocations in the file have a finding of their own.
+  // Compare only the IDs of the secrets. Differing revocations are reported by another finding.
   "cluster-secret-file": ({ secret }) => {
     const { current, next, previous } = secret?.file ?? {};
     return [current?.id, next?.id, previous?.id];
@@ -42,10 +42,12 @@ const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
     config.flags["trusted-ca-file"] && anchorsOf(clientTls),
   "peer-trusted-ca-file": ({ config, peerTls }) =>
     config.flags["peer-trusted-ca-file"] && anchorsOf(peerTls),
-  // One host that serves the network without TLS opens the cluster to everyone.
+  // Compare whether clients on other hosts can connect without TLS. A single host that allows this
+  // opens the whole cluster.
   "listen-client-urls": ({ config }) =>
     [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isExposedUrl),
-  // A bucket is shared, but each host may have a directory of its own.
+  // All hosts must use the same bucket. A directory's path may differ between hosts, so compare
+  // only whether one is set.
   "backup-location": ({ config: { flags } }) => {
     const location = flags["backup-location"];
     return isS3Url(location) ? location.replace(/\/+$/, "") : location !== "";

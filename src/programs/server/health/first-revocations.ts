@@ -9,7 +9,7 @@ import type { Running } from "../features/needs.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { openExchange, type PreparedHealth } from "./member-health.ts";
 
-/** A member that does not respond delays the first clients by this much. */
+/** The timeout for fetching one member's revocations. Clients are not admitted in the meantime. */
 const ANSWER_MS_MAX = 2_000;
 
 /**
@@ -24,7 +24,7 @@ export async function lacksRevocations({ config, secret, clientTls }: InEffect):
   return await hostDisk.exists(pathsOf(config.dataDirectory).rejoin);
 }
 
-/** Resolves when each other member has responded or failed to. Never rejects. */
+/** Fetches each other member's revocations, and waits for all attempts to end. Never rejects. */
 export async function fetchFirstRevocations(
   running: Running,
   { revocations, logger }: PreparedHealth,
@@ -32,7 +32,7 @@ export async function fetchFirstRevocations(
   const { config, member } = running;
   const exchange = openExchange(running, revocations, ANSWER_MS_MAX);
   try {
-    // The store has no member list yet.
+    // Find the other members without the store, which has no member list yet.
     const known = await readPeers(hostDisk, pathsOf(config.dataDirectory));
     const others =
       known?.members.filter(({ id }) => id !== member.id) ??

@@ -8,7 +8,10 @@ import { diagnose, type Finding, type Place } from "#runbook";
 import { fingerprint, fingerprintsOf, type InEffect } from "./fingerprints.ts";
 import type { Published } from "./revocations.ts";
 
-/** A hung disk can use up the thread pool, and the report must still be sent. */
+/**
+ * The longest wait for the count of open file descriptors. A hung disk can block the whole thread
+ * pool, and the report must still be sent.
+ */
 const DESCRIPTORS_WAIT_MS = 250;
 
 /** The part of the report that comes from the member, or from the standby. */
@@ -31,7 +34,7 @@ export class HostReporter implements Reporter {
   readonly clusterId: () => string | undefined;
   readonly #options: HostReporterOptions;
   #settings: { readonly digest: string; readonly sinceMs: number } | undefined;
-  /** Shared by the callers that ask at the same time. */
+  /** The report being built, which concurrent callers share. */
   #reporting: Promise<HostHealth> | undefined;
 
   constructor(options: HostReporterOptions) {
@@ -51,7 +54,8 @@ export class HostReporter implements Reporter {
   async #report(): Promise<HostHealth> {
     const { host, place, role } = this.#options;
     const { name, flags } = host.config;
-    // Files are reread at a handshake, and a port can go without one for months.
+    // Reload the TLS files for the report. They are otherwise reloaded only during a handshake, and
+    // a port may see none for months.
     const ofFiles = [host.clientTls, host.peerTls, host.diallingTls];
     const [{ findings, ...state }, used = 0] = await Promise.all([
       role(),

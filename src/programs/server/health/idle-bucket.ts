@@ -1,8 +1,11 @@
-/** Whether a host that uploads no backups now could write to their bucket. */
+/** Checks that a host that is not currently uploading backups could write to the backup bucket. */
 import { codeOf, errorText } from "#base";
 import type { Clock, ObjectStore } from "#io";
 
-/** Requests cost money, and a versioned bucket keeps what is deleted. */
+/**
+ * The time between successful checks. It is long because requests cost money, and a versioned
+ * bucket keeps every deleted test object.
+ */
 const PERIOD_MS = 3_600_000;
 const RETRY_MS = 10_000;
 
@@ -27,7 +30,7 @@ export class IdleBucket {
     this.#name = `write-check-${Math.round(clock.wallMs())}`;
   }
 
-  /** What the last check found. It also starts the next one, if that is due. */
+  /** Returns the last check's failure, if any, and starts the next check if it is due. */
   check(): string | undefined {
     if (this.#clock.monotonicMs() >= this.#dueMs) void this.#run();
     return this.#failure;
@@ -42,7 +45,7 @@ export class IdleBucket {
     this.#dueMs = this.#clock.monotonicMs() + (this.#failure === undefined ? PERIOD_MS : RETRY_MS);
   }
 
-  /** Writes nothing while the last object is still there. */
+  /** Writes and deletes a test object. Skips the write if the last object could not be deleted. */
   async #probe(store: Store): Promise<void> {
     if (!this.#isWritten) await store.write(this.#name, content());
     this.#isWritten = true;
@@ -50,7 +53,7 @@ export class IdleBucket {
       await store.remove(this.#name);
       this.#isWritten = false;
     } catch (error) {
-      // Backups work without the right to delete.
+      // Ignore a denied delete: backups can be uploaded without that permission.
       if (codeOf(error) !== "EACCES") throw error;
     }
   }

@@ -24,14 +24,14 @@ export class IdleOutput {
     });
   }
 
-  /** Undefined unless the backups go to a directory. */
+  /** Creates a check of the backup directory. Undefined if backups are off or go to a bucket. */
   static ofBackups({ flags }: ServerConfig): IdleOutput | undefined {
     const location = flags["backup-location"];
     if (location === "" || isS3Url(location)) return undefined;
     return new IdleOutput("backup-location", location, "directory");
   }
 
-  /** What the last check found. It also starts the next one. */
+  /** Returns the last check's failure, if any, and starts the next check. */
   check(): string | undefined {
     void this.#check.run();
     return this.#check.failure;
@@ -43,7 +43,8 @@ async function isFull(path: string): Promise<boolean> {
   const found = await reachFileSystem(path);
   if (found === undefined) return false;
   const { blocks, bsize, bavail, bfree, files, ffree } = found;
-  // Root may use ext4's reserve. A mounted bucket may report no size, and Btrfs no inodes.
+  // Count ext4's reserved blocks as free for root. Ignore totals of zero: a mounted bucket may
+  // report no size, and Btrfs reports no inodes.
   const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
   return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
 }

@@ -83,7 +83,7 @@ export async function prepareHealth(starting: StartingHost): Promise<PreparedHea
   };
 }
 
-/** Also opens the peer ports, for Raft and for health reports. */
+/** Starts health reporting, and starts serving Raft and health requests on the peer ports. */
 export function startHealth(options: MemberHealthOptions): Feature<Collector> {
   const { member, peers, peerPorts, revocations } = options;
   const health = new MemberHealth(options);
@@ -207,8 +207,8 @@ class MemberHealth {
     revocations.endRound(member.leader !== 0n);
     revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
     const self = formatId(member.id);
-    // Wait one round, so that the other members notice if their files were deleted at the same
-    // time.
+    // Exit after losing the data files only if another member is leader. Wait one round first, so
+    // that the other members have time to notice if their files were deleted too.
     const isReplaceable =
       this.#wasLost &&
       clusterReport.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);
@@ -223,12 +223,14 @@ class MemberHealth {
 function advertisedPeerUrls({ host, member }: MemberHealthOptions): readonly string[] | undefined {
   const { config, isAgent } = host;
   const urls = config.advertisePeerUrls;
-  // The flag is needed only at the first start, and a fleet keeps the list up to date.
+  // Skip the comparison if the flag has its default, since it is needed only at the first start.
+  // Skip it in a fleet too, where agents keep the member list up to date.
   const isDefault = urls.join() === FLAG_BY_NAME.get("initial-advertise-peer-urls")?.default;
   if (isAgent || isDefault) return undefined;
   const listed = member.members().find(({ id }) => id === member.id)?.peerUrls ?? [];
   const addresses = (all: readonly string[]): string => all.map(peerAddressOf).sort().join();
-  // With the cluster secret, the member changes the scheme in the list itself.
+  // Also skip it if only the scheme differs and the cluster secret is in use: the member then
+  // updates its URLs in the member list by itself.
   const isFollowing =
     peerSecretUseOf(config) !== undefined && addresses(listed) === addresses(urls);
   return isFollowing ? undefined : urls;

@@ -1,8 +1,11 @@
-/** Finds out what runs this process, so that the remedies of its findings work there. */
+/**
+ * Detects how this process is run (systemd, a pod and so on), so that findings give advice that
+ * fits.
+ */
 import type { Place } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 
-/** kubeadm gives etcd this file, in a directory that only its --cert-dir changes. */
+/** How the path of etcd's CA file ends under kubeadm, unless kubeadm was given --cert-dir. */
 const KUBEADM_CA = "/pki/etcd/ca.crt";
 
 export function placeOf(
@@ -16,7 +19,8 @@ export function placeOf(
   if (env["KUBERNETES_SERVICE_HOST"] || env["POD_NAME"] === name) {
     return { runner: "pod", isFleet, namespace: env["POD_NAMESPACE"] || undefined };
   }
-  // Every descendant of a service inherits INVOCATION_ID, such as a shell in a terminal.
+  // INVOCATION_ID alone does not prove that this is a systemd service: every descendant of a
+  // service inherits it, even a shell in a terminal.
   const isService = env["INVOCATION_ID"] && (ppid === 1 || env["NOTIFY_SOCKET"]);
   return { runner: isService ? "systemd" : "process", isFleet };
 }

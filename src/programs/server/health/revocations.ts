@@ -1,8 +1,9 @@
 /**
- * Makes a revocation on one host take effect on all. Each member keeps the lists that it last got
- * from each other host, also across restarts, and refuses what any of them revokes. It passes on
- * its own files' lists and those of hosts that have left, but no others. So a revocation ends when
- * it has been taken out of every file, and does not end when its host is lost.
+ * Makes a certificate revocation on one host take effect on all hosts. Each member saves the latest
+ * revocation lists from every other host (their "sender"), and refuses a certificate that any list
+ * revokes. A member shares only the lists in its own files and those of hosts that have left. As a
+ * result, a revocation ends once it is removed from every host's file, but survives the loss of the
+ * host that made it.
  *
  * A mistaken revocation must be reversible even if its sender is unreachable:
  * - An entry that is removed from this host's file is also removed from that sender's saved list.
@@ -28,10 +29,13 @@ import type { Finding } from "#runbook";
 import { array, type Infer, object, parseAs, string } from "#schema";
 import { fingerprint } from "./fingerprints.ts";
 
-/** A serial number has 16 bits for the number of times that its name was revoked. */
+/** How often a name can be revoked. The count takes 16 bits of a certificate's serial number. */
 const NAME_REVOCATIONS_MAX = 0x10000;
 
-/** `sender` is a host's peer URLs, since names need not be unique. */
+/**
+ * The saved revocation lists of other hosts. `sender` identifies a host by its peer URLs, since
+ * names need not be unique.
+ */
 const SAVED = array(
   object({
     sender: string,
@@ -43,7 +47,10 @@ const SAVED = array(
 );
 type Learned = Infer<typeof SAVED>[number];
 
-/** Marks the digest of lists that were changed here, so that they are fetched again. */
+/**
+ * Marks the digest of a sender's lists after a local edit. The digest then differs from the
+ * sender's, so the lists are fetched again.
+ */
 const EDITED = "edited";
 
 /** Returns the entries that `keeps` accepts. Each is passed as a string, such as "serial 1f". */
@@ -100,7 +107,7 @@ function withoutUndone(learned: Learned, own: ReadonlySet<string>): Learned {
   return { ...learned, lists, digest: `${EDITED} ${fingerprint(lists)}` };
 }
 
-/** What a host tells the others. `digest` is empty if there are no lists. */
+/** The revocation lists that a host shares with the others. `digest` is empty if there are none. */
 export interface Published {
   readonly lists: readonly Lists[];
   readonly digest: string;
@@ -156,7 +163,8 @@ export class SharedRevocations {
   /** The senders that have responded since the last round. */
   readonly #heard = new Set<string>();
   /**
-   * Starts at 1, since there is no leader at startup. A single such round may be just an election.
+   * The number of consecutive polling rounds without a leader. A single one may be just an
+   * election. The count starts at 1, since there is no leader at startup.
    */
   #roundsWithoutLeader = 1;
   /** The inputs of the last comparison in `endRound`, which is skipped while they are unchanged. */
@@ -168,7 +176,10 @@ export class SharedRevocations {
     this.#own = new OwnRevocations(options);
   }
 
-  /** Enforces the lists that an earlier run saved. Never rejects: the peers send them again. */
+  /**
+   * Loads and enforces the lists that an earlier run saved. Never rejects: if they cannot be read,
+   * the peers send them again.
+   */
   static async open(options: SharedRevocationsOptions): Promise<SharedRevocations> {
     const { path, disk, logger } = options;
     const shared = new SharedRevocations(options);
@@ -208,7 +219,10 @@ export class SharedRevocations {
     this.#options.logger.info("another host's revocations have changed", { "peer-urls": peerUrls });
   }
 
-  /** Call after all hosts were asked, and before `setHosts`. */
+  /**
+   * Ends a polling round: notes whether there is a leader, and reconciles the saved lists with this
+   * host's files. Call it after all hosts were asked, and before `setHosts`.
+   */
   endRound(hasLeader: boolean): void {
     const didApply = this.#appliesToPeers;
     this.#roundsWithoutLeader = hasLeader ? 0 : this.#roundsWithoutLeader + 1;
@@ -225,7 +239,10 @@ export class SharedRevocations {
     if (learned.some((one, at) => one !== this.#learned[at])) this.#change(learned);
   }
 
-  /** Drops the lists of hosts that have left, once this host's own files have all of them. */
+  /**
+   * Records which hosts are in the cluster. The lists of a host that has left are dropped once this
+   * host's own files contain all of their revocations.
+   */
   setHosts(peerUrls: readonly (readonly string[])[]): void {
     this.#present = peerUrls.map((urls) => urls.join());
     const isLacking = (lists: Lists): boolean =>

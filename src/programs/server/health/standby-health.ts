@@ -21,7 +21,9 @@ import type { TokenKey } from "./token-key.ts";
 const PERIOD_MS = 5_000;
 /** The longest time that the first report, or the start of a member, waits for a hung disk. */
 const WAIT_MS = 1_000;
-/** A host is cut off once no other has responded at this many checks in a row. */
+/**
+ * The host is considered cut off after this many checks in a row in which no other host responds.
+ */
 const ALONE_CHECKS = 3;
 const START_PATHS = "--data-dir or --witness-dir";
 
@@ -34,7 +36,7 @@ export interface StandbyHealthOptions {
   /** The names of the other hosts that respond. */
   readonly neighbors: () => readonly string[];
   readonly agentState: () => AgentState;
-  /** Undefined unless the backups go to a bucket. */
+  /** Checks write access to the backup bucket. Undefined if backups do not go to a bucket. */
   readonly bucket: IdleBucket | undefined;
   readonly logger: Pick<Logger, "outputProblem">;
 }
@@ -46,7 +48,8 @@ export class StandbyHealth {
   readonly #timer: Timer;
   readonly #start = new FileCheck(START_PATHS, () => this.#checkStart());
   /**
-   * A member can serve while these outputs fail, so a full disk there does not make the host unfit.
+   * Checks of the paths that a member would write to. A member can serve even while these writes
+   * fail, so a full disk there does not keep this host from running one.
    */
   readonly #audit: IdleOutput | undefined;
   readonly #witness: IdleOutput | undefined;
@@ -101,7 +104,8 @@ export class StandbyHealth {
   }
 
   /**
-   * Reports that no other host responds. If there was only one, names it: it may be the faulty one.
+   * Reports that no other host responds. If only one other host responded before, the message names
+   * it, since the fault may be on that host.
    */
   #isolation(): string | undefined {
     if (this.#aloneChecks < ALONE_CHECKS || this.#options.neighbors().length > 0) return undefined;

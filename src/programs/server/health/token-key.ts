@@ -30,7 +30,7 @@ export class TokenKey {
     return this.#check.failure;
   }
 
-  /** Reads the key, unless that was just done. Never rejects, but hangs with the file system. */
+  /** Rereads the key, unless it was just read. Never rejects, but hangs if the file system does. */
   refresh(): Promise<void> {
     const nowMs = systemClock.monotonicMs();
     if (nowMs < this.#dueMs) return this.#reading;

@@ -10,7 +10,7 @@ function expiryText(expiresAtMs: number, nowMs: number): string {
   return `${expiresAtMs < nowMs ? "expired" : "expires"} on ${time}`;
 }
 
-/** Only root learns who the clients are. */
+/** Reports expiring client certificates. The clients' names are shown only to the root user. */
 export function clientCertificateFindings(
   name: string,
   certificates: ClientCertificates,
@@ -35,7 +35,8 @@ export function ownCertificateFindings(
 ): Finding[] {
   const due = tls?.expiring(nowMs);
   if (due === undefined) return [];
-  // Files are reread at a handshake, and a peer port can go without one for months.
+  // Reload the files, in case they were renewed. They are otherwise reloaded only during a
+  // handshake, and a peer port may see none for months.
   void tls?.refresh();
   const expiry = expiryText(due.expiresAtMs, nowMs);
   return [diagnose("certificate-expiring", { name, file: due.file, expiry })];

@@ -24,8 +24,9 @@ export interface ApiExtension {
 }
 
 /**
- * Call it once all features have started. The health and metrics routes respond at once. gRPC
- * connections are held until the returned function is called. At a stop, open calls get `drainMs`.
+ * Serves the client API. Call it once all features have started. The health and metrics routes
+ * respond at once, but gRPC connections are held until the returned function is called. At
+ * shutdown, open calls get `drainMs` to finish.
  */
 export function serveClientApi(
   running: Running,
@@ -108,7 +109,7 @@ function startGrpc(
   });
   member.onBatchApplied(() => grpc.flush());
   const endCalls = async (): Promise<void> => {
-    // Watches and other streams would otherwise last until their clients end them.
+    // Drain the servers, to end watches and other streams that clients would keep open.
     const ended = [rpc, grpc].map((one) => new Promise<void>((resolve) => one.drain(resolve)));
     await waitAtMost(systemTimers, drainMs(), Promise.all(ended));
     rpc.close();

@@ -11,16 +11,16 @@ import type { ServerConfig } from "../config/config.ts";
 const CONNECTION_BYTES = { plain: 20 * 1024, tls: 64 * 1024 };
 
 export interface ClientMemories {
-  /** Watches, streams and waiting calls. */
+  /** The budget for watches, streams and waiting calls. */
   readonly calls: ClientMemory;
-  /** A separate budget, so that a host which leaks watches can still connect. */
+  /** The budget for connections. It is separate, so a host that leaks watches can still connect. */
   readonly connections: ClientMemory;
 }
 
 export function clientMemoriesOf({ memory }: ServerConfig, logger: Logger): ClientMemories {
   const open = (what: string, budgetBytes: number): ClientMemory =>
     new ClientMemory({ what, budgetBytes, clock: systemClock, logger });
-  // Even without a memory limit, the process ends when its heap is full.
+  // Cap the budget at a share of the heap even without a memory limit, since a full heap is fatal.
   const heapShareBytes = getHeapStatistics().heap_size_limit / 4;
   return {
     calls: open("watches and streams", withinBudget(heapShareBytes, memory?.clients)),
@@ -28,7 +28,10 @@ export function clientMemoriesOf({ memory }: ServerConfig, logger: Logger): Clie
   };
 }
 
-/** Before its handshake, a connection's client is known only by its host. */
+/**
+ * Returns a function that charges each new connection to the memory budget of its remote host.
+ * Nothing else identifies a client before the handshake.
+ */
 export function admissionOf({ connections }: ClientMemories, isTls: boolean): ConnectionAdmission {
   const bytes = isTls ? CONNECTION_BYTES.tls : CONNECTION_BYTES.plain;
   return ({ remoteAddress: host = "unix socket", remotePort }) =>
@@ -36,7 +39,7 @@ export function admissionOf({ connections }: ClientMemories, isTls: boolean): Co
       ?.close;
 }
 
-/** Only root learns the client's name. */
+/** Reports a client refused for using too much memory. Its name is shown only to the root user. */
 export function clientMemoryFindings(
   name: string,
   { calls, connections }: ClientMemories,

@@ -40,7 +40,7 @@ export interface ClientPorts {
   /** Clients that connect without the cluster secret. Empty unless the port is in transition. */
   readonly oldClients: OldClients;
   stopAccepting(): Promise<void>;
-  /** Also closes open connections. */
+  /** Stops listening, and closes all open connections. */
   close(): Promise<void>;
 }
 
@@ -136,7 +136,7 @@ function httpOnly(
       timers: systemTimers,
       logger,
       limits: { ...grpcLimitsOf(config), idleMsMax: HEADERS_TIMEOUT_MS },
-      // These clients know nothing of gRPC's limits on pings.
+      // Allow pings at any rate, since plain HTTP/2 clients do not follow gRPC's limits.
       keepalive: { permitWithoutStream: true, minTimeMs: 0 },
       onHttpRequest: http,
     });

@@ -7,7 +7,10 @@ import type { HttpClient, Timer, Timers } from "#io";
 const RECHECK_MS = 5_000;
 
 export class DialledPeers {
-  /** By address: whether the last connection used the secret. Absent while nothing listens. */
+  /**
+   * For each peer address, whether the last connection used the cluster secret. An address at which
+   * nothing listens has no entry.
+   */
   readonly outcomes = new Map<string, boolean>();
   readonly #withoutSecret = new Set<string>();
 
@@ -19,8 +22,8 @@ export class DialledPeers {
   };
 
   /**
-   * Keeps dialing the peers that seem to lack the secret. A handshake may only have timed out, and
-   * a member whose streams are open makes no new connection by itself.
+   * Periodically redials the peers that seem to lack the secret. Their handshake may merely have
+   * timed out, and a member with open Raft streams would otherwise never try again.
    */
   recheck(http: HttpClient, timers: Pick<Timers, "every">): Timer {
     return timers.every(RECHECK_MS, () => {
@@ -30,7 +33,10 @@ export class DialledPeers {
   }
 }
 
-/** Uses a new connection. Resolves with the error, or with undefined after any response. */
+/**
+ * Sends a request to a peer on a new connection. Resolves with the error, or with undefined after
+ * any response.
+ */
 export function probePeer(url: string, http: HttpClient, timeoutMs: number): Promise<unknown> {
   const timeouts = { connectTimeoutMs: timeoutMs, answerTimeoutMs: timeoutMs };
   return http

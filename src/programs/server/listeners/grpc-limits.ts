@@ -25,7 +25,10 @@ export function grpcLimitsOf(config: ServerConfig): typeof GRPC_LIMITS_DEFAULT {
   };
 }
 
-/** Closes the connections that hold the most while memory is short. Returns their count so far. */
+/**
+ * While memory is short, closes the connections that use the most. The result reports how many have
+ * been closed so far.
+ */
 export function shedWhenShort(
   grpc: Pick<GrpcServer, "shed">,
   memory: MemberMemory | undefined,

@@ -32,8 +32,9 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         scheduler: routes.scheduler,
         messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
         minorVersion: config.minorVersion,
-        // Every certificate from the cluster secret has a name, so refusing those would lock out
-        // all gateway clients.
+        // If this is true, the gateway refuses client certificates that have a common name. It is
+        // false with the cluster secret: all its certificates have one, so every client would be
+        // refused.
         hasCertificateUsers: () =>
           flags["client-cert-auth"] &&
           !config.clientTls.usesSecret &&
@@ -43,7 +44,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
       })
     : undefined;
   const plain: HttpHandler = (request) => routes.v2?.handle(request) ?? routes.monitoring(request);
-  // The gateway's calls are audited as gRPC calls.
+  // Audit only the other routes here. Gateway requests are already audited as gRPC calls.
   const others = routes.audit?.observeHttp(plain) ?? plain;
   return withAccessControl(
     { corsOrigins: flags.cors, hostWhitelist: flags["host-whitelist"] },

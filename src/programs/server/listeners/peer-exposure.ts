@@ -30,8 +30,9 @@ export function peerExposure(settings: PortSettings): Finding[] {
 }
 
 /**
- * Like `peerExposure`, but leaves out a shared CA while each of its certificates has every right on
- * the client port anyway. kubeadm sets up etcd that way.
+ * Like `peerExposure`, but does not report a CA shared by the client and peer ports if every
+ * certificate from that CA already has full access on the client port. kubeadm sets up etcd that
+ * way.
  */
 export function harmfulPeerExposure(settings: PortSettings): Finding[] {
   const { clientTls, isAuthEnabled } = settings;

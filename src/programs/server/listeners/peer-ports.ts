@@ -24,14 +24,17 @@ import { loadTls, openClusterSecret, type TlsPair } from "./tls-files.ts";
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
 
 export interface PeerPorts {
-  /** With port 0 replaced by the bound port. */
+  /** The peer listen URLs, with port 0 replaced by the bound port. */
   readonly urls: readonly string[];
   readonly http: HttpClient;
   /** Opens another HTTP client with the peer certificates. The caller must close it. */
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
   readonly diallingTls: TlsMaterial | undefined;
-  /** The client ports use it too. It is kept here because the peer ports outlive them. */
+  /**
+   * The cluster secret. The client ports use it too, but the peer ports own it since they stay open
+   * longer.
+   */
   readonly secret: ClusterSecret | undefined;
   /**
    * During --tls-transition, keyed by `peerAddressOf`: whether the last connection to a peer used
@@ -61,7 +64,7 @@ export function openPeerClient(
 }
 
 export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promise<PeerPorts> {
-  // Peer ports are the first to be bound.
+  // Check all listen URLs for conflicts here, because the peer ports are bound first.
   checkListenOverlap(config);
   const secret = await openClusterSecret(config, logger);
   const { pair, next, close: closeTls } = await loadTls(config, "peer", logger, secret);

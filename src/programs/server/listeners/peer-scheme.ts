@@ -1,4 +1,4 @@
-/** Changes a member's registered peer URLs between http and https, to those that it advertises. */
+/** Updates a member's peer URLs in the member list when it switches between http and https. */
 import { errorText, peerAddressOf } from "#base";
 import { systemTimers } from "#host";
 import type { Timer } from "#io";
@@ -7,14 +7,18 @@ import type { Running } from "../features/needs.ts";
 
 const RETRY_MS = 1_000;
 
-/** Any other difference is left to `member update`, as in etcd. */
+/**
+ * Whether two URL lists differ, but only in their schemes. Any other change of peer URLs needs
+ * `member update`, as in etcd.
+ */
 export function differsInSchemeOnly(a: readonly string[], b: readonly string[]): boolean {
   const text = (urls: readonly string[]): string => urls.toSorted().join();
   return text(a) !== text(b) && text(a.map(peerAddressOf)) === text(b.map(peerAddressOf));
 }
 
 /**
- * Starts once the member has caught up, and retries until it succeeds. Returns a cancel function.
+ * Updates the scheme of this member's peer URLs in the member list, once the member has caught up.
+ * Retries until it succeeds. Returns a function that cancels it.
  */
 export function followPeerScheme({ config, logger, member }: Running): () => void {
   const advertised = config.advertisePeerUrls;

@@ -27,7 +27,10 @@ export interface TlsPair {
   close(): void;
 }
 
-/** Undefined without --cluster-secret-file. Both sides share it. Throws HostError. */
+/**
+ * Loads the cluster secret, which the client and peer ports share. Undefined without
+ * --cluster-secret-file. Throws HostError.
+ */
 export async function openClusterSecret(
   { flags }: ServerConfig,
   logger: Logger,
@@ -39,7 +42,10 @@ export async function openClusterSecret(
   return secret;
 }
 
-/** `next` is the cluster secret's pair for a side that is in transition. Throws HostError. */
+/**
+ * Loads the certificates for the client or peer ports. During --tls-transition, the result's `next`
+ * holds those derived from the cluster secret. Throws HostError.
+ */
 export async function loadTls(
   config: ServerConfig,
   side: "client" | "peer",
@@ -60,7 +66,7 @@ export async function loadTls(
   return { pair, next, close: () => [pair, next].forEach((one) => one?.close()) };
 }
 
-/** Undefined if this side has no certificate files, auto TLS or secret. */
+/** Loads one side's certificates. Undefined if it uses no files, auto TLS or cluster secret. */
 async function loadPair(
   config: ServerConfig,
   side: "client" | "peer",
@@ -121,7 +127,8 @@ async function tlsOfFiles(
 }
 
 /**
- * If `own` is given, the port presents that certificate, and closing the result also closes `own`.
+ * Derives a port's TLS material from the cluster secret. If `own` is given, the port presents that
+ * certificate instead, and closing the result also closes `own`.
  */
 async function tlsOfSecret(
   config: ServerConfig,

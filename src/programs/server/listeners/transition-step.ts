@@ -10,14 +10,14 @@ export interface TransitionState {
   readonly config: Pick<ServerConfig, "name" | "clientTls" | "peerTls">;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** By address: whether the last connection to it used the secret. Absent if it is down. */
+  /** For each peer address, whether the last connection used the secret. No entry if it is down. */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Whether hosts that are not members, such as a fleet's standbys, also need the secret. */
   readonly hasStandbys: boolean;
   readonly oldClients: readonly string[];
 }
 
-/** Empty unless a port accepts both the secret and what it used before. */
+/** A finding that gives the next step of the TLS transition. Empty if no port is in transition. */
 export function transitionStep(state: TransitionState): Finding[] {
   const { name, clientTls, peerTls } = state.config;
   const ways = new Set([clientTls.movesFrom, peerTls.movesFrom].flatMap((way) => way ?? []));

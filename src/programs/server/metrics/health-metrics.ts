@@ -2,7 +2,7 @@
 import type { MetricSource } from "#prometheus";
 import { type Finding, STATE_NAMES } from "#runbook";
 
-/** `findings` returns undefined until they have been collected once. */
+/** Metrics that count findings. `findings` returns undefined until the first collection. */
 export function healthMetrics(
   findings: () => readonly Pick<Finding, "state" | "causedBy">[] | undefined,
 ): MetricSource[] {

@@ -41,7 +41,9 @@ export function timingMetrics(electionTimeoutMs: number): MetricSource[] {
   return [gauge("holdfast_election_timeout_seconds", "The election timeout.", () => seconds)];
 }
 
-/** Empty without TLS. `expiresAtMs` changes when the certificate is reloaded. */
+/**
+ * The certificate expiry metric, if TLS is on. `expiresAtMs` changes when the files are reloaded.
+ */
 export function tlsMetrics(
   tls: { readonly expiresAtMs: number | undefined } | undefined,
 ): MetricSource[] {
@@ -55,7 +57,10 @@ export function tlsMetrics(
   ];
 }
 
-/** The metric has no label for the client's name, because anyone may read the metrics. */
+/**
+ * The metric for the earliest expiry of a client certificate. It does not name the client, because
+ * anyone may read the metrics.
+ */
 export function clientCertificateMetrics(certificates: {
   readonly firstExpiryMs: number | undefined;
 }): MetricSource[] {
@@ -155,7 +160,10 @@ function counterPerMethod(
   return { name, help, type: "counter", samples };
 }
 
-/** Exports every code, as etcd does: rate() would miss an error that creates its series. */
+/**
+ * A method's call count for every gRPC status code, including zeros, as in etcd. If a series
+ * appeared only with its first error, rate() would miss that error.
+ */
 function handledSamples(method: MethodStats) {
   return Object.values(Code).map((code) => ({
     labels: { grpc_code: codeName(code), ...labelsOf(method) },

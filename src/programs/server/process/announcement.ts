@@ -9,7 +9,7 @@ export function announce(clientUrls: readonly string[], logger: Logger): void {
   }
 }
 
-/** A new cluster decides its version a moment after it has found a leader. */
+/** The polling period until the cluster version is decided, shortly after the first election. */
 const UNDECIDED_PERIOD_MS = 10;
 const DECIDED_PERIOD_MS = 1_000;
 

@@ -1,13 +1,18 @@
 /**
- * Exits the process reliably. `process.exit` stops threads and then runs native exit hooks, which
- * can wait forever for a lock that a stopped thread holds. A helper process then kills this one.
- * `process.exit` also waits for every file request, which never ends on a hung mount or a stopped
- * terminal.
+ * Exits the process even where `process.exit` would hang, if necessary by having a helper process
+ * kill it.
+ *
+ * `process.exit` can hang in two ways. Its native exit hooks can wait for a lock held by a thread
+ * that it has already stopped. It also waits for pending file operations, which never finish on a
+ * hung mount or a stopped terminal.
  */
 import { spawn } from "node:child_process";
 import { exitWithStatus, IS_LINUX } from "#host/supervision";
 
-/** Time for the exit before SIGKILL. Generous, so that an overloaded host keeps the exit code. */
+/**
+ * How long the exit may take before SIGKILL. It is generous, so that a slow exit on an overloaded
+ * host still gives the intended exit code.
+ */
 const EXIT_SECONDS_MAX = 3;
 /**
  * The time before SIGKILL when the exit is expected to hang. A stop must stay under five seconds in
@@ -15,7 +20,10 @@ const EXIT_SECONDS_MAX = 3;
  */
 const STUCK_EXIT_SECONDS = 0.4;
 
-/** Container images often lack ps. */
+/**
+ * Shell code that sets `parent` to the parent's pid. It avoids ps on Linux, since container images
+ * often lack it.
+ */
 const FIND_PARENT = IS_LINUX
   ? "read -r pid name state parent rest < /proc/$$/stat"
   : "parent=$(ps -o ppid= -p $$ | tr -d ' ')";

@@ -1,8 +1,9 @@
 /**
- * Waits for the file systems of the paths that the flags name, and says which one hangs. The start
- * uses some of them synchronously, and could then neither log nor handle a signal.
+ * Waits at startup until the paths in the flags respond, and reports any whose file system hangs.
+ * Startup later accesses some of them synchronously, and a hang at that point would block logging
+ * and signal handling.
  *
- * The logs and the backup location are not among them: a member serves without those.
+ * The logs and the backup location are not waited for, since a member can serve without them.
  */
 import { reachFileSystem, reportingHang } from "#host";
 import { isS3Url } from "#s3/location";
@@ -40,7 +41,10 @@ function hangText({ flag, path }: NamedPath): string {
   return `waiting for --${flag} ${path}: its file system does not respond; check the mount`;
 }
 
-/** One path at a time, since each request that hangs occupies a thread of libuv's pool. */
+/**
+ * Waits for each needed path to respond. They are checked one at a time, since each hung request
+ * occupies a thread of libuv's pool.
+ */
 export async function awaitPaths(
   config: ServerConfig,
   warn: (text: string) => void,

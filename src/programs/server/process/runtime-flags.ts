@@ -2,9 +2,10 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 /**
- * TurboFan is reserved for the hottest functions, and Maglev compiles the rest at a fifth of the
- * cost. With V8's threshold of 3 000 calls, TurboFan used a quarter of a new member's CPU time. A
- * saturated member is slower in its first minute, and as fast afterwards.
+ * Raises the threshold for TurboFan, so that it compiles only the hottest functions. Maglev
+ * compiles the rest at a fifth of the cost. With V8's default of 3 000 calls, TurboFan used a
+ * quarter of a new member's CPU time. The price is that a saturated member is slower in its first
+ * minute.
  */
 const COMPILE_LESS = ["--invocation-count-for-turbofan=30000"];
 
@@ -14,8 +15,9 @@ const EXTERNAL_SHARE_MAX = 0.75;
 const EXTERNAL_CHECK_MS = 1_000;
 
 /**
- * Messages use short-lived buffers outside the heap. By default V8 starts a major GC for every 8 MB
- * of them, about once a second, and finds almost no garbage.
+ * Flags that make major GCs less frequent. Messages use short-lived buffers outside the heap. By
+ * default V8 starts a major GC for every 8 MB of them, about once a second, and finds almost no
+ * garbage.
  */
 const COLLECT_LESS = [
   `--${EXTERNAL_IN_LIMIT}`,
@@ -24,9 +26,9 @@ const COLLECT_LESS = [
 ];
 
 /**
- * Once the heap exists, this only sets the amount of new buffers that starts a minor GC: about 8 MB
- * instead of 128. Dead buffers are then freed before they add up to a major GC. The V8 of Node.js
- * 26 has no such flag, and would print a warning.
+ * Makes V8 start a minor GC after about 8 MB of new buffers instead of 128 MB, so that dead buffers
+ * are freed before they trigger a major GC. The flag has no other effect once the heap exists.
+ * Node.js 26 lacks the flag, and would print a warning.
  */
 const FREE_BUFFERS_EARLY = process.versions.node.startsWith("24.")
   ? ["--scavenger-max-new-space-capacity-mb=2"]
@@ -34,15 +36,16 @@ const FREE_BUFFERS_EARLY = process.versions.node.startsWith("24.")
 
 export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, ...FREE_BUFFERS_EARLY];
 
-/** Called when the member serves. The flags hold for the whole process, its threads included. */
+/** Sets the V8 flags, for all threads of the process. Called once the member serves clients. */
 export function tuneRuntime(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
   watchExternalMemory();
 }
 
 /**
- * V8 limits heap plus external memory to twice the old generation's limit. The key index is
- * external, and near that limit every GC is a major one. So stop counting external memory earlier.
+ * Stops counting external memory toward V8's limit before that limit is reached. V8 limits heap
+ * plus external memory to twice the old generation's limit, and near it every GC is a major one. A
+ * large key index, which is external memory, could cause that.
  */
 function watchExternalMemory(): void {
   const isOutgrown = (): boolean => {

@@ -3,20 +3,24 @@ import { endProcess } from "./end-process.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-/** One request may come as two signals: `timeout` sends it to the process and to its group. */
+/**
+ * Signals this close together are treated as one stop request. The `timeout` command, for example,
+ * signals both the process and its group.
+ */
 const REPEAT_MS_MAX = 1_000;
 
 /**
- * Exits immediately on a signal, for use until the member has started. A start is crash-safe at
- * every point. The handler is needed because the kernel's default action skips a container's PID 1.
+ * Makes SIGTERM and SIGINT exit immediately, until the member has started. This is safe because
+ * startup tolerates a crash at any point. A handler is needed because PID 1 in a container ignores
+ * signals that it does not handle.
  */
 export function endAtSignal(): void {
   for (const signal of SIGNALS) process.on(signal, endBySignal);
 }
 
 /**
- * etcd ignores SIGUSR1 and SIGUSR2, and log rotation scripts send them. Node would open its
- * unauthenticated inspector at the first and exit at the second.
+ * Ignores SIGUSR1 and SIGUSR2, as etcd does, since log rotation scripts send them. By default Node
+ * opens its unauthenticated inspector on SIGUSR1, and exits on SIGUSR2.
  */
 export function ignoreUserSignals(): void {
   for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => undefined);
@@ -38,7 +42,10 @@ export function stopAtSignal(stop: (signal: NodeJS.Signals) => void): void {
   }
 }
 
-/** Re-raises the signal, whose default action waits for no thread. PID 1 ignores it and exits. */
+/**
+ * Ends the process by re-raising the signal, which does not wait for any thread. As PID 1 the
+ * process survives the signal, so it then exits explicitly.
+ */
 function endBySignal(signal: NodeJS.Signals): void {
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);

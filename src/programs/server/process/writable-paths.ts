@@ -27,7 +27,7 @@ export async function requireWritable(
 ): Promise<void> {
   const isMissing = async (at: string) => !(await stat(at).catch(ignoring("ENOENT")));
   try {
-    // The dot makes a file in a directory's place fail with ENOTDIR.
+    // Append "/." to a directory's path, so that the check fails with ENOTDIR if it is a file.
     let at = kind === "file" ? path : `${path}/.`;
     if (kind === "file" && (await stat(path).catch(ignoring("ENOENT")))?.isDirectory()) {
       throw new Error(`${path} is a directory`);

@@ -27,7 +27,7 @@ export function memberHost(
       return [{ ...self, peerUrls }, ...others];
     },
     keep: async (plan) => {
-      // The choice is stored in the fleet record, even without agents.
+      // The operator's choice of timeline is stored in the fleet record, even without agents.
       const { LocalMember } = await import("#fleet");
       await new LocalMember(monitor().member).choose(
         choiceOf(monitor().report(), plan),

@@ -1,7 +1,7 @@
 /**
- * Carries out the verdicts of #recovery for a member without an agent. Where an agent would stop
- * its member, this fences it, so that it still reports its health. The member itself finds out
- * that it was removed, or that it is a clone.
+ * Acts on the decisions of #recovery for a member without an agent. In cases where an agent would
+ * stop its member, this monitor fences the member instead, so that it can still report its health.
+ * Removal and cloning are not handled here: the member detects those itself.
  */
 import { AssertionError, errorText, scaledTimeoutMs } from "#base";
 import { asideLabel, formatId, writeRejoin } from "#datadir";
@@ -54,7 +54,7 @@ export class RecoveryMonitor {
   readonly #fence: Fence;
   readonly #leaving = Promise.withResolvers<() => Promise<void>>();
   #seen: Awaited<ReturnType<PeerFacts["poll"]>> = { others: [], servers: [] };
-  /** Rounds run one at a time. */
+  /** The latest polling round. The next one is chained to it, so that rounds never overlap. */
   #round: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
   #next: { readonly timer: Timer; readonly atMs: number } | undefined;
@@ -70,7 +70,10 @@ export class RecoveryMonitor {
     this.#decide();
   }
 
-  /** Resolves with the work to do while the member is stopped, if it is to join another side. */
+  /**
+   * Resolves if the member must leave to join another timeline. The result is the function to run
+   * while the member is stopped.
+   */
   get leaving(): Promise<() => Promise<void>> {
     return this.#leaving.promise;
   }
@@ -80,9 +83,9 @@ export class RecoveryMonitor {
   }
 
   /**
-   * Resolves when clients may be answered. A restored member first looks for its old cluster. A
-   * replica or a sole voter can serve without its peers, so it first looks for a cluster that has
-   * replaced its own.
+   * Starts monitoring, and resolves when the member may serve clients. A restored member first
+   * checks whether its old cluster still runs. A replica or a sole voter, which can serve without
+   * peers, first checks whether another cluster has replaced its own.
    */
   async start(): Promise<void> {
     const { id, members = [], isJustRestored } = this.report().member ?? {};
@@ -147,7 +150,7 @@ export class RecoveryMonitor {
     await this.#round;
   }
 
-  /** A fork that the member does not report itself. */
+  /** Reports a fork, unless the member already reports it as a fault. */
   findings(): Finding[] {
     const isReported = this.#options.member
       .faults()
@@ -235,7 +238,8 @@ export class RecoveryMonitor {
     const { fleet } = this.member;
     const step = this.#isChanging ? undefined : nextSeatStep(this.hosts());
     if (step === undefined) return;
-    // The host may have rejoined since its report.
+    // Skip the removal if the member was heard from recently: it may have rejoined since its
+    // report.
     if (
       step.kind === "remove" &&
       fleet.silentMs(parseId(step.id)) < config.flags["election-timeout"]
@@ -273,7 +277,8 @@ export class RecoveryMonitor {
       })),
     } as const;
     this.#leaving.resolve(async () => {
-      // A write that was in flight when the member was fenced may have arrived since the verdict.
+      // Check again that this member's writes may be discarded. A write that was in flight when the
+      // member was fenced may have been logged since the decision.
       const { logged } = member.fleet.writes.all();
       const permit = permitToDiscard(logged, successor.lineage, "allow");
       if (permit === undefined) return;

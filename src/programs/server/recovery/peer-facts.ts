@@ -1,6 +1,7 @@
 /**
- * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are only ever
- * fetched, so a host is trusted only if it is reached at the address that its member list gives it.
+ * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are always
+ * fetched, never pushed. A host is trusted only if it was reached at the address that its own
+ * member list has for it.
  */
 import { randomUUID } from "node:crypto";
 import { errorText, isTlsUrl } from "#base";
@@ -13,11 +14,14 @@ import { parseAs } from "#schema";
 
 const TARGET = "/members/facts";
 /**
- * The caller's peer URL if it wants to be asked in turn, or else "-". Requiring this header keeps
- * web pages from making the request.
+ * A request header with the caller's peer URL if the caller wants to be polled back, or else "-".
+ * Requiring it keeps web pages from making the request.
  */
 const FROM = "x-holdfast-facts-from";
-/** Random for each start, so that a member can tell its own response from that of a copy. */
+/**
+ * A response header with an ID that is random for each start, so that a member can tell its own
+ * response from a clone's.
+ */
 const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
 /** The most URLs of non-members that are polled. Further ones wait until one is forgotten. */
@@ -31,7 +35,7 @@ interface Page extends Pick<Awaited<ReturnType<HttpClient["request"]>>, "headers
 interface Local {
   report(): HostFacts;
   isStranger(caller: PeerCaller): boolean;
-  /** Another host should be asked soon. */
+  /** Asks for the next polling round to start soon. */
   wake(): void;
 }
 
@@ -74,8 +78,8 @@ export class PeerFacts {
   }
 
   /**
-   * Never rejects. `ownUrls` are this host's URLs. The returned `servers` are the URLs that run
-   * etcd, an agent or an old release.
+   * Fetches the other hosts' facts. Never rejects. `ownUrls` are this host's URLs. `servers` in the
+   * result lists the URLs that run etcd, an agent or an old release.
    */
   async poll(
     self: HostFacts,
@@ -86,8 +90,9 @@ export class PeerFacts {
     const others = new Map<string, HostFacts>();
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
-      // Do not invite a former cluster to poll this host. If it no longer dials this host, it has
-      // removed it, and must not be replaced by this host's cluster.
+      // Do not ask a host of this member's former cluster to poll back. If that cluster no longer
+      // dials this host, it has removed this member, and must not be replaced by this member's new
+      // cluster.
       const isKnown = known.includes(url);
       const from = (isKnown && isUrgent && self.peerUrls[0]) || "-";
       try {
@@ -96,7 +101,8 @@ export class PeerFacts {
         const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
         if (facts === undefined || !isAt(facts, [url])) return;
         const isRecoveredToo = succeedOneCluster(self, facts);
-        // The leader of that side may be on a host that was added since.
+        // Also poll all members of the other recovered cluster: its leader may be on a newly added
+        // host.
         if (isRecoveredToo) for (const one of memberUrls(facts)) this.learn(one);
         if (isKnown || isRecoveredToo) others.set(facts.peerUrls.join(), facts);
       } catch (error) {

@@ -25,7 +25,7 @@ export class ReplacedFile {
   readonly #path: string;
   #saved: string;
 
-  /** Call it before the member opens. Throws DataDirectoryError. */
+  /** Loads the file. Call it before the member opens. Throws DataDirectoryError. */
   static async open(
     disk: Disk,
     { dataDirectory, walDirectory, flags }: Start,
@@ -55,7 +55,10 @@ export class ReplacedFile {
     this.#saved = saved;
   }
 
-  /** Writes only if the file is out of date, as after a failed call. Calls must not overlap. */
+  /**
+   * Writes `by` to the file unless it is already saved, so a failed call can simply be repeated.
+   * Calls must not overlap.
+   */
   async save(): Promise<void> {
     const json = JSON.stringify({ cluster: this.by });
     if (json === this.#saved) return;

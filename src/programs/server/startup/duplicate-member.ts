@@ -20,8 +20,9 @@ interface SecondCopyOptions {
 }
 
 /**
- * Probes this member's registered peer URLs before it sends any Raft message. A URL that leads to
- * this process is harmless, since it responds 503 until the member has started.
+ * Refuses to start if this member already runs at one of its registered peer URLs. Call it before
+ * sending any Raft message. This process cannot mistake itself for a duplicate, since it responds
+ * 503 until the member has started.
  */
 export async function refuseRunningMember(
   known: KnownPeers,

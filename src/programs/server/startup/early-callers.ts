@@ -7,10 +7,12 @@ import { type HttpClient, readAll } from "#io";
 import { callerOf } from "#peer";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
-/** Further callers are not recorded. */
+/** The maximum number of callers that are recorded. */
 const CALLERS_MAX = 32;
 
-/** The response of a starting member has this header, by which its own process recognizes it. */
+/**
+ * A header in a starting member's responses, by which a process can tell that it reached itself.
+ */
 const STARTING = "x-holdfast-starting";
 const PROCESS = randomUUID();
 const ANSWER_BYTES_MAX = 4_096;

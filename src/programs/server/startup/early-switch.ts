@@ -1,7 +1,8 @@
 /**
- * Keeps a member from switching to only the cluster secret while a running peer lacks it. Each such
- * restart would cut off one more member, until the quorum is lost. Only the first such start is
- * checked, so that later a misconfigured peer cannot keep healthy members from restarting.
+ * Refuses to start a member that accepts only the cluster secret while a running peer does not have
+ * the secret yet. Each member restarted that way would be cut off, until quorum is lost. Only a
+ * member's first secret-only start is checked, so that a peer that is misconfigured later cannot
+ * keep healthy members from restarting.
  */
 import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
@@ -13,10 +14,13 @@ import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { probePeer } from "../listeners/dialled-peers.ts";
 
-/** The longest delay of that first start when a peer does not respond. */
+/** The timeout for probing a peer. An unresponsive peer delays startup by this much. */
 const ANSWER_MS_MAX = 2_000;
 
-/** `http` connects with only the secret. Throws HostError. */
+/**
+ * Throws HostError if this is the first secret-only start and a running peer lacks the secret.
+ * `http` must connect with the cluster secret only.
+ */
 export async function refuseEarlySwitch(config: ServerConfig, http: HttpClient): Promise<void> {
   const path = pathsOf(config.dataDirectory).secretOnly;
   const use = peerSecretUseOf(config);
@@ -40,7 +44,7 @@ export async function refuseEarlySwitch(config: ServerConfig, http: HttpClient):
   await writeFile(path, "");
 }
 
-/** False if the peer is down, which tells nothing. */
+/** Whether the peer is running without the cluster secret. False if the peer is down. */
 async function lacksSecret(url: string, http: HttpClient): Promise<boolean> {
   const failure = await probePeer(url, http, ANSWER_MS_MAX);
   if (failure === undefined) return false;

@@ -1,7 +1,8 @@
 /**
- * Keeps a member without an agent out of a cluster that its flags have nothing to do with. A copy
- * of a cluster's disks, started with other addresses, would otherwise find the original through its
- * member list, and take the place of a member there as soon as that one is down.
+ * Refuses to start a member without an agent if its data belongs to a different cluster than its
+ * flags describe. Otherwise a copy of a cluster's disks, started at other addresses, would find the
+ * original cluster through the stored member list, and take a member's place as soon as that member
+ * is down.
  */
 import { DataDirectoryError, formatId } from "#datadir";
 import type { HttpClient } from "#io";
@@ -11,14 +12,15 @@ import { areFlagsForeign, isAt } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 import { leadsHere } from "./early-callers.ts";
 
-/** The longest delay of such a start when a URL does not respond. */
+/** The timeout for probing a URL. An unresponsive URL delays startup by this much. */
 const ANSWER_MS_MAX = 2_000;
 
 type Flags = Pick<ServerConfig, "dataDirectory" | "initialCluster" | "advertisePeerUrls">;
 
 /**
- * As in etcd, the --initial-* flags may be out of date. So the member still starts if it responds
- * at its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
+ * Throws DataDirectoryError if the flags do not match the stored member list. As in etcd, the
+ * --initial-* flags may just be out of date, so the member still starts if its stored peer URL
+ * leads to this process, or if its cluster lists it at the new URL.
  */
 export async function refuseForeignMember(
   flags: Flags,

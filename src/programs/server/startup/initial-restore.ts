@@ -46,7 +46,10 @@ export async function isRestoreDue(config: ServerConfig): Promise<boolean> {
   return needsInitialCluster(config) || isRestoreUnfinished(hostDisk, config.dataDirectory);
 }
 
-/** A member that has lost only its own disk must rejoin: a restore would make a second cluster. */
+/**
+ * Whether this member's cluster is still running. If so, the member must rejoin it, because a
+ * restore would create a second cluster.
+ */
 export async function hasClusterToRejoin(config: ServerConfig, logger: Logger): Promise<boolean> {
   if (await isRestoreUnfinished(hostDisk, config.dataDirectory)) return false;
   const isFound = await closing(bindPeerPorts(config, logger), (ports) => {
@@ -63,11 +66,12 @@ export async function hasClusterToRejoin(config: ServerConfig, logger: Logger): 
 }
 
 /**
- * Does nothing if it finds no backups.
- * Fails if backups exist but cannot be restored: an empty cluster in place of the lost one would be
- * worse than none.
+ * Restores the data directory from --initial-restore-from, or does nothing if there are no backups.
+ * Fails if backups exist but cannot be restored, since an empty cluster in place of the lost one
+ * would be worse than none.
+ *
  * Only a single-member cluster may restore, because members that restored separately could reach
- * different states. The others join it afterwards.
+ * different states. The other members join afterwards.
  */
 export async function restoreInitially(config: ServerConfig, logger: Logger): Promise<void> {
   const { dataDirectory } = config;
@@ -78,7 +82,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     const permit: RestoreOptions["permit"] = (restored) =>
       permitToRestore(restored, relatedTo(restored, own), false).permit;
     logger.info("restoring a snapshot", { path: from });
-    // The revisions stay as they are, since such a file hands over a stopped cluster's data.
+    // Do not bump the revision: a snapshot file is used to hand over a stopped cluster's data.
     return restoreWith(config, logger, isUnfinished, (options) =>
       restoreSnapshot({
         ...options,

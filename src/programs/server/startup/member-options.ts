@@ -45,7 +45,10 @@ function backendOpener(
   return (directory, how) => openLmdbBackend({ directory, threads, ...settings, ...how });
 }
 
-/** `network.peers` is set once the member has called `openNetwork`. */
+/**
+ * Returns the member's options, and a `network` object whose `peers` field is set once the member
+ * has called `openNetwork`.
+ */
 export function memberOptions(
   { config, logger, threads, ports, peerPorts: { http }, place }: Bound,
   callers: () => readonly string[],

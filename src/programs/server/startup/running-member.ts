@@ -64,8 +64,8 @@ class RestartingMember {
   readonly #config: ServerConfig;
   readonly #logger: Logger;
   /**
-   * The process has --force-new-cluster, which must be recorded as applied after each restart so
-   * that the next process does not apply it again.
+   * Whether the process was started with --force-new-cluster. If so, the flag is recorded as
+   * applied after each in-process restart, so that the next process does not apply it again.
    */
   readonly #wasForced: boolean;
   readonly #serving = Promise.withResolvers<void>();
@@ -90,15 +90,18 @@ class RestartingMember {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    // `failed` reports the error of a restart.
+    // Wait for a restart in progress. Its error, if any, is reported through `failed`.
     await Promise.allSettled([this.#restarting]);
     if (!this.#isStopped) await this.current.close();
-    // Last, because this blocks the process if the disk hangs.
+    // Close the socket last, because doing so blocks the process if the disk hangs.
     this.#socket?.close();
     this.#socket = undefined;
   }
 
-  /** Some file systems have no sockets or cannot be watched. The member serves anyway. */
+  /**
+   * Starts listening for `holdfast disaster`. A failure does not stop the member, since some file
+   * systems do not support sockets or watching.
+   */
   serveDisaster(): void {
     const [config, logger] = [this.#config, this.#logger];
     const host = memberHost(
@@ -169,7 +172,10 @@ class RestartingMember {
   }
 }
 
-/** Resolves with an error, or with what to do between stopping the member and starting it again. */
+/**
+ * Waits until the member must stop. Resolves with an error if it is to stay stopped, or else with
+ * the function to run before restarting it.
+ */
 async function endOf(
   { ended }: StartedMember,
   monitor: RecoveryMonitor,
@@ -177,7 +183,8 @@ async function endOf(
   const ending = await Promise.race([ended, monitor.leaving]);
   if (ending === "replaced") return () => Promise.resolve();
   if (ending !== "removed") return ending;
-  // The cluster that an operator chose to keep removes a member before it adds its host again.
+  // Check whether this removal is part of a rejoin. After a fork, the cluster that the operator
+  // kept first removes a member, and then adds its host again.
   await monitor.refresh();
   return monitor.isReplaced ? monitor.leaving : new MemberRemoved();
 }

@@ -55,7 +55,7 @@ import { systemResolve } from "../config/same-urls.ts";
 
 /** The total time that shutdown waits for peers and open calls, to stay under 5 s (FR-13). */
 const STOP_WAIT_MS = 3_000;
-/** The member's own pending writes get this much more. */
+/** The extra time at shutdown, beyond STOP_WAIT_MS, for the member's own pending writes. */
 const LAST_WRITES_MS = 200;
 
 export interface RunningMember {
@@ -83,12 +83,15 @@ export interface SupervisingAgent {
   readonly startMode: () => StartMode;
 }
 
-/** "replaced": the cluster has added the member under a new ID. Close it, and start it again. */
+/**
+ * Why a member ended. "replaced" means that the cluster has added it under a new ID, and the caller
+ * must close it and start it again.
+ */
 type Ending = "removed" | "replaced" | Error;
 
 export interface StartedMember extends Omit<RunningMember, "failed"> {
   readonly member: RaftMember;
-  /** Undefined under an agent, which does that work itself. */
+  /** Watches for forks and recoveries. Undefined under an agent, which does that itself. */
   readonly recovery: RecoveryMonitor | undefined;
   readonly clientTls: ClientPorts["tls"];
   readonly ended: Promise<Ending>;
@@ -189,7 +192,7 @@ async function attempt(
 
 async function untilServing(member: RaftMember, serve: () => void): Promise<void> {
   const isPublished = await Promise.race([member.published, member.replica.leaderless]);
-  // The member stopped before it could serve, which `ended` or `close` reports.
+  // If the member stopped before it could serve, never resolve. `ended` or `close` reports why.
   return isPublished === false ? new Promise<never>(() => undefined) : serve();
 }
 
@@ -217,8 +220,8 @@ function startRecovery(recovery: RecoveryMonitor, parts: Parts): Promise<void> {
 }
 
 /**
- * Returns a function that says how long a stop may still wait. The countdown begins at its first
- * call.
+ * Registers the member to be closed within the shutdown deadline. Returns a function that gives the
+ * time left; the countdown starts when it is first called.
  */
 function closeInTime(member: RaftMember, parts: Parts): () => number {
   let stopUntilMs: number | undefined;
@@ -227,7 +230,7 @@ function closeInTime(member: RaftMember, parts: Parts): () => number {
   return () => Math.max(0, untilMs() - systemClock.monotonicMs());
 }
 
-/** Transfers leadership while clients are still served, so that their writes go on. */
+/** Transfers leadership, and only then stops accepting clients, so that their writes continue. */
 async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: number): Promise<void> {
   await waitAtMost(systemTimers, waitMs, member.tryTransferLeadership());
   await ports.stopAccepting();
@@ -259,7 +262,10 @@ async function unlessAddedAgain(
   return await outcome;
 }
 
-/** Refuses to start a clone, except with --force-new-cluster, whose member leaves its old peers. */
+/**
+ * Refuses to start from a copy of another member's data. --force-new-cluster skips the check, since
+ * the member then does not contact its old peers.
+ */
 async function refuseClone(
   config: ServerConfig,
   { http, urls: listening }: PeerPorts,
@@ -285,7 +291,10 @@ async function prepareDirectories(starting: Starting, parts: Parts): Promise<voi
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
 }
 
-/** Returns the configuration to go on with. An agent has looked for a running cluster already. */
+/**
+ * Restores from --initial-restore-from if needed, and returns the configuration to start with.
+ * Under an agent the search for a running cluster is skipped, since the agent has done it.
+ */
 async function restoreIfDue({ config, logger, isAgent }: Starting): Promise<ServerConfig> {
   if (config.flags["initial-restore-from"] === "") return config;
   const restore = await import("./initial-restore.ts");

@@ -31,7 +31,7 @@ const QUERY_MS_MAX = 500;
 const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
-/** Older etcd members crash on entries that Holdfast writes. */
+/** The oldest etcd 3.x that can be a peer. Older versions crash on entries that Holdfast writes. */
 const ETCD_MINOR_MIN = 5;
 
 export interface StartModeParts {
@@ -69,7 +69,10 @@ export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "
   };
 }
 
-/** Asks the peers that the flags name, and those that dial in. Rejects with ConfigError. */
+/**
+ * Looks for an existing cluster for a member without data, by querying the peers in its flags and
+ * those that have dialed it. Rejects with ConfigError.
+ */
 export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptyStartFacts> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
@@ -78,17 +81,20 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   const { peerUrls } = discovery;
   const bootstrap = isNew ? bootstrapIds(parts) : undefined;
   let reports = await discover(discovery);
-  // Wait for an existing cluster to dial in, or a lone member would serve an empty store and a
-  // joining one fail. A lone member on loopback does not wait: incarnation-monitor.ts covers it.
+  // Wait for an existing cluster to dial in. Otherwise a member configured as the only one would
+  // serve an empty store, and a joining member would fail. A single member on loopback does not
+  // wait, since incarnation-monitor.ts handles that case.
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
     await waitForCallers(config);
     reports = await discover({ ...discovery, hints: parts.callers });
   }
-  // The address may be reused, so keep only clusters that match by ID, peer URL or member name.
+  // An unrelated cluster may have used this address, so keep only the clusters that match by ID,
+  // peer URL or member name.
   const listed = otherUrls(config);
-  // A restored or recovered cluster has other IDs than those derived from a lone member's flags.
+  // Recognize this member by name too: after a restore or recovery, the IDs differ from those that
+  // a single member derives from its flags.
   const isOwnRow = (row: PeerMember): boolean =>
     row.name === config.name && (!isNew || row.peerUrls.some((url) => peerUrls.includes(url)));
   const related = reports.filter(
@@ -101,7 +107,10 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   return { related, bootstrap };
 }
 
-/** Whether a cluster with a leader or a quorum keeps this empty member from creating one. */
+/**
+ * Whether this member's cluster already exists with a leader or a quorum. If so, the member must
+ * not create a new one.
+ */
 export async function findsLiveCluster(parts: StartModeParts): Promise<boolean> {
   await waitForCallers(parts.config);
   const { related, bootstrap } = await queryForEmptyStart(parts);
@@ -116,7 +125,10 @@ async function waitForCallers({ flags }: StartModeParts["config"]): Promise<void
   await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, flags["election-timeout"]));
 }
 
-/** Carries out the decision for an empty member. Rejects with ConfigError. */
+/**
+ * Turns the decision on how a member without data starts into a StartMode. Rejects with
+ * ConfigError.
+ */
 export async function startModeOf(
   parts: StartModeParts,
   start: EmptyStart,

@@ -160,7 +160,7 @@ export class SubnetAgent {
     void this.#dnsLoop.stop();
     this.#prober.stop();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
-    // The last steps may have opened another socket or watch.
+    // Close both again: a loop's last step may have opened a new socket or watch.
     this.#prober.stop();
     this.#registry.disconnect();
     await this.#save(true);

@@ -33,7 +33,10 @@ export async function findDataLoss(
   return await findRewrittenHistory(store, cache, seen);
 }
 
-/** A store restored from a snapshot may have passed the old revision again by now. */
+/**
+ * Detects a restore from a snapshot by checking the cached leases against the store's history. The
+ * revision alone may not show it, since new writes may have raised it past the cached one.
+ */
 async function findRewrittenHistory(
   store: Store,
   cache: Cache,
@@ -42,7 +45,8 @@ async function findRewrittenHistory(
   const changed = cache.leases
     .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)
     .toSorted((a, b) => b.modRevision - a.modRevision);
-  // Check only the lease changed last: a restored snapshot that lacks any change lacks that one.
+  // Check only the most recently changed lease. A snapshot that lacks any change also lacks the
+  // latest one.
   const [newest] = changed;
   if (newest === undefined) return undefined;
   const past = await store.readAt(newest.key, cache.revision);
@@ -50,8 +54,9 @@ async function findRewrittenHistory(
     const isIntact = past?.modRevision === newest.modRevision && past.value === newest.value;
     return isIntact ? undefined : `the store's history no longer contains ${newest.key}`;
   }
-  // After compaction, a deleted lease looks like a lost one. Writing it back wrongly only blocks a
-  // subnet for a day, so assume loss, unless the cache came from disk and may be very old.
+  // After compaction, a lease deleted on purpose cannot be told from a lost one. Assume that it was
+  // lost, since restoring it by mistake only blocks a subnet for a day. Do not assume so if the
+  // cache was loaded from disk, because it may be very old.
   const lost = changed.find(({ key, modRevision }) => {
     const now = table.revisionOf(key);
     return now < modRevision && (now > 0 || isCacheLive);

@@ -18,7 +18,8 @@ export async function forwardingFault(
   const isOff = async (path: string): Promise<boolean> =>
     (await files.read(`/proc/sys/net/${path}/forwarding`))?.trim() === "0";
   const settings: string[] = [];
-  // IPv4 decides by the interface on which a packet arrives; ip_forward sets all of them.
+  // For IPv4, check the bridge: the kernel uses the setting of the interface on which a packet
+  // arrives. The suggested ip_forward enables forwarding on all interfaces.
   if (families.has(4) && (await isOff(`ipv4/conf/${bridge}`)))
     settings.push("net.ipv4.ip_forward=1");
   if (hasV6 && families.has(6) && (await isOff("ipv6/conf/all")))

@@ -65,7 +65,8 @@ export class HostCheck {
       this.#metadataFailures = 0;
       this.#metadataError = undefined;
     } catch (error) {
-      // The file is rewritten in place, so one bad read may only have caught its writer halfway.
+      // Report only repeated failures. The file is rewritten in place, so one read may see half of
+      // it.
       this.#metadataFailures += 1;
       if (this.#metadataFailures > 1) this.#metadataError = `${metadataFile}: ${errorText(error)}`;
     }

@@ -35,7 +35,9 @@ export interface HostOptions extends HostCheckOptions {
     | (Pick<FirewallRules, "masquerade" | "acceptForwarding"> & {
         readonly hasBlackhole: boolean;
         readonly firewallMs: number;
-        /** Undefined: the host neither sends nor answers overlay probes. */
+        /**
+         * The UDP port for overlay probes. If undefined, the host neither sends nor answers them.
+         */
         readonly probePort?: number | undefined;
       })
     | undefined;
@@ -82,7 +84,7 @@ export class Host {
     this.check = new HostCheck(ports.files, problems, options);
   }
 
-  /** Rejects if the kernel cannot be read or no interface fits. */
+  /** Reads the kernel's state and picks the network interface. Rejects if either fails. */
   static async open(
     ports: HostPorts,
     problems: Problems,
@@ -130,7 +132,7 @@ export class Host {
     return this.state.links.some((link) => link.addresses.some((one) => one.address === address));
   }
 
-  /** The networks that no lease or route may overlap, if `own` are this host's subnets. */
+  /** The host's networks, which no lease or route may overlap. `own` are its container subnets. */
   networks(config: NetworkConfig, own: Subnets | undefined): HostNetwork[] {
     const { state, storeAddresses, roles } = this;
     return hostNetworks(state, { ...roles, config, own, storeAddresses });
@@ -184,7 +186,7 @@ export class Host {
 
   #macOf(family: 4 | 6, vni: number): string {
     const device = this.state.links.find(({ name }) => name === vxlanName(family, vni));
-    // 0e: a locally administered unicast address.
+    // The first byte 0e marks a MAC address as locally administered and unicast.
     const fresh = (): string =>
       `0e${this.#ports.entropy.bytes(5).toString("hex").replace(/../g, ":$&")}`;
     const present = this.#takenMacs.has(device?.mac) ? undefined : parseMac(device?.mac);
@@ -201,7 +203,7 @@ export class Host {
     if (await isInUse()) return false;
     await this.#ports.files.remove(this.#options.subnetFile);
     this.isReady = false;
-    // A container may have started just before the file was removed.
+    // Check again: a container may have started just before the file was removed.
     return !(await isInUse());
   }
 

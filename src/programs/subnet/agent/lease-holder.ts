@@ -53,7 +53,7 @@ export class LeaseHolder {
   readonly #parts: HolderParts;
   readonly #options: HolderOptions;
   readonly #ownerCheck: OwnerCheck;
-  /** A check is under way whether another running host, such as a clone, has this host's lease. */
+  /** True while checking whether another running host, such as a clone, holds this host's lease. */
   #isVerifying = false;
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
@@ -154,8 +154,8 @@ export class LeaseHolder {
         return false;
       case "verify": {
         const { publicIp, hostId } = decision.lease;
-        // An unrelated machine may have the lease's address by now, so trust a ping only if no
-        // containers would lose their subnet.
+        // Ping the lease's address only if no local containers would lose their subnet as a result.
+        // The reply could come from an unrelated machine that has the address by now.
         const asksNetwork =
           !isInUse &&
           hostId !== self.hostId &&

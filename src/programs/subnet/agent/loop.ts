@@ -10,7 +10,7 @@ export class Loop {
   #isWoken = false;
   #isStopped = false;
 
-  /** A step that rejects stops the loop. */
+  /** If `step` rejects, the loop stops and calls `onError`. */
   constructor(timers: Timers, step: () => Promise<number>, onError: (error: unknown) => void) {
     this.#timers = timers;
     this.#step = step;
@@ -22,7 +22,7 @@ export class Loop {
     if (this.#isStopped) return;
     this.#isWoken = true;
     this.#timer?.cancel();
-    // Deferred, so that a step that wakes its own loop finds it running.
+    // Start in a microtask, so that `#running` is already set if the step itself calls `wake`.
     this.#running ??= Promise.resolve().then(() => this.#run());
   }
 
@@ -41,7 +41,7 @@ export class Loop {
     this.#running = undefined;
   }
 
-  /** Resolves when the step in progress has ended. */
+  /** Stops the loop, and resolves when the step in progress has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();

@@ -1,9 +1,9 @@
 /**
- * Finds out whether the host that wrote a lease is still running. To a clone, or to a second host
- * behind the same NAT address, that lease looks like its own.
+ * Finds out whether the host that wrote a lease is still running. This is needed because a clone,
+ * or a second host behind the same NAT address, could mistake that lease for its own.
  *
- * The check marks the lease as restored, which changes no route. A running agent of any release
- * confirms a restored lease by writing it again.
+ * The check marks the lease as restored, which changes no route, and waits. If the owner's agent is
+ * running, whatever its release, it confirms the lease by writing it again.
  */
 import { formatRestored, type SubnetLease } from "#subnet-store";
 import type { Ports } from "./ports.ts";

@@ -89,7 +89,7 @@ export function decide(situation: OwnershipFacts): Decision {
   return { action: "publish", subnets, isNew: true };
 }
 
-/** The host's networks, and the addresses of the other hosts. */
+/** The ranges that a subnet must not overlap: this host's networks and other hosts' addresses. */
 function avoided({ table, hostNetworks }: OwnershipFacts, own: Subnets | undefined): Cidr[] {
   const peers = [...table.leases.values()].flatMap((lease) => [lease.publicIp, lease.publicIpv6]);
   return [
@@ -129,11 +129,13 @@ function authorOf(
     return isSameHost && isOccupied ? "self" : "unsure";
   }
   const isOtherDevice = lease.mac !== undefined && lease.mac !== self.mac;
-  // Only another agent can confirm that it owns a lease; flanneld and reservations cannot.
+  // Return "unsure", which triggers an owner check, only for a lease that an agent wrote. flanneld
+  // and reservations cannot answer that check.
   if (!isObserver && lease.sinceMs !== undefined && lease.hostId !== self.hostId) {
     return lease.hostId === undefined && isOccupied && !isOtherDevice ? "self" : "unsure";
   }
-  // Two running hosts with one public address must not overwrite each other forever.
+  // If another device has overwritten the lease that this host published, treat it as another
+  // host's. Otherwise two hosts with one public address would overwrite each other forever.
   const isCopy = lease.isRestored || table.isSuperseded(lease, claim.sinceMs);
   return isPublished && isOtherDevice && !isCopy ? "other" : "self";
 }
@@ -152,7 +154,7 @@ function defend(situation: OwnershipFacts, claim: Claim): Decision {
   const outdated = others.find(
     (lease) => table.isSuperseded(lease, claim.sinceMs) && ownerOf(lease) !== "running",
   );
-  // Of two overlapping keys, the one created first stays.
+  // If two leases overlap, the one created first wins.
   const rival = others.find(
     (lease) => lease !== outdated && lease.createRevision <= (own?.createRevision ?? Infinity),
   );
@@ -189,7 +191,8 @@ function fitted(
 }
 
 /**
- * Another host's lease with one of this host's MAC addresses. The older lease keeps the address.
+ * Finds another host's lease that has one of this host's MAC addresses. In such a conflict, the
+ * host with the older lease keeps the address.
  */
 export function findMacHolder(
   table: SubnetTable,

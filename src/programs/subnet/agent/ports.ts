@@ -12,7 +12,7 @@ export interface Files {
 }
 
 export interface Socket {
-  /** A datagram that cannot be sent is lost, like any other. */
+  /** Sends a datagram. Send errors are ignored, and look like packet loss. */
   send(data: Buffer, address: string, port: number): void;
   close(): void;
 }

@@ -7,8 +7,8 @@ const REPAIR_MS_MAX = 5_000;
 const NAMED_MAX = 5;
 
 /**
- * "fatal": only draining the host helps. "degraded": unhealthy unless repaired soon. "notice":
- * the host stays healthy.
+ * The severity of each problem. "fatal": only draining the host helps. "degraded": the host is
+ * unhealthy unless it is repaired soon. "notice": the host stays healthy.
  */
 const SEVERITIES = {
   "containers-outside-subnet": "fatal",

@@ -28,11 +28,14 @@ import type { Problems } from "./problems.ts";
 import type { Cache } from "./state.ts";
 
 export const PROBE_MS = 500;
-/** Checking the watch scans every key, so larger networks check less often. */
+/**
+ * The interval between checks of the watch grows by this much per key, since a check scans all
+ * keys.
+ */
 const VERIFY_MS_PER_KEY = 30;
 /** A watch that has not delivered a known change after this long is considered stalled. */
 const DEAF_MS = 500;
-/** Below etcd's default limit of 128 operations in a transaction. */
+/** Leases restored per transaction. It is below etcd's default limit of 128 operations. */
 const RESTORE_BATCH = 50;
 /** Longest random delay before restoring lost leases, if another host noticed the loss first. */
 const RESTORE_JITTER_MS = 1_000;
@@ -147,7 +150,7 @@ export class SubnetRegistry {
     return revision !== undefined;
   }
 
-  /** Writes lost leases back, except this host's, which it publishes itself. */
+  /** Writes the other hosts' lost leases back to the store. `ownKey` is published separately. */
   async restorePeers(ownKey: string | undefined): Promise<void> {
     if (!this.isCurrent || this.#now < this.#restoreDueMs) return;
     const writes = [...this.#unrestored.values()]
@@ -217,7 +220,8 @@ export class SubnetRegistry {
       if (!this.#problems.has("store-reset")) {
         this.#problems.set("store-reset", "the store lost data, as another host has noticed");
       }
-      // Write cached leases back only just after the data loss, or released ones would return.
+      // Restore cached leases only right after a data loss. Later, a missing lease may have been
+      // released on purpose.
       const isOwnEpoch = epoch?.id === this.#ownEpochId;
       const lost = isOwnEpoch || table.isInGrace ? this.leases : [];
       this.#unrestored = new Map(lost.map((lease) => [lease.key, lease]));
@@ -264,7 +268,8 @@ export class SubnetRegistry {
 
   #apply(events: readonly StoreEvent[]): void {
     if (events.some(({ key }) => key === EPOCH_KEY)) {
-      // Deleting the whole prefix is a data loss too, so those deletions must not reach the cache.
+      // Treat deletion of the whole prefix as a data loss: stop watching, so that the cache keeps
+      // the keys.
       this.disconnect();
       this.#onChange();
       return;

@@ -26,7 +26,7 @@ export class StateFile {
     this.#path = path;
   }
 
-  /** A file that is damaged, or belongs to another network, is set aside. */
+  /** Reads the saved state. A file that is damaged, or belongs to another network, is set aside. */
   async load(prefix: string): Promise<State | undefined> {
     const { files, log } = this.#ports;
     const text = await files.read(this.#path);
@@ -40,7 +40,10 @@ export class StateFile {
     return undefined;
   }
 
-  /** Saves changed state. A failed write is reported and retried; the subnet is recoverable. */
+  /**
+   * Saves the state if it has changed. A failed write is reported and retried, but is not fatal,
+   * since the host can find its subnet without the file.
+   */
   async update(now: Contents & { readonly isFinal: boolean }, state: () => State): Promise<void> {
     const { clock, files } = this.#ports;
     const isClaimNew = now.claim !== this.#written.claim;

@@ -1,4 +1,7 @@
-/** What an agent keeps on disk, so that it can carry on without the store and refill it. */
+/**
+ * The state that an agent saves on disk, to keep running while the store is down and to restore the
+ * store's keys after a data loss.
+ */
 import {
   type Epoch,
   FormatError,
@@ -45,7 +48,10 @@ export interface Cache {
 export interface State {
   readonly prefix: string;
   readonly claim: Claim | undefined;
-  /** The MAC address of the VXLAN device, kept so that other hosts' entries survive a reboot. */
+  /**
+   * The VXLAN device's MAC address. It is reused after a reboot, so that other hosts' neighbor and
+   * forwarding entries stay valid.
+   */
   readonly mac: string | undefined;
   readonly macV6: string | undefined;
   readonly cache: Cache;
@@ -104,7 +110,7 @@ function parseClaim(fields: JsonFields): Claim {
   };
 }
 
-/** Throws FormatError. */
+/** Parses the contents of the state file. Throws FormatError. */
 export function parseState(text: string): State {
   const fields = JsonFields.parse(text, "the state");
   const version = fields.integer("version");

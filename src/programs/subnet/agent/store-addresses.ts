@@ -23,7 +23,10 @@ export class StoreAddresses {
     return this.#isComplete || this.#lookedUpMs >= reachedMs;
   }
 
-  /** Resolves to the delay before the next call. A name that fails keeps its last addresses. */
+  /**
+   * Looks up the endpoints' names, and returns the delay before the next refresh. If a lookup
+   * fails, the name keeps its previous addresses.
+   */
   async refresh(): Promise<number> {
     const { resolver, clock, log } = this.#ports;
     const startMs = clock.monotonicMs();

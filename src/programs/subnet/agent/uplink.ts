@@ -22,7 +22,8 @@ function isCard({ kind, addresses }: NetworkLink): boolean {
 }
 
 /**
- * Derives a host ID from MAC addresses and machine IDs. They are hashed, since leases publish it.
+ * Derives a host ID by hashing MAC addresses and machine IDs. The hash keeps them private, since
+ * the host ID is published in leases.
  */
 async function readHostId({ files, log }: HostPorts, state: KernelState): Promise<string> {
   const parts = [...new Set(state.links.filter(isCard).map(({ mac }) => mac ?? ""))].sort();
@@ -60,7 +61,10 @@ export class Uplink {
     this.hostId = id;
   }
 
-  /** Rejects if no interface fits. `remembered` is the address of the host's last lease. */
+  /**
+   * Chooses the network interface, or rejects if none fits. `remembered` is the address in the
+   * host's last lease.
+   */
   static async open(
     ports: HostPorts,
     options: UnderlayOptions,
@@ -72,7 +76,10 @@ export class Uplink {
     return new Uplink(ports, options, underlay, await readHostId(ports, state));
   }
 
-  /** Chooses the interface again. As flanneld's watchdog, it ignores default route changes. */
+  /**
+   * Chooses the interface again. In watchdog mode (`isObserver`), a change of the default route is
+   * ignored.
+   */
   async follow(state: KernelState, mode: { hasV6: boolean; isObserver: boolean }): Promise<void> {
     const before = this.underlay;
     const previous = mode.isObserver ? { ...before, followsDefaultRoute: false } : before;
@@ -95,7 +102,8 @@ export class Uplink {
     this.lacksIpv6 = found.localV6 === undefined;
     const { localV6, publicIpv6 } = this.lacksIpv6 ? before : found;
     const now = { ...found, localV6, publicIpv6 };
-    // A virtual machine that is cloned while it runs wakes up with other hardware.
+    // Recompute the host ID if the IP or MAC address changed: the VM may have been cloned while
+    // running.
     if (local !== before.local || now.mac !== before.mac) {
       this.hostId = await readHostId(this.#ports, state);
     }

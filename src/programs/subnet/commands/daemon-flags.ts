@@ -22,7 +22,7 @@ export const CHECK_MS = 1_000;
 const RENEW_MINUTES_MAX = 60;
 const LEASE_MINUTES = 24 * 60;
 
-/** flanneld's flags, past and present, for what this agent does not do. */
+/** Current and former flanneld flags for features that this agent lacks. */
 const UNSUPPORTED = [
   "kube-api-url",
   "kube-annotation-prefix",
@@ -87,7 +87,10 @@ export const AGENT_FLAGS: readonly FlagSpec[] = [
   switchFlag("version", "print the version and exit"),
 ];
 
-/** Rejects unsupported flanneld options that the parser accepts, such as environment variables. */
+/**
+ * Rejects the unsupported flanneld options that get past the flag parser: certain flag values, and
+ * environment variables.
+ */
 export function rejectUnsupported(
   flags: Flags,
   env: Readonly<Record<string, string | undefined>>,
@@ -113,7 +116,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** Undefined if the flag is empty. */
+/** Parses a flag's value as an address. Undefined if the flag is empty. */
 export function addressOf(flags: Flags, name: string): Address | undefined {
   const text = flags.text(name);
   if (text === "") return undefined;

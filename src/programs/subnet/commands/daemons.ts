@@ -127,7 +127,7 @@ function starterOf(flags: Flags, options: SubnetAgentOptions): Daemon["start"] {
   };
 }
 
-/** Two agents on one host would fight over its devices. */
+/** Locks the state directory, so that two agents cannot both manage the host's devices. */
 async function lockStateDirectory(directory: string, stack: AsyncDisposableStack): Promise<void> {
   try {
     await mkdir(directory, { recursive: true });
@@ -168,7 +168,10 @@ export const agentCommand: SubnetCommand = {
   },
 };
 
-/** Without a store, only subnet.env is compared with the containers. */
+/**
+ * Returns the start function for a watchdog without a store. It only checks the containers against
+ * subnet.env.
+ */
 function localStarterOf(options: SubnetAgentOptions): Daemon["start"] {
   return async ({ files, kernel, timers }, problems, events, stack) => {
     const check = new HostCheck(files, problems, options);

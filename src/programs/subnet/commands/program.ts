@@ -37,13 +37,13 @@ const COMMANDS: readonly CommandEntry<Invocation<SubnetProcess>>[] = [
   },
 ];
 
-/** The program as it is declared for `command`, which decides the syntax of flags. */
+/** The definition of `holdfast subnet`. Its flag syntax depends on which `command` is run. */
 export function subnetProgram(command: string | undefined): Program<Invocation<SubnetProcess>> {
   const isDaemon = command === "agent" || command === "watchdog";
   return {
     name: "holdfast subnet",
     summary: "Manages a flannel-compatible container network that survives the loss of its store",
-    // The daemons read flanneld's command lines. The other commands take flags after arguments.
+    // The daemons use Go's flag syntax, like flanneld. Other commands allow flags after arguments.
     syntax: isDaemon ? "go" : "posix",
     envPrefix: "FLANNELD",
     usageExitCode: 2,
@@ -51,7 +51,7 @@ export function subnetProgram(command: string | undefined): Program<Invocation<S
   };
 }
 
-/** `words` follow `holdfast subnet`. Resolves with the exit code. */
+/** Runs `holdfast subnet` with the arguments `words`. Resolves with the exit code. */
 export function runSubnet(words: readonly string[], io: SubnetProcess): Promise<number> {
   return runProgram(subnetProgram(words[0]), words, io);
 }

@@ -71,7 +71,7 @@ function metrics(status: Status): Reply {
   return [200, text];
 }
 
-/** Like Cloud Foundry's watchdog, it answers on any path. */
+/** Serves /metrics, and the health status on any other path, as Cloud Foundry's watchdog does. */
 export const watchdogRoutes: Routes = (path, status) => {
   if (path === "/metrics") return metrics(status);
   const lines = status.problems.failing.map(({ reason, detail }) => `${reason}: ${detail}\n`);
@@ -105,7 +105,7 @@ export function serve(
 }
 
 export interface Statsd extends Disposable {
-  /** Never rejects: a failure is logged, once until a send succeeds. */
+  /** Sends a value to StatsD. Never rejects: the first of a series of failures is logged. */
   send(value: number): Promise<void>;
 }
 

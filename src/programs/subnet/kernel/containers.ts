@@ -22,8 +22,9 @@ export function hasPorts(state: KernelState, bridge: string): boolean {
 }
 
 /**
- * Links that may have containers behind them. The CNI bridge counts only while it has ports; a
- * bridge such as docker0 always does, because its owner will keep using its address.
+ * The links that may have containers behind them. The CNI bridge is included only while it has
+ * ports. Other bridges, such as docker0, are always included, because the program that owns them
+ * will keep using their addresses.
  */
 function containerLinks(state: KernelState, bridge: string): NetworkLink[] {
   return state.links.filter(
@@ -37,7 +38,7 @@ export interface LinkRoles {
   readonly underlay: string;
 }
 
-/** Whether the address is a gateway for containers, as opposed to the host's place on a LAN. */
+/** Whether the address is a gateway for containers, rather than the host's own address on a LAN. */
 export function isContainerSide(link: NetworkLink, one: LinkAddress, roles: LinkRoles): boolean {
   const { family, first, last } = one.network;
   if (link.name === roles.underlay || link.kind === undefined) return false;

@@ -20,15 +20,16 @@ import {
 } from "./plan.ts";
 
 /**
- * A route or neighbor entry whose lease is gone stays until the store has been intact this long. A
- * running host whose lease was deleted publishes it again sooner, and loses no packet.
+ * How long a route or neighbor entry is kept after its lease is gone. It is removed only once the
+ * store is known to be intact after that time. A running host republishes a deleted lease sooner,
+ * so no packets are lost.
  */
 const LINGER_MS = 3_000;
 
 /** A route is added last and removed first, so that it never points at an unknown neighbor. */
 const SET_ORDER = ["fdb", "neighbor", "route"] as const;
 
-/** Setting an entry replaces the one with the same key. */
+/** The key that identifies a kernel entry. Setting an entry replaces any with the same key. */
 function keyOf(entry: TableEntry): string {
   if (entry.kind === "route") return `route ${entry.destination.text} ${entry.metric ?? ""}`.trim();
   return `${entry.kind} ${entry.kind === "fdb" ? entry.mac : entry.address} on ${entry.device}`;
@@ -49,7 +50,9 @@ export class Datapath {
    * network's name.
    */
   readonly overlapping = new Map<string, string>();
-  /** The devices have been set up. A peer's route that the kernel refuses does not change this. */
+  /**
+   * Whether the devices have been set up. It stays true if the kernel rejects a route to a peer.
+   */
   isConfigured = false;
   readonly #kernel: Kernel;
   readonly #clock: Clock;
@@ -81,7 +84,8 @@ export class Datapath {
     const names = (networks: readonly HostNetwork[]): string =>
       networks.map(({ name }) => name).join();
     if (names(hostNetworks) !== names(this.#hostNetworks)) {
-      // Forget our routes: one may now have the same destination as a route of the host's own.
+      // The host's networks changed, so forget which routes the agent installed. One of them may
+      // now have the same destination as one of the host's own routes.
       this.#wanted = new Map();
       this.#installed = undefined;
     }
@@ -137,8 +141,8 @@ export class Datapath {
         !entry.isBlackhole &&
         findHarmed(this.#hostNetworks, [entry.destination])
       ) {
-        // Remove our own route at once, since it may cut off the store. Leave the host's routes
-        // alone.
+        // This route covers a host network, and may cut off the store. Remove it at once if it
+        // leads to a peer. Otherwise it is the host's own route, and stays.
         const isViaPeer = (lease: SubnetLease): boolean =>
           lease.publicIp === entry.gateway || lease.publicIpv6 === entry.gateway;
         return isOverlayDevice(entry.device) || leases.some(isViaPeer);

@@ -10,7 +10,7 @@ import { MissingToolError, runTool } from "./run-tool.ts";
 const KUBE_PROXY_MARK = "0x4000";
 const MULTICAST = { 4: "224.0.0.0/4", 6: "ff00::/8" } as const;
 
-/** A leading "!" negates an address. */
+/** A firewall rule. A leading "!" negates an address. */
 interface Rule {
   readonly source?: string;
   readonly destination?: string;
@@ -29,8 +29,8 @@ function natRules({ network, subnet, masquerade }: FirewallRules): Rule[] {
   const [all, local] = [network.text, subnet.text];
   return [
     { isMarked: true, verdict: "return" },
-    // Traffic that only passes through, as after a DNAT, is masqueraded so that replies return
-    // here.
+    // Do not masquerade traffic between local containers and the container network. Traffic that
+    // only passes through, as after a DNAT, is masqueraded below so that replies return here.
     { source: local, destination: all, verdict: "return" },
     { source: all, destination: local, verdict: "return" },
     // Local containers see the real address of a client outside the network.

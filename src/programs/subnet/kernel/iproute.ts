@@ -89,7 +89,7 @@ function linkOf(json: JsonLink): NetworkLink {
     local: data.local ?? data.local6,
     parent: data.link,
     gbp: data.gbp ?? false,
-    // Newer versions of iproute2 leave out what is the kernel's default.
+    // Newer versions of iproute2 omit this field if it has the kernel's default value.
     learning: data.learning ?? true,
   };
   const isUp = flags.includes("UP");
@@ -130,7 +130,10 @@ function routeOf(json: JsonRoute): TableEntry[] {
   return [route];
 }
 
-/** One line of a batch. Values are validated when they are parsed; this is the last defense. */
+/**
+ * Builds one line of a batch, and throws if a word has unsafe characters. This is a second check:
+ * values were already validated when they were parsed.
+ */
 function line(...parts: readonly (string | number | false | undefined)[]): string {
   const words = parts.filter((part) => part !== false && part !== undefined).map(String);
   const unsafe = words.find((word) => !/^\w[\w.:/@+-]*$|^::[\da-f.:/]*$/.test(word));
@@ -195,12 +198,15 @@ async function query(program: string, options: string[], commands: string): Prom
   }
 }
 
-/** A router advertisement from another host's container must not change this host's routes. */
+/**
+ * Disables IPv6 router advertisements on a device, so that a container on another host cannot
+ * change this host's routes.
+ */
 async function ignoreRouterAdvertisements(device: string): Promise<void> {
   try {
     await writeFile(`/proc/sys/net/ipv6/conf/${device}/accept_ra`, "0");
   } catch (error) {
-    // No IPv6, or a read-only /proc/sys as in a container: flanneld carries on too.
+    // Like flanneld, ignore the error if IPv6 is off or /proc/sys is read-only, as in a container.
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT" && code !== "EROFS") throw new KernelError(errorText(error));
   }
@@ -218,7 +224,7 @@ export class LinuxKernel implements Kernel {
     try {
       return await this.#read();
     } catch (error) {
-      // A VXLAN device was deleted between the two queries.
+      // Read again if a VXLAN device was deleted between the two queries.
       if (!errorText(error).includes("Cannot find device")) throw error;
       return await this.#read();
     }

@@ -24,7 +24,7 @@ export interface LinkAddress {
 
 export interface NetworkLink {
   readonly name: string;
-  /** Stays the same when the link is renamed. */
+  /** The kernel's interface index, which stays the same when the link is renamed. */
   readonly index: number;
   /** "vxlan", "bridge", "veth"; undefined for a physical device. */
   readonly kind: string | undefined;
@@ -49,7 +49,10 @@ export interface Route {
   readonly isBlackhole?: boolean;
   /** The route's metric; undefined for the address family's default. */
   readonly metric?: number | undefined;
-  /** Who added it, such as "kernel" or "dhcp". Undefined: flanneld, this agent or `ip route`. */
+  /**
+   * What added the route, such as "kernel" or "dhcp". Undefined for routes added by flanneld, this
+   * agent or `ip route`.
+   */
   readonly protocol?: string | undefined;
 }
 
@@ -104,14 +107,16 @@ export interface FirewallRules {
 /** A tool is missing, or the kernel refused. */
 export class KernelError extends Error {}
 
-/** Calls reject with KernelError. */
+/** Reads and changes the kernel's network configuration. Calls reject with KernelError. */
 export interface Kernel {
   read(): Promise<KernelState>;
   /** Applies the changes in order. One that fails does not prevent the others. */
   apply(changes: readonly KernelChange[]): Promise<void>;
   /** How `address` is reached; undefined if there is no route to it. */
   routeTowards(address: string): Promise<{ device?: string; source?: string } | undefined>;
-  /** Makes the rules what they should be. Resolves to true if someone else had changed them. */
+  /**
+   * Installs the firewall rules if needed. Resolves to true if another program had changed them.
+   */
   ensureFirewall(rules: FirewallRules): Promise<boolean>;
 }
 

@@ -27,7 +27,7 @@ import type { Underlay } from "./underlay.ts";
 
 const VXLAN_OVERHEAD = { 4: 50, 6: 70 } as const;
 export const VXLAN_DEFAULT_PORT = 8472;
-/** Above the metric of the bridge's own route, which therefore wins while it exists. */
+/** The blackhole route's metric. It is high, so that the bridge's route wins while it exists. */
 const BLACKHOLE_METRIC = 4096;
 
 /** This host's part of the network. */
@@ -104,7 +104,10 @@ function vxlanChanges(
   return changes;
 }
 
-/** Some versions of flanneld bind the device to the public address. */
+/**
+ * Whether an existing VXLAN device can be kept. It may be bound to the public address, as some
+ * versions of flanneld leave it.
+ */
 function isCompatible(
   actual: Vxlan | undefined,
   wanted: Vxlan,
@@ -121,7 +124,10 @@ function isInNetwork({ v4, v6 }: NetworkConfig, cidr: Cidr): boolean {
   return contains(v4.network, cidr) || (v6 !== undefined && contains(v6.network, cidr));
 }
 
-/** The CNI plugin refuses a bridge with an earlier subnet, so an empty bridge is reset. */
+/**
+ * Resets a bridge that has no containers and still has the address of an earlier subnet. The CNI
+ * plugin would refuse to use it.
+ */
 export function bridgeChanges(
   { config, bridge, subnets }: Local,
   state: KernelState,
@@ -158,7 +164,7 @@ export function peerEntries(
 ): TableEntry[] | string {
   const { config, underlay, self } = local;
   const { backend } = config;
-  // No backend type: a reservation that its host has not used yet.
+  // A lease without a backend type is a reservation that is not in use yet, and needs no route.
   if (backend.type === "alloc" || lease.backendType === undefined) return [];
   if (lease.publicIp === self.publicIp) return [];
   if (subnetsOverlap(lease, local.subnets)) return "it overlaps this host's subnet";

@@ -20,7 +20,8 @@ export function runTool(program: string, args: readonly string[], input = ""): P
       const reason = (stderr || error.message).trim().replaceAll("\n", "; ");
       reject(new KernelError(`${program} failed: ${reason.slice(0, MESSAGE_LENGTH_MAX)}`));
     });
-    // A tool that exits without reading its input is reported by its exit status.
+    // Ignore write errors: if the tool exits without reading its input, its exit status is
+    // reported.
     child.stdin?.on("error", () => undefined);
     child.stdin?.end(input);
   });

@@ -42,7 +42,7 @@ interface Choice {
   readonly address?: string | undefined;
 }
 
-/** Other hosts cannot reach this address, or not for long. */
+/** Whether the address is a poor choice, because other hosts cannot reach it, or soon cannot. */
 function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): boolean {
   return /^(127\.|169\.254\.|::1$)/.test(address) || isDeprecated === true || isTentative === true;
 }
@@ -75,7 +75,10 @@ function named(links: readonly NetworkLink[], name: string | undefined): Choice[
   });
 }
 
-/** Links that match `pattern` by address, then by name. The one in use stays while it matches. */
+/**
+ * The links that match `pattern`, first by address and then by name. The link already in use is
+ * preferred as long as it matches.
+ */
 function matching(links: readonly NetworkLink[], pattern: RegExp, previous?: Underlay): Choice[] {
   const byAddress = links.flatMap((link) =>
     [...ranked(link, 4, [previous?.local]), ...ranked(link, 6, [previous?.localV6])]
@@ -123,7 +126,8 @@ async function candidates(
 ): Promise<Choice[]> {
   const { interfaces, patterns, canReach } = options;
   const links = state.links.filter(({ name }) => !isOverlayDevice(name));
-  // The interface in use may have been renamed or renumbered, or its address may have moved.
+  // Look for the interface in use both by index and by address. It may have been renamed or given a
+  // new address, or its address may have moved to another interface.
   const present = [
     ...links.filter(({ index }) => index === previous?.index),
     ...(previous ? [previous.local] : deviceSources(state)).flatMap((address) =>
@@ -147,8 +151,8 @@ async function candidates(
 }
 
 /**
- * `previous` is the running agent's last choice, and `remembered` the address of its last lease.
- * Throws UnderlayError.
+ * Chooses the interface and addresses for traffic to other hosts. `previous` is the running agent's
+ * last choice, and `remembered` is the address in its last lease. Throws UnderlayError.
  */
 export async function findUnderlay(
   kernel: Kernel,

@@ -1,6 +1,6 @@
 /**
- * Echo requests over UDP, between the addresses that hosts have in their own subnets. Requests
- * leave from the port that also answers, so two hosts that probe each other pass a stateful
+ * Echo requests over UDP, between the addresses that hosts have in their own subnets. A host sends
+ * and answers requests on the same port, so that probes between two hosts get through a stateful
  * firewall.
  */
 import type { Datagrams, HostPorts, Socket } from "../agent/ports.ts";
@@ -25,7 +25,7 @@ export class Echo {
     this.#admit = admit;
   }
 
-  /** Rejects if the address or the port is not available. */
+  /** Binds the socket and starts answering. Rejects if the address or the port is not available. */
   async listen(address: string, port: number): Promise<void> {
     this.#socket = await this.#ports.datagrams.bind(address, port, (data, from, fromPort) => {
       if (data.length < ECHO_BYTES_MIN) return;

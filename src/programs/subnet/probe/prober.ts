@@ -18,11 +18,14 @@ import {
 const ROUND_MS = 3_000;
 /** The delay between rounds at startup. Short, as peers probe this host once it has a lease. */
 const STARTING_MS = 250;
-/** Hosts probed per round, and the most that an isolated host asks to probe it back. */
+/**
+ * How many hosts are probed in a round. An isolated host also asks at most this many hosts to probe
+ * it.
+ */
 const SAMPLE_SIZE = 3;
 /** The maximum number of hosts that are probed at their own request in one round. Others wait. */
 const REQUESTERS_MAX = 8;
-/** How long the hosts that were asked have to respond. */
+/** How long to wait for the hosts that were asked to probe this host. */
 const WAIT_TIMEOUT_MS = 20_000;
 const ATTEMPTS = 2;
 /** The size of the IP and UDP headers, by address family. */
@@ -57,8 +60,8 @@ export class Prober {
   }
 
   /**
-   * One round. `local` is undefined while the host is not set up; `skipped` has the keys of leases
-   * without a route. Resolves to the delay before the next round.
+   * Runs one round of probes, and resolves to the delay before the next. `local` is undefined while
+   * the host is not set up. `skipped` has the keys of the leases without a route.
    */
   async round(local: Local | undefined, skipped: ReadonlyMap<string, unknown>): Promise<number> {
     await this.#listen(local);
@@ -190,7 +193,7 @@ export class Prober {
     const keepsAsking = this.#now < this.#askedMs + WAIT_TIMEOUT_MS;
     const others = isAtFault ? [] : keepsAsking ? [...before, ...probed] : probed.toReversed();
     const wanted = [...new Set([...this.#witnesses, ...others])].filter((one) => outcomes.has(one));
-    // One failed round may be no more than the restart of another agent.
+    // Ask for probes only after two failed rounds. One may just mean that another agent restarted.
     const isIsolated = probed.length > 0 && reaches.length === 0;
     const asks = isIsolated && this.#wasIsolated ? wanted.slice(0, SAMPLE_SIZE).sort() : [];
     this.#wasIsolated = isIsolated;

@@ -40,7 +40,10 @@ export class Senders {
     this.#heardMs = new Map(sources.map((one) => [one, this.#heardMs.get(one) ?? -Infinity]));
   }
 
-  /** Notes a request. Only the container network and its hosts get a reply. */
+  /**
+   * Records a probe, and returns whether to reply. Only addresses in the container network and
+   * those of its hosts get a reply.
+   */
   admit(network: Cidr, from: string): boolean {
     const sender = parseAddress(from);
     if (sender === undefined) return false;

@@ -1,11 +1,11 @@
 /**
- * Decides whether failed probes are this host's fault. Silence alone proves nothing, because the
- * other host may be off. So a host that reaches nobody asks, through the store, for a second
- * opinion.
+ * Decides whether failed probes are this host's fault. A missing reply proves nothing, because the
+ * other host may be off. A host that reaches no one therefore asks other hosts, through the store,
+ * to probe it and report the result.
  */
 import { attempt, FormatError, JsonFields } from "#subnet-store";
 
-/** "too-large": small packets pass, and those of the containers' MTU do not. */
+/** A probe's result. "too-large": small packets arrive, but those of the containers' MTU do not. */
 export type ProbeOutcome = "ok" | "lost" | "too-large";
 
 /**
@@ -25,7 +25,7 @@ export interface ProbeReport {
 
 export const REPORTS_PREFIX = "_meta/probe/";
 
-/** Undefined if the text is not a report. */
+/** Parses a probe report. Undefined if the text is not a valid one. */
 export function parseReport(text: string): ProbeReport | undefined {
   const report = attempt(() => {
     const fields = JsonFields.parse(text, "the report");
@@ -49,10 +49,13 @@ export interface ProbeAssessment {
 }
 
 /**
- * Witnesses are running peers that this host cannot reach. A host that reaches nobody is at fault
- * if a witness reaches a third host, or if there are several witnesses, unless packets pass one way
- * with each: then they may share a fault that this host lacks. With a single witness, either side
- * could be the cause. `heard` are the hosts whose probes arrive here.
+ * Decides whether this host is at fault. A witness is a peer that is known to be running, but that
+ * this host cannot reach. `heard` lists the hosts whose probes arrive here.
+ *
+ * A host that reaches no one is at fault if a witness reaches a third host. It is also at fault if
+ * there are several witnesses, unless packets pass in one direction with each of them, in which
+ * case the witnesses may share a fault. Otherwise, with a single witness, either side could be the
+ * cause.
  */
 export function assessProbes(
   self: string,

@@ -21,11 +21,12 @@ export interface FlagSpec {
    */
   readonly agreement: "none" | "value" | "presence" | "effect";
   /**
-   * The value is a path. A start waits for an `input`, which is a file that is only read, and for a
-   * `store`, which is a directory with the member's state. An `output` may fail while it runs.
+   * Marks the value as a path. An `input` is a file that is only read, and a `store` is a directory
+   * with the member's state; startup waits for both. An `output` is a path that is written to, and
+   * the member keeps running if that fails.
    */
   readonly path?: "input" | "store" | "output";
-  /** As typed on a command line. Omit it for an empty string or list. */
+  /** The default value, as typed on a command line. Omit it for an empty string or list. */
   readonly default?: string;
   /** Full sentences, shown by --help and in docs/reference/flags.md. */
   readonly help: string;
