@@ -53,6 +53,14 @@ test("site: every diagram is drawn, in light and in dark colors", async () => {
   }
 });
 
+test("site: a line break in a page does not join a link to the code beside it", () => {
+  const isJoined = (path: string): boolean => /<\/a><code>|<\/code><a href/.test(htmlOf(path));
+  assert.deepEqual(
+    PATHS.filter((path) => !path.startsWith("api/") && isJoined(path)),
+    [],
+  );
+});
+
 test("site: no page is wider than a phone", async () => {
   const page = await browser.newPage({ ...options, javaScriptEnabled: false });
   await page.goto("/");

@@ -21,6 +21,8 @@ function extendMarkdown(markdown: MarkdownRenderer): void {
   const highlighted = new Map<string, string>();
   // Without v-pre, Vue evaluates the {{ }} of a Helm template.
   rules.code_inline = (tokens, at) => `<code v-pre>${escapeHtml(tokens[at]!.content)}</code>`;
+  // Vue drops a line break between two elements, such as a link and inline code.
+  rules.softbreak = () => " ";
   rules.fence = (tokens, at, ...rest) => {
     const { info, content } = tokens[at]!;
     if (info === "mermaid") return `<MermaidDiagram source="${escapeHtml(content)}" />`;
