@@ -66,9 +66,9 @@ function forkText({ hosts, revision, writes }: ForkSide): string {
 
 const DISASTER = "run `holdfast disaster` with the data directory of a running host";
 const CHOOSE =
-  `${DISASTER} of the side to keep, and then restart the other side's clients. That side's ` +
-  "hosts move their data aside and rejoin; `holdfast utl diff` lists their discarded writes " +
-  "(docs/operating/split-brain.md)";
+  `${DISASTER} of the side to keep, and then restart the other side's clients. The hosts ` +
+  "of the discarded side move their data aside and rejoin; `holdfast utl diff` lists their " +
+  "discarded writes (docs/operating/split-brain.md)";
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
