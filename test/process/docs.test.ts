@@ -20,6 +20,8 @@ import { Shell } from "../support/harness/shell.ts";
 const PAGES = readPages();
 const DEFAULT_ADDRESS = /(?:127\.0\.0\.1|localhost):2379/g;
 const BACKUP_LOCATION = "/backup/holdfast";
+/** The member would dial this example address, so the test replaces it. */
+const NEW_PEER = "10.0.0.4:2380";
 const HAS_CURL = spawnSync("curl", ["--version"]).status === 0;
 const EXAMPLE_MS_MAX = 180_000;
 
@@ -196,7 +198,10 @@ for (const { path, blocks } of PAGES) {
     t.after(() => server.dispose());
     const shell = new Shell(temporaryDirectory("docs"));
     const localize = (code: string): string =>
-      code.replace(DEFAULT_ADDRESS, server.address).replaceAll(BACKUP_LOCATION, backups);
+      code
+        .replace(DEFAULT_ADDRESS, server.address)
+        .replaceAll(BACKUP_LOCATION, backups)
+        .replaceAll(NEW_PEER, "127.0.0.1:22380");
 
     const prelude = `set -ex\nexport ETCDCTL_ENDPOINTS=${server.address}\n`;
     // The restore page starts from a snapshot that the reader already has.

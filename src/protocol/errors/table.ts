@@ -63,6 +63,7 @@ const rows = {
   /**
    * If the server sent this error, no leader was available in time and the write did not take
    * effect. If the client's own deadline expired, the write may or may not have taken effect.
+   * Clients also report it when they cannot connect, so check the endpoints and the TLS settings.
    */
   DeadlineExceeded: [Code.DEADLINE_EXCEEDED, "context deadline exceeded"],
 

@@ -218,7 +218,7 @@ export async function restartByCommand(site: Site): Promise<void> {
 /** Adds a member on an empty host, which is already in `site.hosts`. */
 export async function join(site: Site, host: number): Promise<void> {
   const section = "cluster.md: Add a member";
-  const own = { m4: `h${host}`, "http://127.0.0.1:22380": site.url(host, 2380) };
+  const own = { m4: `h${host}`, "http://10.0.0.4:2380": site.url(host, 2380) };
   await site.retry(command(section, "member add", own), NOT_YET);
   await site.configure(host, EXISTING);
   await site.sh(`host start h${host}`);
