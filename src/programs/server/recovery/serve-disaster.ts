@@ -19,11 +19,9 @@ import type { ServerConfig } from "../config/config.ts";
 const BACKUPS_WAIT_MS = 15_000;
 
 const SERVICE_IS_BACK =
-  "The service is back. Hosts that run or return with their data join it and move that data " +
-  "aside,\n" +
-  "unless they have writes that this host lacks, or this host has another address than " +
-  "before.\n" +
-  '"holdfast health" shows them.\n';
+  "The service is back. Hosts that run or return with their data join it and move that data\n" +
+  "aside. A host stays out if it has writes that you did not agree to discard. If this host has\n" +
+  'moved, the hosts at the old addresses stay out too. "holdfast health" shows them.\n';
 const NEW_AGENTS = "New hosts join by themselves.\n";
 const NEW_MEMBERS = 'Add new hosts with "holdfast ctl member add" (docs/operating/cluster.md).\n';
 
