@@ -21,7 +21,7 @@ export interface MemberView {
   readonly version: string | undefined;
   readonly zone: string | undefined;
   readonly leaderPriority: number | undefined;
-  /** The member was made leader by move-leader, which overrides leader priorities. */
+  /** Whether the member was made leader by move-leader, which overrides leader priorities. */
   readonly isLeaderHeld: boolean;
   readonly lagEntries: number | undefined;
   /** For a replica, the time since it last had every committed write. */
@@ -54,7 +54,7 @@ export interface RestorableView {
 export interface HostView {
   readonly name: string;
   readonly role: string;
-  /** The host's member is running, but is not storing new entries. */
+  /** Whether the host's member is running but is not storing new entries. */
   readonly isStalled: boolean;
   /** The running hosts to which this host has no connection. */
   readonly cutFrom: readonly string[];
@@ -63,7 +63,7 @@ export interface HostView {
 }
 
 export interface ZoneView {
-  /** Empty for the hosts without a zone. */
+  /** The zone's name. It is empty for the group of hosts that have no zone. */
   readonly name: string;
   readonly hosts: readonly HostView[];
 }
@@ -138,12 +138,12 @@ export interface KeyVersion {
   readonly version: number;
   readonly lease: string | undefined;
   readonly bytes: number;
-  /** Undefined while the value is masked. */
+  /** The value, formatted for display. Undefined while the value is masked as a secret. */
   readonly text: string | undefined;
 }
 
 export interface KeyView {
-  /** Newest first; empty if the key does not exist. */
+  /** The key's versions, newest first. Empty if the key does not exist. */
   readonly versions: readonly KeyVersion[];
   /** Why the list of versions ends. */
   readonly end: "created" | "compacted" | "more";
@@ -170,7 +170,7 @@ export interface LeasesView {
     readonly id: string;
     readonly ttlSeconds: number;
     readonly grantedSeconds: number;
-    /** Undefined if this user may not read the lease's keys. */
+    /** The number of keys attached to the lease. Undefined if this user may not read them. */
     readonly keyCount: number | undefined;
     readonly keys: readonly Key[];
   }[];
@@ -272,10 +272,10 @@ export interface Calls {
   subnets: [{ prefix: string }, SubnetsView];
   put: [{ key: Key; value: string; modRevision: number }, Empty];
   revert: [{ key: Key; toRevision: number; modRevision: number }, Empty];
-  /** Fails if a key to be deleted was written after `revision`. */
+  /** Deletes a key or prefix. Fails if a key to be deleted was written after `revision`. */
   delete: [{ key: Key; isPrefix: boolean; revision: number }, Empty];
   undoPreview: [UndoRequest, UndoView];
-  /** `keepAfter` and `history` must be the `revision` and `history` fields of the preview. */
+  /** Performs an undo. Pass the preview's `revision` as `keepAfter`, and its `history` as is. */
   undo: [UndoRequest & { keepAfter: number; history: string }, UndoView];
   moveLeader: [{ id: string }, Empty];
 }

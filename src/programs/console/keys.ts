@@ -159,7 +159,7 @@ export async function measureUsage(
     revision ||= page.header.revision;
     let pageBytes = 1;
     for (const { key, value, version } of page.kvs) {
-      // A leading slash does not make a directory of its own.
+      // Skip a slash at the start of the key, so that "/a/b" is grouped under "/a/" and not "/".
       const at = key.indexOf(SEPARATOR, Math.max(prefix.length, 1));
       const name = key.toString("latin1", 0, at === -1 ? prefix.length : at + 1);
       const group = groups.get(name) ?? { prefix: name, keys: 0, bytes: 0, writes: 0 };

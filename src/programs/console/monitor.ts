@@ -36,7 +36,7 @@ const ETCDCTL_MINOR = 7;
 export class Monitor {
   readonly timeline = new Timeline();
   readonly sinceMs = Date.now();
-  /** Undefined if the members run without agents. */
+  /** The fleet's latest status. Undefined if the members run without agents. */
   fleet: FleetView | undefined;
   readonly #client: Client;
   readonly #tls: TlsOptions | undefined;
@@ -56,7 +56,7 @@ export class Monitor {
     this.#tls = tls;
   }
 
-  /** Observes the cluster unless that was done within `ageMsMax`. Never rejects. */
+  /** Polls the cluster, unless the last poll is less than `ageMsMax` old. Never rejects. */
   async refresh(ageMsMax = PERIOD_MS): Promise<void> {
     if (performance.now() - this.#refreshedAtMs < ageMsMax) return;
     this.#refreshing ??= this.#observe()
@@ -80,7 +80,9 @@ export class Monitor {
     return { ...this.#state, samples: this.#samples };
   }
 
-  /** Fetches load statistics on demand. Members record their past load, so it is not polled. */
+  /**
+   * Fetches load statistics. They need no background polling, because members keep their past load.
+   */
   async load(query: LoadQuery): Promise<ClusterLoad> {
     const failures: unknown[] = [];
     try {

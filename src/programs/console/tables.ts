@@ -69,8 +69,9 @@ export async function readGuards(client: Client, fields: RequestFields): Promise
     };
   });
   if (switchover === undefined) return { guards: rows, switchover };
-  // Count all guards that the switchover affects. No guard can have reached revision Infinity, so
-  // with that revision `isBehind` is true for each of them.
+  // Count all guards that the switchover affects, whether or not they have confirmed it. To find
+  // them, pretend that its revision is Infinity, which makes `isBehind` true for every affected
+  // guard.
   const unreachable = { ...switchover, revision: Number.POSITIVE_INFINITY };
   const total = guards.filter((guard) => isBehind(guard, unreachable)).length;
   const confirmed = total - rows.filter((row) => row.isBehind).length;

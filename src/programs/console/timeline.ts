@@ -10,7 +10,7 @@ type Row = Pick<MemberRow, "id" | "name" | "role" | "term" | "alarms">;
 type Observed = { readonly atMs: number; readonly assessment: { readonly rows: readonly Row[] } };
 
 export class Timeline {
-  /** Keyed by the event's JSON, because members report the same events repeatedly. */
+  /** The events, keyed by their JSON to drop duplicates: members report an event repeatedly. */
   readonly #events = new Map<string, TimelineEvent>();
   #term = 0;
 

@@ -1,4 +1,7 @@
-/** The changes that `--allow-writes` permits. Each fails if what the user saw has changed since. */
+/**
+ * The API calls that `--allow-writes` enables. A write fails if its keys have changed since the
+ * user viewed them.
+ */
 import { type Client, compare, type Compare, op, type Op } from "#client";
 import { type RequestFields, RequestRefused } from "./request.ts";
 

@@ -6,7 +6,10 @@ import { envNameOf, FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts"
 
 export type Format = (typeof FORMATS)[number] | "pretty";
 
-/** A response's formatters. Asking for a format that is missing fails with exit code 4. */
+/**
+ * Functions that render a response, one for each output format that it supports. If the user
+ * requests another format, the command exits with code 4.
+ */
 export interface Printable {
   simple(): string | Uint8Array;
   json?(): string;
@@ -16,7 +19,7 @@ export interface Printable {
   pretty?(): string;
 }
 
-/** A command as it was called. */
+/** The inputs of one invocation of a command. */
 export interface CommandCall {
   readonly io: CliIo;
   readonly flags: Flags;

@@ -12,7 +12,8 @@ export async function callExtension<Q, R>(
   lacking: string,
 ): Promise<R> {
   const client = await context.client();
-  // First let the client pick an endpoint, since it avoids those that are down. Then try each.
+  // The first attempt (`undefined`) lets the client pick an endpoint, because the client avoids
+  // endpoints that are down. After that, try each endpoint in turn.
   let failure: ClientError | undefined;
   for (const endpoint of [undefined, ...client.endpoints]) {
     try {

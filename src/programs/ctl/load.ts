@@ -2,7 +2,7 @@
 
 export interface LoadOptions {
   readonly workers: number;
-  /** Infinity = no rate limit. */
+  /** The maximum number of puts per second. Infinity means no limit. */
   readonly perSecondMax: number;
   /** The run ends after this many puts or after `durationMsMax`, whichever comes first. */
   readonly countMax: number;

@@ -180,7 +180,7 @@ export const CLUSTER_COMMANDS: readonly CtlCommandEntry[] = [
   {
     group: "Cluster",
     name: "snapshot save",
-    // Up to 0.6.0 this abbreviation was unambiguous, so scripts may use it.
+    // Keep "snapshot s" working for scripts: up to 0.6.0 it was an unambiguous abbreviation.
     aliases: ["snapshot s"],
     summary: "Saves a snapshot of a member's store to a file",
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,

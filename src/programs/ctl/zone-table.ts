@@ -4,7 +4,7 @@ import type { ZoneTolerance } from "#quorum";
 
 const HEAD = ["ZONE", "VOTERS", "IF THE ZONE IS LOST"];
 
-/** The table's lines and an empty one after them. No lines if there are no zones. */
+/** Formats the zone table as lines, followed by a blank line. Returns [] if there are no zones. */
 export function zoneTable(zones: readonly ZoneTolerance[], voterCount: number): string[] {
   if (zones.length === 0) return [];
   const rows = zones.map(({ zone, voters, remainingVoters, survivesLoss }) => {

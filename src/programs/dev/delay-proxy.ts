@@ -13,9 +13,12 @@ const HELD_BYTES_MAX = 1024 * 1024;
 
 /** A simulated network link. Any number of proxies and connections can share one. */
 export class NetworkPath {
-  /** Each direction takes half of this. A change applies to data that is sent afterwards. */
+  /**
+   * The simulated round-trip time. Data is delayed by half of it in each direction. A new value
+   * applies only to data that is sent afterwards.
+   */
   roundTripMs: number;
-  /** A round trip takes up to this much longer, at random. Data stays in order. */
+  /** The maximum random delay added to a round trip. It never reorders data. */
   jitterMs: number;
   #isCut = false;
   readonly #onHeal = new Set<() => void>();
@@ -68,7 +71,7 @@ export interface DelayProxy {
   close(): Promise<void>;
 }
 
-/** Rejects if the port is in use. */
+/** Starts a proxy that forwards to `targetPort`. Rejects if its listening port is in use. */
 export async function startDelayProxy(options: DelayProxyOptions): Promise<DelayProxy> {
   const relays = new Set<Relay>();
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
@@ -128,7 +131,7 @@ type Segment = Buffer | "end" | "reset" | "close";
 
 /** Copies one direction of a connection, each segment after its delay. */
 class Direction {
-  /** The sender's socket has closed, and all that it sent was passed on. */
+  /** Whether the sender's socket has closed and all of its data has been delivered. */
   isDone = false;
   readonly #from: Socket;
   readonly #to: Socket;

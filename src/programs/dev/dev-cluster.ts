@@ -189,7 +189,8 @@ class DevCluster {
         (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
         `\n  console: ${this.#consoleUrl}\n`,
     );
-    // Start the periodic leader kills only now, or on a slow machine startup would never finish.
+    // Start killing leaders only now that the cluster is ready. On a slow machine, earlier kills
+    // could keep the startup from ever finishing.
     if (this.#killLeaderEveryMs === 0) return;
     this.#killing = setInterval(() => this.#killLeader(), this.#killLeaderEveryMs);
   }

@@ -7,8 +7,8 @@ const DEFAULT_BASE_PORT = 2379;
 const CONSOLE_PORT = 2390;
 
 /**
- * Starts the console. Its default port is tried if the cluster uses the default ports. Otherwise it
- * takes a free port.
+ * Starts the web console. If the cluster uses the default ports, the console tries CONSOLE_PORT.
+ * Otherwise the console listens on any free port.
  */
 export async function startDevConsole({
   basePort,

@@ -12,7 +12,7 @@ export class StatusClient {
     this.#endpoint = `http://127.0.0.1:${port}`;
   }
 
-  /** Undefined if the member does not respond in time. */
+  /** Fetches the member's status. Returns undefined if the member does not respond in time. */
   async ask(): Promise<StatusResponse | undefined> {
     this.#client ??= connect({ endpoints: [this.#endpoint], timeoutMs: ANSWER_MS_MAX });
     try {

@@ -15,11 +15,11 @@ import {
 } from "#cli";
 
 export interface DevOptions {
-  /** Defaults to the number stored in the data directory, or 3. */
+  /** The number of members. Defaults to the number stored in the data directory, or 3. */
   readonly members: number | undefined;
   /** Set to run the members as fleet agents. Defaults to the mode stored in the data directory. */
   readonly fleet?: { readonly size: number | undefined } | undefined;
-  /** Set to spread the members over sites, with this round-trip time between any two. */
+  /** Set to spread the members over `count` sites. `latencyMs` is the round trip between sites. */
   readonly sites?: { readonly count: number; readonly latencyMs: number } | undefined;
   /** Defaults to a temporary directory that is removed on exit. */
   readonly dataDirectory: string | undefined;

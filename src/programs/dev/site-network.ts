@@ -14,7 +14,8 @@ const JITTER_SHARE = 0.05;
  */
 const CALLER_PORT = /^(?:x-peerurls|x-holdfast-agent): http:\/\/127\.0\.0\.1:(\d+)/im;
 /**
- * The site of a caller that has not sent its peer URL, as in a first request for the member list.
+ * The placeholder site number for a connection whose caller has not sent its peer URL. A member's
+ * first request for the member list is an example.
  */
 const UNKNOWN_SITE = 0;
 

@@ -12,8 +12,9 @@ const PREFIX = "HOLDFAST_GUARD_";
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
 /**
- * Variables that the command does not inherit. If it could ping systemd's watchdog itself, systemd
- * would not notice when the configuration goes stale.
+ * Matches the environment variables that the command must not inherit. With systemd's variables,
+ * the command could ping systemd's watchdog, and systemd would not notice when the configuration
+ * goes stale.
  */
 const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_[^=]*)=/;
 

@@ -16,7 +16,10 @@ import { sleepUntil } from "./sleep.ts";
 
 /** A standby heartbeat writer takes over after this many periods without a heartbeat. */
 const TAKEOVER_PERIODS = 2;
-/** A request's timeout is short to fail over quickly, and doubles with each failure. */
+/**
+ * The bounds of the request timeout. The timeout starts short, for a quick failover, and doubles
+ * with each failure.
+ */
 const REQUEST_MS_MIN = 500;
 const REQUEST_MS_MAX = 2_000;
 /**
@@ -28,7 +31,7 @@ const RETRY_MS_MAX = 250;
 export interface HeartbeatOptions {
   readonly registryPrefix: string;
   readonly periodMs: number;
-  /** Unique among the writers. */
+  /** This heartbeat writer's name, which must be unique among all writers. */
   readonly name: string;
   readonly newChainId: () => string;
   readonly log: (line: string) => void;

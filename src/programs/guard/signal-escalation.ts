@@ -16,7 +16,10 @@ export function escalationMs(escalation: SignalEscalation): number {
 
 /** The longest time between checks of the clock. Timers pause while the machine is suspended. */
 const TICK_MS_MAX = 200;
-/** SIGKILL is repeated, for processes that were forked while it was being sent. */
+/**
+ * The minimum interval between repeats of SIGKILL. The signal is repeated to catch processes that
+ * were forked while it was being sent.
+ */
 const KILL_REPEAT_MS_MIN = 10;
 
 /**

@@ -43,7 +43,10 @@ export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"
   readonly startTimeoutMs?: number | undefined;
 }
 
-/** Runs the command, and stops it by itself when the configuration that it was given goes stale. */
+/**
+ * Runs the command. When the command's configuration goes stale, the runner stops the command
+ * without waiting for a call to `stop`.
+ */
 export interface Runner {
   start(permit: Permit): void;
   /** Gives the command newer configuration and a later deadline; then sends `signal`, if any. */
@@ -59,7 +62,10 @@ export interface SupervisorEvents {
 }
 
 export interface GuardOutcome {
-  /** If negative, the guard kills itself with signal `-exitCode`, to exit as its command did. */
+  /**
+   * The guard's exit code. A negative value means that the guard kills itself with signal
+   * `-exitCode`, to end in the same way as its command.
+   */
   readonly exitCode: number;
   /** The reason for the exit, if the guard itself chose the exit code. */
   readonly error?: string | undefined;
@@ -140,7 +146,7 @@ export class Supervisor {
     else if (effect.endsIdleGuard) this.#finish({ exitCode: -signal });
   }
 
-  /** Whatever the restart policy says, the command is not started again. */
+  /** Prevents any further start of the command, regardless of the restart policy. */
   endAfterThisRun(): void {
     this.#isLastRun = true;
   }
@@ -153,7 +159,7 @@ export class Supervisor {
     this.#runner.stop();
   }
 
-  /** From the runner: a signal passed to `extend` has been sent. */
+  /** Called by the runner when it has sent a signal that was passed to `extend`. */
   signalled(): void {
     if (this.#run === undefined) return;
     this.#run.pendingSignals -= 1;
@@ -161,7 +167,8 @@ export class Supervisor {
   }
 
   /**
-   * From the runner: the command and its descendants are gone. `exitCode` is as in GuardOutcome.
+   * Called by the runner when the command and its descendants have exited. A negative `exitCode` is
+   * minus the number of the signal that killed the command.
    */
   exited(exitCode: number, hasExpired: boolean): void {
     const run = this.#run;

@@ -55,7 +55,7 @@ export interface SwitchOptions {
   readonly onProgress: (progress: SwitchProgress) => void;
 }
 
-/** The switchover is not known to be complete. */
+/** Thrown when a switchover cannot be confirmed as complete. */
 export class SwitchError extends Error {
   override readonly name = "SwitchError";
 }
@@ -101,7 +101,8 @@ export class Switcher {
   async wait(switchover: Switchover): Promise<SwitchProgress> {
     const { clock } = this.#runtime;
     let registry = await this.#read(switchover);
-    // The revision is committed by now, so each guard's staleness bound can be counted from here.
+    // Start the countdown of each guard's staleness bound. The switchover's revision is committed
+    // by now, so a guard can have read older values only before this time.
     const beganAtMs = clock.monotonicMs();
     const { barrier } = registry;
     if (barrier.modRevision <= switchover.revision) {

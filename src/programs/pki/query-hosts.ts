@@ -15,7 +15,10 @@ import {
 import { array, boolean, count, number, object, parseAs, type Schema, string } from "#schema";
 
 const PEER_PORT = 2380;
-/** Ends the discovery if hosts keep listing new URLs. No real fleet comes near this number. */
+/**
+ * The limit on peer URLs to query, in case hosts keep listing new URLs. Real fleets are far
+ * smaller.
+ */
 const URLS_MAX = 1_000;
 
 const CLIENT = object({
@@ -56,7 +59,7 @@ export interface SilentHost extends HostAddress {
 export interface HostResponses {
   readonly reports: readonly SecretReport[];
   readonly silent: readonly SilentHost[];
-  /** Some host has listed the cluster's members. If not, there may be hosts that were not asked. */
+  /** Whether any host listed the cluster's members. If not, some hosts may have been missed. */
   readonly isComplete: boolean;
 }
 
@@ -139,7 +142,8 @@ export function unlisted(
 }
 
 /**
- * All IP addresses of this host. Loopback is not enough: an agent's peer port is not bound to it.
+ * Returns a peer URL for each IP address of this host. Trying only loopback would miss an agent,
+ * whose peer port does not listen there.
  */
 function thisHost(): { name: string; peerUrls: string[] } {
   const addresses = ownHosts([]).filter((host) => isIP(host) !== 0);

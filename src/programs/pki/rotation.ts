@@ -9,7 +9,10 @@ import {
 } from "#host/pki";
 import type { HostAddress, HostResponses } from "./query-hosts.ts";
 
-/** Hosts first accept the new secret, then use it, and finally refuse the old one. */
+/**
+ * A step of a secret rotation. After "add", hosts accept the new secret. After "switch", they use
+ * it. After "drop", they refuse the old secret.
+ */
 export type RotationStep = "add" | "switch" | "drop";
 
 /**

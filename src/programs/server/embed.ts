@@ -7,7 +7,7 @@ import { resolveConfig } from "./config/server-config.ts";
 import { runMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 
-/** Only `dataDirectory` is required. */
+/** The options of an embedded member. Only `dataDirectory` is required. */
 export interface StartMemberOptions {
   /** Created if missing. Only one process can use it at a time. */
   readonly dataDirectory: string;
@@ -65,8 +65,8 @@ function withClients(member: RunningMember): EmbeddedMember {
     clients.push(client);
     return client;
   };
-  // Extend the object instead of copying it, since its properties are getters that follow a
-  // restart.
+  // Add the methods to `member` itself. A copy would freeze the values of its getters, which change
+  // when the member restarts.
   return Object.assign(member, { connect, close, [Symbol.asyncDispose]: close });
 }
 

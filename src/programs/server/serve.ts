@@ -44,7 +44,7 @@ const THREADS_END_MS = 1_000;
 interface Plan {
   readonly config: ServerConfig;
   readonly warnings: readonly string[];
-  /** No flag gave the advertised address, so the agent derived it from the route to --join. */
+  /** Whether the agent derived its address from the route to --join, because no flag set it. */
   readonly isAddressDerived: boolean;
 }
 
@@ -237,7 +237,7 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
     if (!(error instanceof FlagError) && !(error instanceof ConfigError)) throw error;
     const usage = error instanceof FlagError ? `\n${USAGE}` : "";
     print(STDERR, `holdfast: ${error.message}\n${usage}`);
-    // etcd's exit codes by default. In strict mode, 2 means that a restart cannot help.
+    // Use etcd's exit codes by default. In strict mode, exit with 2 whenever a restart cannot help.
     const isStrict = process.env["HOLDFAST_STRICT_EXIT_CODE"] === "1";
     const isFinal = isStrict && !(error instanceof TransientConfigError);
     process.exit(error instanceof FlagError || isFinal ? 2 : 1);

@@ -1,4 +1,4 @@
-/** The dialogs that change keys. Each acts on what was shown when it opened. */
+/** The dialogs that change keys. A change is based on the data shown when its dialog opened. */
 import { useState } from "preact/hooks";
 import type { Key, KeyVersion } from "../api.ts";
 import { call, useCall } from "./client.tsx";
@@ -97,7 +97,10 @@ export function RevertDialog({
   );
 }
 
-/** Deletes the key that was seen at `modRevision` or, without one, all keys with the prefix. */
+/**
+ * The dialog that deletes the key `path`, which the user saw at `modRevision`. If `modRevision` is
+ * undefined, it deletes all keys with the prefix `path`.
+ */
 export function DeleteDialog({
   path,
   onClose,

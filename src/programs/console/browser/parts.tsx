@@ -139,7 +139,7 @@ interface ConfirmProps extends Parent {
   readonly title: string;
   readonly verb: string;
   readonly isDangerous?: boolean;
-  /** The change has been made, so there is nothing to cancel. */
+  /** Whether the change has already been made, which leaves nothing to cancel. */
   readonly isDone?: boolean;
   /** What the button does; undefined disables it. The dialog stays open if the result is false. */
   readonly action: (() => Promise<unknown>) | undefined;

@@ -17,8 +17,9 @@ interface Scan {
 }
 
 /**
- * Adds one step of the scan to the totals. Keeps only the largest groups, and the two that may
- * still grow: the keys directly under `prefix`, and the directory in which the step ended.
+ * Adds the latest scan results, `more`, to the per-directory totals in `known`. Keeps only the
+ * largest totals, plus two that may still grow: the total of the keys directly under `prefix`, and
+ * the total of the directory that the scan has reached.
  */
 function merge(prefix: Key, known: readonly PrefixUsage[], more: readonly PrefixUsage[]) {
   const sums = new Map(known.map((group) => [group.prefix, group]));

@@ -5,7 +5,10 @@
 import { userText } from "#base";
 import { badArgs, type CliError, type CliIo } from "#cli";
 
-/** Prompts twice on the terminal if `isAsked`, otherwise reads stdin. Throws CliError. */
+/**
+ * Reads a new password: from two terminal prompts if `isAsked`, otherwise from stdin. Throws
+ * CliError.
+ */
 export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {
   if (!isAsked) return passwordFromStdin(io);
   const first = await io.readPassword(`Password of ${name}: `);

@@ -8,7 +8,7 @@ export const ENTRIES_MAX = 10_000;
 const SEARCH_MAX = 256;
 
 export interface BrowserOptions {
-  /** Creates a reader. Each reader sees the keys at one revision, that of its first read. */
+  /** Creates a key reader. All of a reader's reads use the revision at which it first read. */
   readonly reader: () => KeyReader;
   readonly get: (key: Buffer) => Promise<KeyValue | undefined>;
   /** Formats a value as lines for display. */

@@ -13,7 +13,7 @@ const ENTER = "\x1b[?1049h\x1b[?25l";
 const LEAVE = "\x1b[?25h\x1b[?1049l";
 /** The maximum number of lines shown for one value. */
 const LINES_MAX = 10_000;
-/** Input chunks that may be queued. Further input is dropped. */
+/** The maximum number of queued chunks of keyboard input. Further input is dropped. */
 const TYPED_MAX = 64;
 
 export const browse: Command = {

@@ -43,8 +43,8 @@ function idOf(text: string): bigint {
 }
 
 /**
- * Finds the leader among the endpoints. If it is not among them, returns undefined, or rejects if
- * an endpoint failed to respond.
+ * Returns the endpoint and ID of the leader. If no endpoint reports being the leader, the result is
+ * undefined when all endpoints responded, and a rejection otherwise.
  */
 async function findLeader(
   client: Client,

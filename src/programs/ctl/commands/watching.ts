@@ -57,7 +57,10 @@ export function begin(client: Client, { keys }: WatchPlan, flags: Flags, wantsPr
   });
 }
 
-/** Prints a watch until it ends. `isProgressShown` is called for each progress batch. */
+/**
+ * Prints a watch's events until the watch ends. A progress notification is printed only if
+ * `isProgressShown` returns true.
+ */
 export async function show(
   context: Context,
   watching: Watch,

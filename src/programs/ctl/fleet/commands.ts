@@ -15,8 +15,8 @@ const POLL_MS = 250;
 /** When the fleet has been at the same step for this long, the step is printed. */
 const TELL_WAIT_MS = 5_000;
 /**
- * How long after a command is committed the fleet status may still not reflect it, if the leader
- * changes.
+ * The longest time that a leader change can delay a committed command's appearance in the fleet
+ * status.
  */
 const STALE_MS_MAX = 5_000;
 
@@ -200,7 +200,7 @@ function warnOfMissingVoters(context: Context, done: string, end: FleetStatus | 
   );
 }
 
-/** The fleet can make no more progress until another host arrives. */
+/** Whether the fleet has converged, or can make no more progress until another host arrives. */
 function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
   return state === "converged" || ["no-standby", "no-link", "voter-zones"].includes(rule ?? "");
 }

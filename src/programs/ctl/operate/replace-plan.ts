@@ -10,7 +10,7 @@ export type ReplaceNotes = Infer<typeof REPLACE_NOTES>;
 export const REPLACE_NOTES = object({
   name: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
-  /** The old member was a learner, so its replacement is not promoted. */
+  /** Whether the old member was a learner. If so, its replacement is not promoted. */
   isLearner: boolean,
   isReplica: boolean.optional(),
 });

@@ -58,7 +58,7 @@ export function memberChangesOf(client: Client, timeoutMs: number): MemberChange
   };
 }
 
-/** How long to wait for an election. It is longer than an election takes. */
+/** How long to wait for a leader to be elected, with a margin over a normal election. */
 const ELECTION_MS = 10_000;
 
 export class Replacement {

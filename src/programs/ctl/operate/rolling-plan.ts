@@ -34,7 +34,7 @@ export const NOTES_MS_MAX = 60 * 60 * 1000;
  * derive them from coarse kernel counters.
  */
 const SAME_START_SECONDS = 1;
-/** The most entries that a healthy member may lag by. It allows for those in flight under load. */
+/** The maximum lag of a healthy member, in entries. Under load, some are always in flight. */
 const LAG_ENTRIES_MAX = 1_000;
 
 /** The start time that the state file records for a replica that did not respond. */

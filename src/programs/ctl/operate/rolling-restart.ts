@@ -134,7 +134,8 @@ export class RollingRestart {
     const starts = view.members.map((one) => {
       const { id, name, startSeconds, member } = one;
       if (startSeconds !== undefined) return [id, startSeconds] as const;
-      // An unreachable replica is restarted if it comes back before the run ends.
+      // Record an unknown start time for an unreachable replica, instead of failing. The replica is
+      // restarted if it comes back before the run ends.
       if (isSkipped(view, one)) return [id, UNKNOWN_START] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(

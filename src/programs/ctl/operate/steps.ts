@@ -19,7 +19,10 @@ export interface Operation {
   readonly timeoutMs: number;
 }
 
-/** Leadership transfer attempts. The first may time out while the target catches up. */
+/**
+ * The maximum number of attempts to transfer leadership. The first attempt may time out while the
+ * target member catches up.
+ */
 const MOVES_MAX = 3;
 
 /** Calls directed at one specific member. */

@@ -18,7 +18,7 @@ export interface PolledMember {
   /** The member's name, or its id if it has no name yet. */
   readonly name: string;
   readonly isReplica: boolean;
-  /** Undefined if the member did not respond. */
+  /** The member's Status response. Undefined if the member did not respond. */
   readonly status: MemberStatus | undefined;
   /** The process start time by the member's clock; undefined if it does not say. */
   readonly startSeconds: number | undefined;
@@ -26,7 +26,7 @@ export interface PolledMember {
   readonly release?: string | undefined;
   /** Undefined if the member reports no leader priority. */
   readonly priority: number | undefined;
-  /** The member was made leader by MoveLeader, which overrides leader priorities. */
+  /** Whether the member was made leader by MoveLeader, which overrides leader priorities. */
   readonly isHeld: boolean;
   /** The member's own alarms and the cluster-wide ones. */
   readonly alarms: readonly string[];

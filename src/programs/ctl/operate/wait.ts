@@ -10,7 +10,7 @@ export type Found<T> =
   | { readonly is: "done"; readonly value: T }
   | {
       readonly is: "waiting";
-      /** The reason, for the timeout error: `m2 does not respond`. */
+      /** Why the wait continues, such as `m2 does not respond`. Used in the timeout error. */
       readonly why: string;
       /** The progress so far, out of `total`, for the progress bar. */
       readonly done?: number;

@@ -12,7 +12,7 @@ export interface At<T> {
   readonly answer: T;
 }
 
-/** `error` is "" for a healthy endpoint. `took` is in Go's duration format. */
+/** One endpoint's health. `error` is "" if it is healthy. `took` is in Go's duration format. */
 export interface EndpointHealth {
   readonly endpoint: string;
   readonly isHealthy: boolean;

@@ -16,7 +16,7 @@ export interface KvStyle {
   readonly isHex: boolean;
   /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
   readonly minor: number;
-  /** The simple format prints only values, without keys. */
+  /** Whether the simple output format prints only values, without keys. */
   readonly isValueOnly?: boolean;
 }
 

@@ -40,7 +40,10 @@ export function printKeepAlive(answer: LeaseKeepAliveResponse, style: PrintStyle
   };
 }
 
-/** `areKeysAsked` is true with --keys, which prints the key list even if it is empty. */
+/**
+ * Formats the response to `lease timetolive`. With `areKeysAsked` (--keys), the key list is printed
+ * even if it is empty.
+ */
 export function printTimeToLive(
   answer: LeaseTimeToLiveResponse,
   areKeysAsked: boolean,

@@ -15,7 +15,8 @@ import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { loadJson, loadPage, type LoadView } from "./load-page.ts";
 
 /**
- * Longer than the timeout of plain `top`, because this view is used when members are overloaded.
+ * The timeout for polling a member. It is longer than in plain `top`, because this view is used
+ * when members are overloaded.
  */
 const POLL_TIMEOUT_MS = 3_000;
 const UNLIMITED = Number.MAX_SAFE_INTEGER;

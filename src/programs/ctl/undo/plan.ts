@@ -58,8 +58,8 @@ export async function planFrom(job: Job, earlier: EarlierState, source: string):
   }
   const onDeletesUnknown = (): void => {
     const { flags } = job.context;
-    // With --yes there is no prompt at which to react to a warning, so fail instead of bringing
-    // back keys that were deleted concurrently.
+    // The undo may bring back keys that other clients deleted while this command ran. With --yes,
+    // the user has no prompt at which to cancel after a warning, so fail instead.
     if (job.keepAfter === undefined && flags.on("yes") && !flags.on("dry-run")) {
       throw new CliError(
         `revision ${keepAfter} was compacted while this command ran, so keys that were deleted ` +

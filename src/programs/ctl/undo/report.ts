@@ -21,8 +21,8 @@ export interface UndoOutcome {
   readonly tally: Tally;
   readonly isComplete: boolean;
   /**
-   * The revisions needed to revert this undo: the one before its first write, and the one of its
-   * last write. Undefined if it changed nothing.
+   * The revisions needed to revert this undo. `toRevision` is the revision before the undo's first
+   * write, and `keepAfter` is the revision of its last write. Undefined if nothing was written.
    */
   readonly revert: { readonly toRevision: number; readonly keepAfter: number } | undefined;
 }

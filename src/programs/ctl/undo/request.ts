@@ -14,7 +14,7 @@ function revisionFlag(name: string, help: string): FlagSpec {
   return { ...textFlag(name, "", help), valueName: "revision" };
 }
 
-/** These need --from. */
+/** The flags that are valid only together with --from. */
 const FROM_FLAGS: readonly FlagSpec[] = [
   ...BACKUP_ACCESS_FLAGS,
   textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),

@@ -4,7 +4,7 @@ import type { Context } from "../context.ts";
 import { goDialText, HttpGetError, type HttpGetOptions, httpGet } from "#cli/http-get";
 import { AllFailed, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
-/** The server refused the request, or no endpoint responded. */
+/** The exit code when the server refused the request, or no endpoint responded. */
 const EXIT_SERVER_ERROR = 4;
 /** The response size limit. It is high, because a recursive listing can be large. */
 const BODY_BYTES_MAX = 500 * 1024 * 1024;

@@ -14,7 +14,7 @@ import { readPem, secretCredentials, userOf } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 const SECRET_ENDPOINT_DEFAULT = "https://127.0.0.1:2379";
-/** The connection could not be made, or no endpoint answered. */
+/** The exit code when the connection could not be made, or no endpoint responded. */
 const EXIT_CLUSTER_UNAVAILABLE = 2;
 
 export interface V2Session {
@@ -124,7 +124,9 @@ function reasonOf(endpoint: string, error: ClientError): string {
   return goDialText(address, isRefused ? "ECONNREFUSED" : code) ?? error.message;
 }
 
-/** Ends the command as etcdctl does when no endpoint answered. */
+/**
+ * Prints each endpoint's error as etcdctl does, and returns the CliExit for the caller to throw.
+ */
 export function tellAllFailed(context: Context, error: unknown, exitCode?: number): CliExit {
   const failure = error as Error;
   context.err(`Error:  ${failure.message}\n`);

@@ -53,7 +53,7 @@ export interface RunOptions extends SupervisorOptions {
   readonly metrics: { readonly host: string | undefined; readonly port: number } | undefined;
 }
 
-/** Throws CliError. */
+/** Parses and validates the flags of `guard run`. Throws CliError. */
 export function runOptionsOf(flags: Flags, program: string, pid: number): RunOptions {
   const key = flags.text("key");
   const isPrefix = flags.on("prefix");

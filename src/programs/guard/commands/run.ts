@@ -258,7 +258,7 @@ function checkWritable(flag: string, path: string): void {
   if (reason !== undefined) throw new CliError(`--${flag} ${path}: ${reason}`, GuardExit.FAILED);
 }
 
-/** Why the path cannot be accessed in this mode, if it cannot. */
+/** Returns why `path` cannot be accessed in `mode`, or undefined if access is allowed. */
 function refusal(path: string, mode: number): string | undefined {
   try {
     accessSync(path, mode);

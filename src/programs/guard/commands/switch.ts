@@ -16,7 +16,7 @@ import { type PendingGuard, SwitchError, Switcher, type SwitchProgress } from ".
 import { registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 
 const GUARDS_SHOWN_MAX = 10;
-/** Progress is not logged for this long, because most switchovers finish sooner. */
+/** The delay before progress is first logged. Most switchovers finish sooner. */
 const QUIET_MS = 1_000;
 
 const WAIT_FLAGS = [

@@ -20,8 +20,8 @@ export class JobControl {
   }
 
   /**
-   * Handles a signal having suspended the command, whose process group is `pid`. If the guard
-   * suspends itself too, this blocks until it is resumed.
+   * Called when a signal has suspended the command, whose process group is `pid`. The guard may
+   * suspend itself too, in which case this call blocks until the guard is resumed.
    */
   stopped(pid: number, signal: number): void {
     const action = decideOnStop(signal, this.#foreground(pid));
@@ -33,7 +33,8 @@ export class JobControl {
       this.#hasLentTerminal = true;
       setForegroundGroup(pid);
     }
-    // Resume the command here too: without a controlling shell, the guard gets no SIGCONT.
+    // Resume the command if it is still suspended. Forwarding SIGCONT is not enough, because a
+    // guard without a controlling shell never receives that signal.
     if (isStopped(pid)) send(-pid, constants.signals.SIGCONT);
   }
 
@@ -46,9 +47,9 @@ export class JobControl {
   }
 
   /**
-   * Whether the guard is the only process in the terminal's foreground group. In a pipeline or a
-   * script it is not, and that group keeps the terminal until the command reads from it or
-   * configures it.
+   * Whether the guard is the only process in the terminal's foreground process group. In a pipeline
+   * or a script, the group has other processes too. The group then keeps the terminal until the
+   * command tries to read from or configure the terminal.
    */
   #isAloneInForeground(): boolean {
     return foregroundGroup() === this.#group && membersOfGroup(this.#group).length === 1;

@@ -7,7 +7,7 @@ export interface ExecRequest {
   readonly command: readonly string[];
   readonly env: readonly string[];
   readonly caller: CallerState;
-  /** The guard's pid, which the caller knows as the process that it started. */
+  /** The guard's pid. The guard's caller takes this to be the pid of the command. */
   readonly callerPid: number;
   readonly takesTerminal: boolean;
 }
@@ -36,7 +36,10 @@ export type ToWatchdog =
 export type FromWatchdog =
   | { readonly kind: "ready" }
   | { readonly kind: "signalled" }
-  /** The command exited with 0 and left processes, as a daemon does. They are being stopped. */
+  /**
+   * The command exited with 0 but left processes running, as a daemon does. The watchdog is
+   * stopping those processes.
+   */
   | { readonly kind: "daemonized" }
   /** The command could not start; `code` is the errno name. An "exited" message follows. */
   | { readonly kind: "failed"; readonly code: string | undefined; readonly message: string }

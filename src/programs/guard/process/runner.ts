@@ -40,7 +40,10 @@ export class ProcessRunner implements Runner {
   readonly #watchdog: WatchdogClient;
   readonly #job = new JobControl();
   #isStopping = false;
-  /** The configuration last written to the command's file, until the file is marked as expired. */
+  /**
+   * The configuration last written to the command's file. Cleared when the file is marked as
+   * expired.
+   */
   #written: Permit | undefined = undefined;
 
   constructor(options: RunnerOptions, listener: () => Listener) {

@@ -20,7 +20,7 @@ const NODE_FLAGS = ["--disable-sigusr1", "--max-semi-space-size=1", "--v8-pool-s
 
 export interface WatchdogEvents {
   message(message: FromWatchdog): void;
-  /** The watchdog died, and no process of the command is left. */
+  /** Called after the watchdog has died, once none of the command's processes is left. */
   lost(cause: string): void;
 }
 
@@ -100,7 +100,8 @@ export class WatchdogClient {
       // Forget an exited child, because its pid can be reused.
       if (kind === "exited") unrelated.delete(pid);
     });
-    // Prefer the result of reaping to /proc, which may hide the processes of other users.
+    // If every child belongs to the command, `hasChildren` is the answer. Read /proc only
+    // otherwise, because it may hide the processes of other users.
     if (unrelated.size === 0) return hasChildren;
     return ownChildren().some((pid) => !unrelated.has(pid));
   }

@@ -35,7 +35,10 @@ let current: Run | undefined;
 
 class Run {
   readonly stopTimer: StopTimer;
-  /** The main process, until it has exited, and the pipe on which it reports a failed exec. */
+  /**
+   * The command's main process: its pid, and the pipe on which it reports a failed exec. Undefined
+   * once the process has exited.
+   */
   #main: { readonly pid: number; readonly errors: number } | undefined = undefined;
   #status = 0;
   #killGroup: (() => void) | undefined = undefined;

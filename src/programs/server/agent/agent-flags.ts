@@ -71,14 +71,16 @@ export async function withAgentDefaults(
   return settings;
 }
 
-/** Whether no flag gives this host's address, so that it is taken from the route to --join. */
+/**
+ * Whether this host's address must be derived from the route to --join, because no flag sets it.
+ */
 export function derivesAddress(given: Settings): boolean {
   return !given.get("advertise-address") && !given.get("initial-advertise-peer-urls");
 }
 
 /**
- * The entries of --join, plus the other members in --initial-cluster, for a member that used to run
- * without an agent.
+ * Returns the entries of --join, plus the other members in --initial-cluster. A member that used to
+ * run without an agent has its peers in --initial-cluster.
  */
 export function joinEntriesOf({
   flags,
@@ -135,7 +137,8 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     dataDirectory: resolve(dataDirectory),
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,
-    // The Helm chart passes --size as an upper limit. Its replica count sets the number of voters.
+    // Under the Helm chart, treat --size as only an upper limit. The chart's replica count sets the
+    // actual number of voters.
     isSizeLimit:
       placeOf(config, true).runner === "pod" &&
       flags.join.some((entry) => entry.startsWith("srv+")),

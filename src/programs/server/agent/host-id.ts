@@ -12,14 +12,17 @@ export type HostIdentity = Pick<AgentSettings, "hostId" | "usesMachineId">;
 
 export interface HostIdSources {
   readonly flag: string;
-  /** The data directory is from a release whose default host id was the unhashed machine ID. */
+  /**
+   * Whether the data directory is from a release whose default host id was the unhashed machine ID.
+   */
   readonly usedMachineId: boolean;
   readonly machineId: string;
 }
 
 export function hostIdentityOf({ flag, usedMachineId, machineId }: HostIdSources): HostIdentity {
   if (flag !== "") return { hostId: flag, usesMachineId: false };
-  // Keep the old host id: the fleet record refers to the host by it, for example if drained.
+  // Keep the unhashed machine ID as the host id. The fleet record refers to hosts by id, for
+  // example to mark them as drained.
   if (usedMachineId && machineId !== "") return { hostId: machineId, usesMachineId: true };
   // OS images ship /etc/machine-id empty, or with the word "uninitialized".
   const hostId = MACHINE_ID.test(machineId) ? publicHostId(machineId) : hostname();

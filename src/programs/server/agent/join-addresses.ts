@@ -68,7 +68,10 @@ function oneHost(url: string): JoinTarget {
 
 export interface JoinOptions {
   readonly entries: readonly JoinEntry[];
-  /** This host advertises a loopback address, so the whole fleet runs on this machine. */
+  /**
+   * Whether this host advertises a loopback address, meaning that the whole fleet runs on this
+   * machine.
+   */
   readonly isLocalFleet: boolean;
   readonly dns: Dns;
   readonly logger: Logger;
@@ -108,8 +111,9 @@ export class JoinAddresses {
   }
 
   /**
-   * What --join resolves to, each name once. An unresolved host name counts as one future host if
-   * other entries resolve. Any other unresolved entry has an unknown number of hosts.
+   * The targets that --join resolves to, without duplicate names. An entry that has not resolved is
+   * listed without URLs. Its host count is 1 if it is a host name and another entry has resolved,
+   * and is unknown otherwise.
    */
   get listings(): JoinTarget[] {
     const all = this.#options.entries.flatMap((entry): readonly JoinTarget[] => {

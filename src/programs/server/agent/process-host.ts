@@ -44,7 +44,10 @@ export interface ProcessHostOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly peerPorts: PeerPorts;
-  /** Returns the agent, which exists by the time that any method is called. */
+  /**
+   * Returns the agent. The agent is created later than this host, but before any of the host's
+   * methods is called.
+   */
   readonly agent: () => Agent;
   readonly onServing: () => void;
   readonly restart: () => void;

@@ -57,7 +57,8 @@ export async function startAgent(
   for (const finding of agentFindings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
-  // Check that the audit log can be opened now, instead of failing when a member is needed here.
+  // Open and close the audit log as a test, so that a bad path fails at startup and not later, when
+  // this host has to run a member.
   await (await prepareAudit({ config, logger }))?.abandon?.();
   // Load this code now: an upgrade may replace its files before it is needed.
   await import("../recovery/disaster-work.ts");
@@ -123,7 +124,7 @@ function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {
   });
 }
 
-/** Calls `restart` when the agent should advertise another address than it does. */
+/** Watches this host's address, and calls `restart` when the advertised address should change. */
 function watchAddress(config: ServerConfig, logger: Logger, restart: () => void): Timer {
   const from = hostOf(config.advertisePeerUrls[0] ?? "");
   const entries = joinEntriesOf(config);

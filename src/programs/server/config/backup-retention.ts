@@ -5,7 +5,7 @@ import { readLongDurationMs } from "./flag-value.ts";
 
 const DIRECTORY_DEFAULT = "24h";
 const BUCKET_DEFAULT = "24h,hourly=7d,daily=30d";
-/** The longest retention for each tier, chosen to keep the number of snapshots within the limit. */
+/** The longest retention allowed for each tier. It bounds the number of snapshots that are kept. */
 const TIER_MAX: Readonly<Record<RetentionTier["every"], string>> = {
   hourly: "40d",
   daily: "2y",
@@ -42,7 +42,8 @@ export function readBackupRetention(
     if (retentionTiers.some((tier) => tier.every === every)) throw refuse(`${every} is repeated`);
     const keepMs = read(duration);
     if (keepMs > read(TIER_MAX[every])) throw refuse(`${every} can be at most ${TIER_MAX[every]}`);
-    // This also catches "monthly=12m", in which m means minutes.
+    // Reject a tier that is not longer than the base retention. This also catches "monthly=12m",
+    // where m means minutes and not months.
     if (keepMs <= retentionMs) throw refuse(`${part} is not longer than ${window}`);
     retentionTiers.push({ every, keepMs });
   }

@@ -5,7 +5,7 @@ import { FLAG_BY_NAME, type Flag, FLAGS, isOwn, isRemoved } from "./flag-table.t
 import { readValue } from "./flag-value.ts";
 import { minorVersionOf } from "./versions.ts";
 
-/** Values by flag name, as text; checked against the flag's kind. */
+/** Each flag's value as text, by flag name. The text has been validated for the flag's type. */
 export type Settings = Map<string, string>;
 
 /** etcd's subcommands that Holdfast lacks, and what to do instead. */

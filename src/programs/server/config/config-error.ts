@@ -6,5 +6,7 @@ export class ConfigError extends Error {
   }
 }
 
-/** An option depends on something that may be there at the next start, such as DNS or a mount. */
+/**
+ * A configuration error that may be gone at the next start, such as a missing DNS name or mount.
+ */
 export class TransientConfigError extends ConfigError {}

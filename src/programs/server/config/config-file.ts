@@ -20,9 +20,9 @@ import { FLAG_BY_NAME, type Flag, isOwn } from "./flag-table.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** The smallest duration without a unit that Holdfast's own keys accept: 100 ms. */
+/** The minimum for a duration written without a unit in a Holdfast-only key: 100 ms. */
 const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
-/** For etcd's keys, a duration without a unit below this only causes a warning: 1 ms. */
+/** In a key that etcd also has, a duration without a unit causes a warning if it is below 1 ms. */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
 /** A section of the file. Maps each key to the name of its flag, or to a nested section. */

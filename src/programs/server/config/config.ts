@@ -10,15 +10,26 @@ import type { Flags } from "./flag-table.ts";
 export interface TlsSide {
   /** The certificate files. If there are none, https URLs need `isAuto` or `usesSecret`. */
   readonly files: TlsOptions | undefined;
-  /** For outgoing peer connections, which may present another certificate than the listeners. */
+  /**
+   * The TLS options for outgoing peer connections, whose certificate may differ from the listeners'
+   * certificate.
+   */
   readonly dialling: TlsOptions | undefined;
-  /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
+  /** Whether to generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
-  /** The certificates come from --cluster-secret-file, since no flag sets other certificates. */
+  /**
+   * Whether the certificates come from --cluster-secret-file. Certificate flags take precedence.
+   */
   readonly usesSecret: boolean;
-  /** This side presents a certificate of its own, and the cluster secret verifies its callers. */
+  /**
+   * Whether callers are verified with the cluster secret, although the certificate that this port
+   * presents does not come from the secret.
+   */
   readonly verifiesBySecret: boolean;
-  /** With --tls-transition: what this side accepts beside the cluster secret, if anything. */
+  /**
+   * With --tls-transition, the kind of connection that is still accepted in addition to connections
+   * that use the cluster secret.
+   */
   readonly movesFrom: "plain" | "certificates" | undefined;
   /** The name that a dialed member's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
@@ -38,10 +49,12 @@ export interface ServerConfig {
   readonly walDirectory: string | undefined;
 
   readonly listenClientUrls: readonly string[];
-  /** If any of these is set, the client URLs serve only gRPC and health reports. */
+  /**
+   * Separate URLs for HTTP. If there are any, the client URLs serve only gRPC and health reports.
+   */
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
-  /** If undefined, the listen URLs are advertised, with the ports that were actually bound. */
+  /** The client URLs to advertise. Defaults to the listen URLs, with the ports actually bound. */
   readonly advertiseClientUrls: readonly string[] | undefined;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
@@ -71,6 +84,9 @@ export interface ServerConfig {
   readonly tracing: TracingSettings | undefined;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
-  /** The etcd minor version stored in the data directory, if any. Read after locking it. */
+  /**
+   * The etcd minor version stored in the data directory, if any. It is filled in after the
+   * directory has been locked.
+   */
   readonly keptMinorVersion?: number;
 }

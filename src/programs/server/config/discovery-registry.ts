@@ -19,9 +19,9 @@ export interface Registration {
 
 export interface DiscoveryRegistry {
   readonly token: string;
-  /** The value of the size key, which an operator writes. */
+  /** The expected number of members, as the operator wrote it to the discovery size key. */
   readonly size: string | undefined;
-  /** In the order of their creation. */
+  /** The members' registrations, oldest first. */
   readonly registrations: readonly Registration[];
 }
 

@@ -16,8 +16,8 @@ export function applyFileRules(settings: Settings, warn: Warn): void {
     settings.delete(name);
     warn(`ignoring a configuration file key that etcd 3.${minorVersion} no longer has`, name);
   }
-  // On the command line, listen-client-urls requires advertise-client-urls. In a file, etcd uses
-  // its default instead.
+  // Fill in the default advertise-client-urls, as etcd does for a file that sets only
+  // listen-client-urls. On the command line, the same omission is an error.
   const advertised = "advertise-client-urls";
   if (settings.has("listen-client-urls") && !settings.has(advertised)) {
     const scheme = settings.get("cluster-secret-file") ? "https:" : "http:";

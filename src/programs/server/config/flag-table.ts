@@ -49,7 +49,10 @@ type ValueOf<Spec> = Spec extends { readonly choices: readonly (infer Choice)[] 
 
 export type FlagName = keyof Specs;
 
-/** The flags that are compared between hosts by their effect, such as a file's content. */
+/**
+ * The flags for which the health check compares the effect between hosts, and not the value: for
+ * example a file's content, and not its path.
+ */
 export type EffectFlagName = {
   [Name in FlagName]: Specs[Name] extends { readonly agreement: "effect" } ? Name : never;
 }[FlagName];
@@ -73,7 +76,7 @@ const DECLARED: readonly Flag[] = Object.entries(SECTIONS).flatMap(([section, sp
 type SettingOf<Spec> = Spec extends { readonly setting: infer Name extends string } ? Name : never;
 type DeclaredSettings = { readonly [Name in FlagName as SettingOf<Specs[Name]>]: Flags[Name] };
 
-/** The value of each flag that declares a `setting`, under that name. */
+/** Returns the values of the flags that declare a `setting`, keyed by the setting's name. */
 export function declaredSettings(flags: Flags): DeclaredSettings {
   const entries = DECLARED.flatMap(({ name, setting }) =>
     setting === undefined ? [] : [[setting, flags[name as FlagName]]],

@@ -26,7 +26,7 @@ import { minorVersionOf } from "./versions.ts";
 
 export interface Resolved {
   readonly config: ServerConfig;
-  /** To be logged once the log is open. */
+  /** Warnings about the configuration, to be logged once the log is open. */
   readonly warnings: readonly string[];
 }
 

@@ -30,7 +30,7 @@ export async function tryLaterSteps(config: ServerConfig): Promise<void> {
 export interface TriedStart {
   /** Why a start would fail, or refuse the data. */
   readonly blocker?: string | undefined;
-  /** No other member responded, so this one may have been removed while it was down. */
+  /** Whether no peer responded. If so, this member may have been removed while it was down. */
   readonly isMembershipUnknown?: boolean;
   /** Problems that may stop a real start, but may also be caused by the rehearsal's environment. */
   readonly warnings?: readonly string[];

@@ -6,11 +6,11 @@ import type { Finding } from "#runbook";
 
 /** The stages of a stop, in order. Within a stage, the part that started last closes first. */
 const STAGES = [
-  // Clients are still served. Close here anything that would keep their calls open.
+  // In this stage, clients are still served. Use it to close anything that keeps their calls open.
   "serving",
   // In this stage, open calls are ended, and then client connections are closed.
   "calls",
-  // No client is left. The member runs until the end of this stage.
+  // In this stage, all clients are gone. The member keeps running until the stage ends.
   "member",
   "last",
 ] as const;
@@ -32,7 +32,10 @@ export interface Feature<Service = undefined> {
 
 /** A feature that has loaded its code and opened its output, before the member opens. */
 export interface Prepared<Needs, Service = undefined> {
-  /** Called in the event-loop iteration in which the member opened, before it applies an entry. */
+  /**
+   * Starts the feature. It is called in the same event-loop iteration in which the member opens,
+   * before the member applies any entry.
+   */
   readonly start: (needs: Needs) => Feature<Service>;
   /** Called instead of `close` if the server's start fails before the feature has started. */
   readonly abandon: Closing["run"] | undefined;

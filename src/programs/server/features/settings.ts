@@ -46,7 +46,8 @@ export function startSettings(running: Running): Feature {
   const { config, logger, member, ports, peerPorts, isAgent } = running;
   const { name, listenPeerUrls } = config;
   const fromAgent = isAgent ? agentFindings(config) : [];
-  // The warnings of the agent and of --tls-transition already say that the peer port is open.
+  // Whether a warning from the agent or about --tls-transition already reports the exposed peer
+  // port.
   const isCovered = fromAgent.length > 0 || config.peerTls.movesFrom !== undefined;
   const settings = { name, listenPeerUrls, clientTls: ports.tls, peerTls: peerPorts.tls };
   const exposure = (find: typeof peerExposure): Finding[] =>

@@ -19,7 +19,7 @@ export interface InEffect {
   readonly secret: ClusterSecret | undefined;
   readonly clientTls: TlsMaterial | undefined;
   readonly peerTls: TlsMaterial | undefined;
-  /** For connections to peers, which may present another certificate. */
+  /** The TLS material for outgoing peer connections, which may use a separate certificate. */
   readonly diallingTls?: TlsMaterial | undefined;
   readonly signer: TokenSigner | undefined;
 }

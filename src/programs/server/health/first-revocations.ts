@@ -1,6 +1,6 @@
 /**
- * A new member does not know the other hosts' revocations, so it fetches them before it admits
- * clients.
+ * Fetches the other hosts' certificate revocations before a new member admits clients. A new member
+ * has no saved copy of them.
  */
 import { errorText } from "#base";
 import { pathsOf, readPeers } from "#datadir";

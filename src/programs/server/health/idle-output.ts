@@ -12,7 +12,7 @@ import { requireWritable } from "../process/writable-paths.ts";
 const FREE_BYTES_MIN = 1024 * 1024;
 
 export class IdleOutput {
-  /** Why the path cannot be opened for writing, if so. */
+  /** Why the path cannot be opened for writing. Undefined if no such problem is known. */
   refusal: string | undefined;
   readonly #check: FileCheck;
 

@@ -34,7 +34,7 @@ import { SharedRevocations } from "./revocations.ts";
 import { TokenKey } from "./token-key.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
-/** A stop waits this long for the revocations to be saved. */
+/** How long shutdown waits for the certificate revocations to be saved. */
 const CLOSE_MS = 500;
 /** A report waits this long for the key of --auth-token to be read. */
 const KEY_WAIT_MS = 200;
@@ -207,8 +207,8 @@ class MemberHealth {
     revocations.endRound(member.leader !== 0n);
     revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
     const self = formatId(member.id);
-    // Exit after losing the data files only if another member is leader. Wait one round first, so
-    // that the other members have time to notice if their files were deleted too.
+    // If this member has lost its data files, exit, but only if another member is leader. Wait one
+    // polling round first, to give the other members time to notice if they lost their files too.
     const isReplaceable =
       this.#wasLost &&
       clusterReport.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);

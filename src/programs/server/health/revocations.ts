@@ -29,7 +29,10 @@ import type { Finding } from "#runbook";
 import { array, type Infer, object, parseAs, string } from "#schema";
 import { fingerprint } from "./fingerprints.ts";
 
-/** How often a name can be revoked. The count takes 16 bits of a certificate's serial number. */
+/**
+ * The maximum number of times that a name can be revoked. The count is stored in 16 bits of a
+ * certificate's serial number.
+ */
 const NAME_REVOCATIONS_MAX = 0x10000;
 
 /**
@@ -41,7 +44,7 @@ const SAVED = array(
     sender: string,
     digest: string,
     lists: array(LISTS),
-    /** The entries of `lists` that this host's own files have had too. */
+    /** The revocations in `lists` that are, or once were, also in this host's files. */
     shared: array(string).optional(),
   }),
 );
@@ -53,7 +56,10 @@ type Learned = Infer<typeof SAVED>[number];
  */
 const EDITED = "edited";
 
-/** Returns the entries that `keeps` accepts. Each is passed as a string, such as "serial 1f". */
+/**
+ * Returns `lists` with only the revocations for which `keeps` returns true. `keeps` receives each
+ * revocation as a string, such as "serial 1f".
+ */
 function filtered(lists: Lists, keeps: (entry: string) => boolean): Lists {
   return {
     ...lists,
@@ -91,9 +97,10 @@ function withShared(learned: Learned, own: ReadonlySet<string>): Learned {
 }
 
 /**
- * Called when the sender has responded. Entries that it still revokes, but this host does not, are
- * removed from `shared`, so that they stay in force if the sender becomes unreachable. Peer entries
- * are not removed, since revoking a peer may be what makes the sender unreachable.
+ * Updates `shared` after the sender has responded. A revocation that the sender still has, but this
+ * host's files (`own`) no longer have, is removed from `shared`. `withoutUndone` then leaves the
+ * revocation in force if the sender becomes unreachable. Revocations of peer certificates stay in
+ * `shared`, since they may be what makes the sender unreachable.
  */
 function asConfirmed(learned: Learned, own: ReadonlySet<string>): Learned {
   const shared = learned.shared?.filter((entry) => own.has(entry) || entry.startsWith("peer "));
@@ -158,9 +165,11 @@ export class SharedRevocations {
   readonly #options: SharedRevocationsOptions;
   readonly #own: OwnRevocations;
   #learned: readonly Learned[] = [];
-  /** The senders that are still in the cluster; undefined until that is known. */
+  /**
+   * The peer URLs of the hosts in the cluster, one string per host. Undefined before `setHosts`.
+   */
   #present: readonly string[] | undefined;
-  /** The senders that have responded since the last round. */
+  /** The hosts that have responded since the last polling round ended, by their peer URLs. */
   readonly #heard = new Set<string>();
   /**
    * The number of consecutive polling rounds without a leader. A single one may be just an

@@ -1,4 +1,4 @@
-/** The health of a host without a member: whether it could run one. */
+/** Reports the health of a standby host, including whether it could run a member. */
 import type { AgentState } from "#assessment";
 import { errorText } from "#base";
 import { requireSpaceForStore, WriteCheck } from "#datadir";
@@ -48,8 +48,8 @@ export class StandbyHealth {
   readonly #timer: Timer;
   readonly #start = new FileCheck(START_PATHS, () => this.#checkStart());
   /**
-   * Checks of the paths that a member would write to. A member can serve even while these writes
-   * fail, so a full disk there does not keep this host from running one.
+   * Checks of the audit log, witness and backup locations. A member can serve even while writes to
+   * them fail, so a full disk there does not make this host unfit to run a member.
    */
   readonly #audit: IdleOutput | undefined;
   readonly #witness: IdleOutput | undefined;
@@ -104,8 +104,8 @@ export class StandbyHealth {
   }
 
   /**
-   * Reports that no other host responds. If only one other host responded before, the message names
-   * it, since the fault may be on that host.
+   * Returns a message if no other host responds. If this host previously reached exactly one peer,
+   * the message includes that peer's name, since the peer may be at fault.
    */
   #isolation(): string | undefined {
     if (this.#aloneChecks < ALONE_CHECKS || this.#options.neighbors().length > 0) return undefined;

@@ -26,8 +26,8 @@ export function grpcLimitsOf(config: ServerConfig): typeof GRPC_LIMITS_DEFAULT {
 }
 
 /**
- * While memory is short, closes the connections that use the most. The result reports how many have
- * been closed so far.
+ * Arranges to close the connections that buffer the most data whenever memory is short. Returns a
+ * function that gives the number of connections closed so far.
  */
 export function shedWhenShort(
   grpc: Pick<GrpcServer, "shed">,

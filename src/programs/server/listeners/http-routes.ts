@@ -32,9 +32,9 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         scheduler: routes.scheduler,
         messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
         minorVersion: config.minorVersion,
-        // If this is true, the gateway refuses client certificates that have a common name. It is
-        // false with the cluster secret: all its certificates have one, so every client would be
-        // refused.
+        // Whether the gateway must refuse client certificates that have a common name. This is off
+        // with the cluster secret: every certificate derived from the secret has a common name, so
+        // every client would be refused.
         hasCertificateUsers: () =>
           flags["client-cert-auth"] &&
           !config.clientTls.usesSecret &&

@@ -49,7 +49,8 @@ function causeOf(settings: PortSettings): string | undefined {
   if (!peerTls.asksForCertificate) return "it asks for no certificate";
   if (peerTls.restrictsNames) return undefined;
   if (peerTls.anchors.length === 0) return "it trusts every CA of the system";
-  // A client CA that a peer CA signed counts as shared too: clients can send it in their chain.
+  // Whether the client and peer ports share a CA. This includes a client CA that was signed by a
+  // peer CA, because a client can send it to the peer port as an intermediate certificate.
   const isShared = clientTls?.anchors.some((client) =>
     peerTls.anchors.some(
       ({ publicKey }) => client.publicKey.equals(publicKey) || client.verify(publicKey),

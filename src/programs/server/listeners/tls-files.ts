@@ -19,9 +19,11 @@ const WARNING_PERIOD_MS = 24 * HOUR_MS;
 
 export interface TlsPair {
   readonly listening: TlsMaterial;
-  /** For connections to other members. */
+  /** The TLS material for outgoing connections to other members. */
   readonly dialling: TlsMaterial;
-  /** The certificate was generated here, so other members' certificates cannot be verified. */
+  /**
+   * Whether this member generated its certificate. If so, it cannot verify its peers' certificates.
+   */
   readonly isSelfSigned: boolean;
   /** Stops watching the expiry. */
   close(): void;

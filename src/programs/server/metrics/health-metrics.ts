@@ -10,7 +10,8 @@ export function healthMetrics(
     const found = findings();
     if (found === undefined) return [];
     const byCode = Map.groupBy(found, ({ state }) => state);
-    // Every code has a sample, so that an alert does not depend on a series that comes and goes.
+    // Emit a sample for every finding code, even at zero, so that alerts never see a missing
+    // series.
     return Array.from(new Set<string>([...STATE_NAMES, ...byCode.keys()]), (code) => ({
       labels: { code },
       value: byCode.get(code)?.length ?? 0,

@@ -1,4 +1,4 @@
-/** Metrics of the memory limit. A member without one has none of them. */
+/** Metrics about the memory limit. They are omitted if the member has no memory limit. */
 import type { Member } from "#member";
 import { counter, gauge, type MetricSource } from "#prometheus";
 

@@ -21,7 +21,8 @@ const EXTERNAL_CHECK_MS = 1_000;
  */
 const COLLECT_LESS = [
   `--${EXTERNAL_IN_LIMIT}`,
-  // V8's default factor of up to four would let garbage exceed a member's memory budget.
+  // Let the heap grow by only 25% between major GCs. By default V8 lets it grow up to fourfold, and
+  // the garbage would exceed a member's memory budget.
   "--heap-growing-percent=25",
 ];
 
@@ -43,9 +44,9 @@ export function tuneRuntime(): void {
 }
 
 /**
- * Stops counting external memory toward V8's limit before that limit is reached. V8 limits heap
- * plus external memory to twice the old generation's limit, and near it every GC is a major one. A
- * large key index, which is external memory, could cause that.
+ * Watches external memory (such as a large key index), and tells V8 to stop counting it once it
+ * grows too large. V8 limits heap plus external memory to twice the old generation's limit. Near
+ * that combined limit, every GC is a major GC.
  */
 function watchExternalMemory(): void {
   const isOutgrown = (): boolean => {
@@ -60,8 +61,8 @@ function watchExternalMemory(): void {
 }
 
 /**
- * The young generation size set by `bin/holdfast` is meant for the main thread only. Reset it, or
- * V8 would apply it to every worker, ignoring `resourceLimits`.
+ * Resets the young generation size that `bin/holdfast` set for the main thread. Otherwise V8 would
+ * apply that size to every worker, and ignore the worker's `resourceLimits`.
  */
 export function enableWorkerHeapLimits(): void {
   setFlagsFromString("--max-semi-space-size=0");

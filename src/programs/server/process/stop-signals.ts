@@ -26,7 +26,10 @@ export function ignoreUserSignals(): void {
   for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => undefined);
 }
 
-/** Calls `stop` on the first signal. Another one after `REPEAT_MS_MAX` exits immediately. */
+/**
+ * Calls `stop` on the first SIGTERM or SIGINT. A further signal more than `REPEAT_MS_MAX` later
+ * ends the process immediately.
+ */
 export function stopAtSignal(stop: (signal: NodeJS.Signals) => void): void {
   let firstMs: number | undefined;
   const onSignal = (signal: NodeJS.Signals): void => {

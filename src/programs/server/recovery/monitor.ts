@@ -35,7 +35,10 @@ import type { ReplacedFile } from "./replaced-file.ts";
 
 /** The poll interval, in election timeouts, while all reachable hosts follow the same leader. */
 const CALM_TIMEOUTS = 10;
-/** How long to wait for an old cluster to connect. It dials its members' addresses every 100 ms. */
+/**
+ * How long to wait for a previous cluster to connect to this host. A running cluster dials its
+ * members' addresses every 100 ms.
+ */
 const CALLERS_WAIT_MS = 300;
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
@@ -108,13 +111,14 @@ export class RecoveryMonitor {
 
   report(): HostFacts {
     const { config, member: running } = this.#options;
-    // Ask the core, which knows the incarnation even while the store is lost.
+    // Get the incarnation from the member's core, which has it even if the store has been lost.
     const incarnation = running.core.incarnation();
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;
-    // Without an agent, nothing decides whether a recovery replaced the old cluster or made a
-    // separate copy. Assume that it replaced it, which is safe because no host polls a copy.
+    // Treat the `unsettled` clusters as replaced by this cluster. Only agents determine whether a
+    // recovery replaced the old cluster or made a separate copy of it. Assuming a replacement is
+    // safe, because no host polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
     const { unsettled, copiedFrom, formerUrls } = own ?? {};
     const record = { predecessors, unsettled, copiedFrom, formerUrls };
@@ -238,8 +242,8 @@ export class RecoveryMonitor {
     const { fleet } = this.member;
     const step = this.#isChanging ? undefined : nextSeatStep(this.hosts());
     if (step === undefined) return;
-    // Skip the removal if the member was heard from recently: it may have rejoined since its
-    // report.
+    // Do not remove a member that was heard from recently. It may have rejoined since it sent the
+    // report on which this step is based.
     if (
       step.kind === "remove" &&
       fleet.silentMs(parseId(step.id)) < config.flags["election-timeout"]

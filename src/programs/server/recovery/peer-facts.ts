@@ -24,7 +24,10 @@ const FROM = "x-holdfast-facts-from";
  */
 const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
-/** The most URLs of non-members that are polled. Further ones wait until one is forgotten. */
+/**
+ * The maximum number of non-member URLs to poll. At the limit, a new URL must wait until an old URL
+ * is forgotten.
+ */
 const LEARNED_MAX = 32;
 const FORGET_MS = 600_000;
 
@@ -40,7 +43,7 @@ interface Local {
 }
 
 export class PeerFacts {
-  /** Set once the member runs. */
+  /** Access to this host's member. Undefined until the member is running. */
   local: Local | undefined;
   readonly #run = randomUUID();
   readonly #http: HttpClient;
@@ -90,9 +93,9 @@ export class PeerFacts {
     const others = new Map<string, HostFacts>();
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
-      // Do not ask a host of this member's former cluster to poll back. If that cluster no longer
-      // dials this host, it has removed this member, and must not be replaced by this member's new
-      // cluster.
+      // Ask only hosts in `known` to poll this host back, and never hosts in `former`. If the
+      // former cluster no longer dials this host, it has removed this member. This member's new
+      // cluster must then not replace the former cluster.
       const isKnown = known.includes(url);
       const from = (isKnown && isUrgent && self.peerUrls[0]) || "-";
       try {
@@ -114,8 +117,9 @@ export class PeerFacts {
   }
 
   /**
-   * The URLs to poll. `former` lists where another recovery of the same cluster may be running. It
-   * is empty for a copy of the cluster at other addresses.
+   * Returns the peer URLs to poll. `known` has the members' URLs and the URLs passed to `learn`.
+   * `former` has the cluster's URLs from before its recovery, where a second recovery of the same
+   * cluster may be running. `former` is empty if this cluster is a copy at other addresses.
    */
   #urlsFor(self: HostFacts, ownUrls: readonly string[]): { known: string[]; former: string[] } {
     for (const [url, atMs] of this.#learnedAtMs)

@@ -40,7 +40,7 @@ export interface DisasterHost {
 export interface DisasterOptions {
   readonly host: DisasterHost;
   readonly config: ServerConfig;
-  /** In a fleet: the survivors' zones, and what a recovery does with them. */
+  /** Returns the surviving hosts' zones, with notes on how a recovery treats them. Fleets only. */
   readonly zones?: () => { readonly names: string[]; readonly notes: string[] };
   /** Resolves when the member that was started last answers clients. */
   readonly serving: () => Promise<void>;

@@ -9,7 +9,7 @@ import { fetchCluster, fetchIdentity } from "#peer";
 import type { HttpClient } from "#io";
 import { runsMember } from "#recovery";
 
-/** The longest delay of a start when nothing responds at the member's own address. */
+/** The timeout for probing the member's registered peer URL. Startup waits for the probe. */
 const ANSWER_MS_MAX = 500;
 
 interface SecondCopyOptions {

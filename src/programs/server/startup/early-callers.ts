@@ -1,6 +1,7 @@
 /**
- * Records which members dial this one while it starts. Their cluster lists this address, so a
- * member with an empty data directory can find that cluster even if its flags name none of them.
+ * Records the peers that connect to this member while it starts. Such a peer belongs to a cluster
+ * that has this address in its member list. A member with an empty data directory can thus find its
+ * cluster even if its flags list none of the peers.
  */
 import { randomUUID } from "node:crypto";
 import { type HttpClient, readAll } from "#io";

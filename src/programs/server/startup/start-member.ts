@@ -59,10 +59,10 @@ const STOP_WAIT_MS = 3_000;
 const LAST_WRITES_MS = 200;
 
 export interface RunningMember {
-  /** The URLs that it listens on, with port 0 replaced by the real port. */
+  /** The client URLs that the member listens on, with port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
-  /** Lowercase hex, as in `member list`. */
+  /** The member ID in lowercase hex, as in `member list`. */
   readonly memberId: string;
   readonly clusterId: string;
   /** Resolves once clients are served, which requires a leader, except on a restarted replica. */

@@ -25,7 +25,7 @@ import { checkInitialCluster } from "../config/bootstrap-checks.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
 import { differenceOf, type Resolve } from "../config/same-urls.ts";
 
-/** A peer that does not respond delays a start by this much, at the default election timeout. */
+/** The timeout for querying a peer during startup, at the default election timeout. */
 const QUERY_MS_MAX = 500;
 /** The wait for peers to dial in. They redial every 100 ms if their cluster lists this address. */
 const CALLERS_WAIT_MS = 300;
@@ -81,9 +81,9 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   const { peerUrls } = discovery;
   const bootstrap = isNew ? bootstrapIds(parts) : undefined;
   let reports = await discover(discovery);
-  // Wait for an existing cluster to dial in. Otherwise a member configured as the only one would
-  // serve an empty store, and a joining member would fail. A single member on loopback does not
-  // wait, since incarnation-monitor.ts handles that case.
+  // If no cluster was found, wait for an existing cluster to connect to this address. Without the
+  // wait, a member whose flags list no peers would serve an empty store, and a joining member would
+  // fail. A single member on loopback does not wait: incarnation-monitor.ts covers it.
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {

@@ -29,7 +29,7 @@ const KERNEL_TICK_MS = 500;
 
 export interface SubnetAgentOptions extends HostOptions {
   readonly prefix: string;
-  /** Undefined in the standalone watchdog, which keeps its state only in memory. */
+  /** The path of the state file. Undefined in the standalone watchdog, which saves no state. */
   readonly stateFile: string | undefined;
   readonly graceSeconds: number;
   readonly renewMs: number;
@@ -38,7 +38,7 @@ export interface SubnetAgentOptions extends HostOptions {
 export interface SubnetAgentEvents {
   /** Called once, when containers can first be started. */
   ready(): void;
-  /** The agent cannot go on. */
+  /** Called when the agent hits an error from which it cannot recover. */
   failed(error: unknown): void;
 }
 
@@ -63,7 +63,10 @@ export class SubnetAgent {
   readonly #prober: Prober;
   /** The network configuration and subnets that the host is currently set up for. */
   #active: { readonly config: NetworkConfig; readonly subnets: Subnets } | undefined;
-  /** Like flanneld, a running agent keeps the configuration with which it got its lease. */
+  /**
+   * The network configuration under which the agent got its lease. Like flanneld, the agent ignores
+   * later changes until it restarts.
+   */
   #pinnedConfig: NetworkConfig | undefined;
   #reconciling: Promise<void> | undefined;
   #isDiscovered = false;
@@ -160,7 +163,7 @@ export class SubnetAgent {
     void this.#dnsLoop.stop();
     this.#prober.stop();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
-    // Close both again: a loop's last step may have opened a new socket or watch.
+    // Stop the prober and the watch again: a loop's last step may have reopened them.
     this.#prober.stop();
     this.#registry.disconnect();
     await this.#save(true);

@@ -5,7 +5,7 @@ import type { Cache } from "./state.ts";
 export interface StoreObservation {
   readonly table: SubnetTable;
   readonly incarnation: string | undefined;
-  /** The cached copy of the store was kept current by this process, and not loaded from disk. */
+  /** Whether this process read the cached keys from the store, as opposed to the state file. */
   readonly isCacheLive: boolean;
 }
 
@@ -54,9 +54,9 @@ async function findRewrittenHistory(
     const isIntact = past?.modRevision === newest.modRevision && past.value === newest.value;
     return isIntact ? undefined : `the store's history no longer contains ${newest.key}`;
   }
-  // After compaction, a lease deleted on purpose cannot be told from a lost one. Assume that it was
-  // lost, since restoring it by mistake only blocks a subnet for a day. Do not assume so if the
-  // cache was loaded from disk, because it may be very old.
+  // The history is compacted, so a lease that was deleted on purpose looks the same as a lost
+  // lease. Treat a missing lease as lost, since restoring it by mistake only blocks a subnet for a
+  // day. The exception is a cache loaded from disk, which may be very old.
   const lost = changed.find(({ key, modRevision }) => {
     const now = table.revisionOf(key);
     return now < modRevision && (now > 0 || isCacheLive);

@@ -23,7 +23,7 @@ import type { HostPorts } from "./ports.ts";
 import { type Problems, summarize } from "./problems.ts";
 import { Uplink } from "./uplink.ts";
 
-/** After the kernel refused something, the next attempt comes this much later. */
+/** The delay before retrying a change that the kernel rejected. */
 const RETRY_MS = 1_000;
 
 export interface HostOptions extends HostCheckOptions {
@@ -58,7 +58,7 @@ export class Host {
   storeAddresses: readonly string[] = [];
   /** The kernel's state at the last audit. */
   state: KernelState;
-  /** Containers can be started: the devices, the rules and subnet.env are in place. */
+  /** Whether containers can start: the devices, firewall rules and subnet.env are in place. */
   isReady = false;
   readonly macs: { 4: string | undefined; 6: string | undefined } = { 4: undefined, 6: undefined };
   readonly #ports: HostPorts;
@@ -193,7 +193,10 @@ export class Host {
     return (this.macs[family] = present ?? this.macs[family] ?? fresh());
   }
 
-  /** Removes subnet.env unless containers use the subnets. Resolves to true if none does. */
+  /**
+   * Removes subnet.env unless containers use the subnets. Resolves to whether the subnets are
+   * unused.
+   */
   async vacate(subnets: Subnets): Promise<boolean> {
     const isInUse = async (): Promise<boolean> => {
       await this.check.readContainers();
@@ -220,7 +223,8 @@ export class Host {
         this.state = await kernel.read();
         await this.#followUplink(target?.config.v6 !== undefined);
       }
-      // The audit may have found another address, MTU or MAC address.
+      // Check the target again, since rereading the kernel may have revealed a new IP address, MTU
+      // or MAC address.
       if (target !== undefined && this.#retarget(target)) this.#auditDueMs = nowMs;
       else if (target !== undefined && datapath !== undefined && this.uplink.fault === undefined)
         await this.#converge(datapath, target, isAudit);

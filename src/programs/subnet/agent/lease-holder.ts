@@ -31,7 +31,9 @@ const SETTLE_MS = 2_000;
 export interface HolderOptions {
   readonly renewMs: number;
   readonly graceSeconds: number;
-  /** flanneld owns the lease, so this process only writes it back when it is missing. */
+  /**
+   * Whether flanneld owns the lease. If so, this process writes the lease only when it is missing.
+   */
   readonly isObserver: boolean;
 }
 
@@ -61,7 +63,7 @@ export class LeaseHolder {
   #sent:
     | (Pick<SubnetLease, "key" | "publicIp" | "hostId"> & { readonly sinceMs: number })
     | undefined;
-  /** An etcd lease granted for a write that lost its race, kept for the next attempt. */
+  /** An unused etcd lease, left from a write that lost a race. The next write reuses it. */
   #spare:
     | { readonly id: bigint; readonly listedMs: number; readonly grantedMs: number }
     | undefined;
@@ -154,8 +156,9 @@ export class LeaseHolder {
         return false;
       case "verify": {
         const { publicIp, hostId } = decision.lease;
-        // Ping the lease's address only if no local containers would lose their subnet as a result.
-        // The reply could come from an unrelated machine that has the address by now.
+        // Decide whether the owner check may ping the lease's address. It may not while local
+        // containers use the subnet: a reply from an unrelated machine that now has the address
+        // would cost them their subnet.
         const asksNetwork =
           !isInUse &&
           hostId !== self.hostId &&
@@ -181,8 +184,9 @@ export class LeaseHolder {
   }
 
   /**
-   * Updates the claim once the store shows the record that was sent last. If the address and the
-   * hardware have changed since, the record would otherwise look like that of another host.
+   * Copies the public IP, host ID and start time of the last lease record sent into `claim`, once
+   * that record appears in the store. Otherwise, if this host's address and hardware have changed
+   * since the write, it would mistake the record for another host's.
    */
   #claimSentRecord(): void {
     if (this.#sent === undefined || this.claim === undefined) return;

@@ -26,22 +26,22 @@ export interface OwnershipFacts {
   readonly claim: Claim | undefined;
   /** The subnets to ask for, if they are free and this host has none yet. */
   readonly preferred: Subnets | undefined;
-  /** Containers have addresses in the claimed subnets. */
+  /** Whether containers have addresses in the claimed subnets. */
   readonly isInUse: boolean;
-  /** This process has seen a lease in the store with this host's current addresses (`self`). */
+  /** Whether this process has seen a stored lease with this host's current addresses (`self`). */
   readonly isPublished: boolean;
-  /** This process has held the lease on the claimed subnets at some time. */
+  /** Whether this process has ever held the lease on the claimed subnets. */
   readonly isHeld: boolean;
   /** Whether the writer of a lease is running, as far as that has been checked. */
   readonly ownerOf: (lease: SubnetLease) => OwnerState;
-  /** The networks that the host uses and no lease may overlap, if `own` are its subnets. */
+  /** Returns the host's networks, which no lease may overlap, given its container subnets `own`. */
   readonly hostNetworks: (own: Subnets | undefined) => readonly HostNetwork[];
   readonly mayAllocate: boolean;
   readonly random: bigint;
 }
 
 export type Decision =
-  /** The store has the right record. */
+  /** Keep the lease: its record in the store is already correct. */
   | { readonly action: "keep"; readonly lease: SubnetLease }
   /** Write the lease record, overwriting `replaces` and deleting `retires` if they are given. */
   | {
@@ -213,7 +213,10 @@ export function findMacHolder(
   );
 }
 
-/** An earlier lease of another machine for the same public address. It may just be stale. */
+/**
+ * Finds an earlier lease that has the same public address as `own` but a different host ID. The
+ * lease may be left over from a machine that no longer runs.
+ */
 export function findAddressTwin(table: SubnetTable, own: SubnetLease): SubnetLease | undefined {
   return [...table.leases.values()].find(
     ({ publicIp, hostId, sinceMs }) =>

@@ -29,8 +29,8 @@ import type { Cache } from "./state.ts";
 
 export const PROBE_MS = 500;
 /**
- * The interval between checks of the watch grows by this much per key, since a check scans all
- * keys.
+ * The time added for each key to the interval between checks of the watch. A check scans all keys,
+ * so larger networks are checked less often.
  */
 const VERIFY_MS_PER_KEY = 30;
 /** A watch that has not delivered a known change after this long is considered stalled. */
@@ -48,7 +48,7 @@ export class SubnetRegistry {
   config: NetworkConfig | undefined;
   /** Why the configuration in the store is not valid. */
   configError: string | undefined;
-  /** Counts changes, so that readers can skip work. */
+  /** A counter that grows with each change, so that readers can skip work while it is unchanged. */
   version = 0;
   /** When the store was last listed. */
   listedMs = 0;
@@ -60,7 +60,7 @@ export class SubnetRegistry {
   readonly #onChange: () => void;
   #epoch: Epoch | undefined;
   #unrestored: Map<string, SubnetLease>;
-  /** Cached, so that readers get the same array until something changes. */
+  /** The cached result of `leases`, so that readers get the same array until something changes. */
   #leases: readonly SubnetLease[] | undefined;
   #watch: { cancel(): void } | undefined;
   #isLive = false;
@@ -140,7 +140,10 @@ export class SubnetRegistry {
     this.#watch = undefined;
   }
 
-  /** Writes unless the store lost data since it was read. Resolves to whether any write applied. */
+  /**
+   * Commits the writes, on condition that the epoch key is unchanged, meaning that the store has
+   * not lost data since it was read. Resolves to whether any write was applied.
+   */
   async commit(writes: readonly Write[]): Promise<boolean> {
     const sameEpoch = { key: EPOCH_KEY, value: this.table.entries.get(EPOCH_KEY)?.value ?? "" };
     const revision = await this.#ports.store.commit(

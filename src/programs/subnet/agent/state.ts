@@ -28,7 +28,8 @@ export interface Claim extends Subnets {
   readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
   /**
-   * For a reservation, the ID of the store's epoch in which it was seen. Data loss changes the ID.
+   * If the subnets are reserved, the store's epoch ID when the reservation was seen. The epoch ID
+   * changes when the store loses data.
    */
   readonly reservedIn?: string | undefined;
   /** Wall time of the last renewal. */

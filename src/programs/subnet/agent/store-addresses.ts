@@ -18,7 +18,10 @@ export class StoreAddresses {
     return [...this.#byName.values()].flat();
   }
 
-  /** Whether each endpoint name has resolved, or was retried since the store was reached. */
+  /**
+   * Whether the store's addresses are as complete as they can be: either every endpoint name has
+   * resolved, or the lookups were repeated after `reachedMs`, when the store was reached.
+   */
   isKnown(reachedMs: number): boolean {
     return this.#isComplete || this.#lookedUpMs >= reachedMs;
   }

@@ -49,7 +49,7 @@ export class Uplink {
   hostId: string;
   /** Why the interface cannot carry traffic now. */
   fault: string | undefined;
-  /** The interface has no IPv6 address. Not a `fault`, since IPv4 still works. */
+  /** Whether the interface lacks an IPv6 address. This is not a `fault`, since IPv4 still works. */
   lacksIpv6 = false;
   readonly #ports: HostPorts;
   readonly #options: UnderlayOptions;

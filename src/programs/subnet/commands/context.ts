@@ -3,7 +3,7 @@ import type { CliIo, Command, Invocation } from "#cli";
 /** What `holdfast subnet` needs from the program that it is part of. */
 export interface SubnetProcess extends CliIo {
   readonly version: string;
-  /** Tells the service manager that the service is ready, if there is one that asked. */
+  /** Reports readiness to the service manager, such as systemd, if it expects a notification. */
   notifyReady(): void;
 }
 

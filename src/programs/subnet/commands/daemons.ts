@@ -48,7 +48,7 @@ type Worker = Omit<Status, "problems">;
 interface Daemon {
   readonly endpoints: readonly (readonly [Address | undefined, Routes])[];
   readonly exitsOnFatal: boolean;
-  /** Resources added to `stack` are disposed when the daemon stops. */
+  /** Starts the daemon. Resources that it adds to `stack` are disposed when it stops. */
   start(
     ports: HostPorts,
     problems: Problems,

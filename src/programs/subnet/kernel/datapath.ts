@@ -20,9 +20,9 @@ import {
 } from "./plan.ts";
 
 /**
- * How long a route or neighbor entry is kept after its lease is gone. It is removed only once the
- * store is known to be intact after that time. A running host republishes a deleted lease sooner,
- * so no packets are lost.
+ * How long a route or neighbor entry is kept after its lease disappears. The entry is removed only
+ * if the store is seen intact after this delay. A running host republishes its deleted lease within
+ * the delay, so no packets are lost.
  */
 const LINGER_MS = 3_000;
 
@@ -78,7 +78,10 @@ export class Datapath {
     return this.#installed === undefined;
   }
 
-  /** Repairs the devices, given the kernel's `state`. Returns what other programs had changed. */
+  /**
+   * Repairs the network devices, given the kernel's `state`. Returns descriptions of the changes
+   * that other programs have made.
+   */
   async audit(state: KernelState, hostNetworks: readonly HostNetwork[]): Promise<string[]> {
     const local = this.#local;
     const names = (networks: readonly HostNetwork[]): string =>

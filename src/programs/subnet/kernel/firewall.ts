@@ -136,10 +136,16 @@ async function listIfInstalled(tool: Tool, family: Family): Promise<string | und
 }
 
 export class Firewall {
-  /** What was last written, and how the tool printed it afterwards. */
+  /**
+   * For each address family: the rules last written, the tool that wrote them, and the tool's
+   * listing right afterwards. A different listing later means that the rules were changed.
+   */
   readonly #written = new Map<Family, { wanted: string; tool: Tool | undefined; listed: string }>();
 
-  /** Resolves to true if the rules had to be written again because someone changed them. */
+  /**
+   * Installs the rules unless they are already in place. Resolves to true if they had to be
+   * rewritten because another program changed them.
+   */
   async ensure(rules: FirewallRules): Promise<boolean> {
     const { family } = rules.network;
     const wanted = JSON.stringify([natRules(rules), forwardRules(rules), rules.useNftables]);
@@ -151,7 +157,10 @@ export class Firewall {
     return isRepeat;
   }
 
-  /** Writes the rules with the preferred of iptables and nft; empties our chains in the other. */
+  /**
+   * Writes the rules with the preferred tool, iptables or nft, and empties this agent's chains in
+   * the other tool.
+   */
   async #write(rules: FirewallRules): Promise<Tool | undefined> {
     const none: FirewallRules = { ...rules, masquerade: "off", acceptForwarding: false };
     const isWanted = rules.masquerade !== "off" || rules.acceptForwarding;
@@ -164,7 +173,8 @@ export class Firewall {
         used = tool;
       } else if (listed !== "") await tool.write(none, listed);
     }
-    // Without either tool there is no rule that drops forwarded packets, so none is needed.
+    // Fail only if masquerading is wanted. On a host with neither iptables nor nft, nothing drops
+    // forwarded packets, so the forwarding rules are not needed.
     if (used === undefined && rules.masquerade !== "off") {
       throw new MissingToolError("--ip-masq needs iptables or nft, and neither is on PATH");
     }

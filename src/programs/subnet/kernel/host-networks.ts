@@ -16,8 +16,9 @@ export interface HostNetwork {
   /** For messages: "192.168.5.0/24 on eth0". */
   readonly name: string;
   /**
-   * This network contains the whole container network, as 10.0.0.0/8 may. That only blocks new
-   * leases: keeping routes out of it too would remove every route of a working network.
+   * Whether this host network contains the whole container network, as 10.0.0.0/8 may. Such a
+   * network blocks new leases, but not routes. Blocking routes too would remove every route of a
+   * working container network.
    */
   readonly isEnclosing: boolean;
 }

@@ -282,7 +282,7 @@ export class LinuxKernel implements Kernel {
       const [[route]] = (await query("ip", [], line("route", "get", address))) as [JsonRoute[]];
       return route?.dev && route.prefsrc ? { device: route.dev, source: route.prefsrc } : undefined;
     } catch (error) {
-      // The kernel's response for a missing, unreachable, prohibited or blackhole route.
+      // `ip` prints this error if the route is missing, unreachable, prohibited or a blackhole.
       if (errorText(error).includes("RTNETLINK answers")) return undefined;
       throw error;
     }

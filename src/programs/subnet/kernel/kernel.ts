@@ -13,12 +13,12 @@ export interface Vxlan {
 export interface LinkAddress {
   readonly address: string;
   readonly network: Cidr;
-  /** It has a lifetime, as an address from DHCP or SLAAC does. */
+  /** Whether the address has a limited lifetime, as an address from DHCP or SLAAC does. */
   readonly isDynamic?: boolean | undefined;
-  /** An IPv6 privacy address. */
+  /** Whether this is an IPv6 privacy address. */
   readonly isTemporary?: boolean | undefined;
   readonly isDeprecated?: boolean | undefined;
-  /** Duplicate address detection has not finished. */
+  /** Whether duplicate address detection is still in progress. */
   readonly isTentative?: boolean | undefined;
 }
 

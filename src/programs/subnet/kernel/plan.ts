@@ -156,7 +156,10 @@ export function localEntries({ subnets, hasBlackhole }: Local): TableEntry[] {
   }));
 }
 
-/** The entries that lead to another host's subnets, or why there can be none. */
+/**
+ * Returns the kernel entries needed to reach another host's subnets, or a string that says why the
+ * subnets cannot be routed.
+ */
 export function peerEntries(
   local: Local,
   onLink: readonly Cidr[],

@@ -29,7 +29,10 @@ export interface Underlay {
   /** The addresses that other hosts send to; they differ from the local ones behind NAT. */
   readonly publicIp: string;
   readonly publicIpv6: string | undefined;
-  /** The interface has carried the default route, so the agent switches when that route moves. */
+  /**
+   * Whether the interface has carried the default route. If so, the agent switches interfaces when
+   * the default route moves.
+   */
   readonly followsDefaultRoute: boolean;
 }
 

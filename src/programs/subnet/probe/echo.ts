@@ -19,7 +19,10 @@ export class Echo {
   readonly #pending = new Map<string, (isAnswered: boolean) => void>();
   #socket: Socket | undefined;
 
-  /** `admit` decides which requests get a reply. A reply is no larger than its request. */
+  /**
+   * `admit` decides by sender address which requests get a reply. A reply is never larger than its
+   * request.
+   */
   constructor(ports: EchoPorts, admit: (sender: string) => boolean) {
     this.#ports = ports;
     this.#admit = admit;

@@ -16,7 +16,10 @@ import {
 } from "./verdict.ts";
 
 const ROUND_MS = 3_000;
-/** The delay between rounds at startup. Short, as peers probe this host once it has a lease. */
+/**
+ * The delay between probe rounds at startup. It is short because peers start probing this host as
+ * soon as it has a lease.
+ */
 const STARTING_MS = 250;
 /**
  * How many hosts are probed in a round. An isolated host also asks at most this many hosts to probe
@@ -168,7 +171,8 @@ export class Prober {
     };
     for (let count = 0; count < ATTEMPTS; count += 1) if (await passes(true)) return "ok";
     if (!(await passes(false))) return "lost";
-    // Retry the large probe: the first may have failed only because the host was still down.
+    // A small probe got through, so try the large probe again. The earlier large probes may have
+    // failed only because the peer was still down.
     return (await passes(true)) ? "ok" : "too-large";
   }
 
@@ -187,13 +191,14 @@ export class Prober {
     const reaches = probed.filter((peer) => !this.#failing.has(peer)).slice(0, 2);
     this.#reached = reaches;
     this.#witnesses = witnesses.slice(0, SAMPLE_SIZE);
-    // Hosts that ignore a request to probe this one are presumably down, so ask other hosts after a
-    // while.
+    // Choose the peers to ask to probe this host. Keep asking the same peers for WAIT_TIMEOUT_MS.
+    // After that they are presumably down, so ask different peers.
     const before = this.#report?.report.asks ?? [];
     const keepsAsking = this.#now < this.#askedMs + WAIT_TIMEOUT_MS;
     const others = isAtFault ? [] : keepsAsking ? [...before, ...probed] : probed.toReversed();
     const wanted = [...new Set([...this.#witnesses, ...others])].filter((one) => outcomes.has(one));
-    // Ask for probes only after two failed rounds. One may just mean that another agent restarted.
+    // Ask peers for probes only after two rounds in a row reached no host. A single failed round
+    // may just mean that another agent restarted.
     const isIsolated = probed.length > 0 && reaches.length === 0;
     const asks = isIsolated && this.#wasIsolated ? wanted.slice(0, SAMPLE_SIZE).sort() : [];
     this.#wasIsolated = isIsolated;

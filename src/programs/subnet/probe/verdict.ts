@@ -13,7 +13,7 @@ export type ProbeOutcome = "ok" | "lost" | "too-large";
  * subnets.
  */
 export interface ProbeReport {
-  /** This host reaches nobody, and asks these hosts to probe it. */
+  /** The hosts that the reporting host asks to probe it, because it cannot reach any host. */
   readonly asks: readonly string[];
   /** The hosts that asked this host to probe them, and that it cannot reach. */
   readonly failed: readonly string[];

@@ -15,9 +15,9 @@ export interface FlagValues {
 export interface FlagSpec {
   readonly kind: keyof FlagValues;
   /**
-   * What the hosts of a cluster must agree on, which `holdfast health` checks: nothing, the value,
-   * whether it is set, or its effect, such as the content of a file. health/fingerprints.ts says
-   * what each effect is.
+   * Which aspect of this flag must be the same on all hosts, as checked by `holdfast health`:
+   * nothing, its value, whether it is set, or its effect, such as the content of a file. The
+   * effects are defined in health/fingerprints.ts.
    */
   readonly agreement: "none" | "value" | "presence" | "effect";
   /**
@@ -37,15 +37,15 @@ export interface FlagSpec {
   readonly accumulates?: true;
   /** A path that the member creates: a value that looks like a URL or is quoted is rejected. */
   readonly createsPath?: true;
-  /** A number of days, which may end in `d`. */
+  /** Marks the value as a number of days, which may be written with the suffix `d`. */
   readonly countsDays?: true;
-  /** The only values allowed. The consumer's type is their union. */
+  /** The allowed values. The parsed flag's TypeScript type is the union of these strings. */
   readonly choices?: readonly string[];
   /** Zero and negative values are rejected. */
   readonly positive?: true;
   /** Zero and negative values select the default. */
   readonly zeroIsDefault?: true;
-  /** Smaller values are raised to this one, with a warning. */
+  /** The minimum value. A smaller value is raised to the minimum, with a warning. */
   readonly atLeast?: string;
   /** Larger values are rejected. */
   readonly maximum?: number;
@@ -61,8 +61,9 @@ export interface FlagSpec {
    */
   readonly unsupported?: string;
   /**
-   * The last etcd 3.x that has the flag. Under a newer --compat it is dropped from the environment
-   * and the configuration file, as that etcd would do. The command line always accepts it.
+   * The last minor version of etcd that has the flag. If --compat selects a newer version, the flag
+   * is ignored in the environment and the configuration file, as in that version of etcd. It is
+   * always accepted on the command line.
    */
   readonly untilMinor?: number;
 }
