@@ -13,7 +13,10 @@ const STOP_TIMEOUTS = 10;
 export type Choice = Infer<typeof CHOICE>;
 export const CHOICE = object({ waived: SPANS, replaces: array(CLUSTER_REF) });
 
-/** The choice for the leader to commit. It discards only the writes that the operator was shown. */
+/**
+ * Builds the record of the operator's choice of timeline, which the leader then commits. It
+ * discards only the writes that the operator was shown.
+ */
 export function choiceOf({ lineage }: HostFacts, { shown, replaces }: DisasterPlan): Choice {
   return { waived: permitByConsent(lineage, shown).waived, replaces };
 }
@@ -42,7 +45,10 @@ export async function untilOthersStop(
   }
 }
 
-/** Whether the chosen host has since been replaced, because the other side was chosen too. */
+/**
+ * Whether a host whose data an operator chose to keep has been replaced between its reports
+ * `before` and `now`. That happens if the other side of the fork was chosen too.
+ */
 export function hasGivenWay(before: HostFacts, now: HostFacts): boolean {
   return now.replacedBy !== undefined || !now.hasData || isWithout(now.lineage, before.lineage);
 }

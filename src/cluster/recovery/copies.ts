@@ -1,6 +1,6 @@
 /**
- * A machine that is cloned with its data directory gives two hosts the data of one member. Decides
- * which of them runs it: the one at the address in the member list. Pure.
+ * Decides which host runs a member when two hosts have its data, as after a machine was cloned. The
+ * host at the address in the member list is preferred. Pure.
  */
 import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
 import type { HostFacts, MemberFacts } from "./facts.ts";

@@ -53,18 +53,22 @@ const NEWER_BACKUPS_NOTE =
 
 export interface DisasterPlan {
   /**
-   * "recover" creates a new cluster from this host's data. "keep" leaves a cluster that has a
-   * leader running, and only discards the other side's writes.
+   * "recover" creates a new cluster from this host's data. "keep" applies to a cluster that has a
+   * leader: the cluster keeps running, and only the writes on the other side of the fork are
+   * discarded.
    */
   readonly kind: "recover" | "keep";
   /** The other sides' lineages as shown to the operator. Only these writes may be discarded. */
   readonly shown: readonly Lineage[];
-  /** Further clusters whose hosts are to join this one. */
+  /** The other clusters that this host's cluster replaces. Their hosts will join it. */
   readonly replaces: readonly ClusterRef[];
   /** The highest revision on any host of the cluster and in any backup. */
   readonly revisionSeen: number;
   readonly isCopy: boolean;
-  /** Another side may have more writes than shown: it has a leader, or is still stopping. */
+  /**
+   * Whether another side of the fork may have more writes than the operator was shown, because that
+   * side has a leader or is still stopping.
+   */
   readonly isContested: boolean;
 }
 
@@ -94,7 +98,8 @@ export function checkDisaster(
   const hasLeader = self.member?.leader !== undefined;
   const isCopy = !hasLeader && isTakenForCopy(self);
   const saved = typeof backups === "string" ? [] : backups;
-  // A running cluster records discarded writes by lineage, so it skips backups that have none.
+  // If the cluster has a leader, ignore backups without a lineage. A running cluster needs a
+  // backup's lineage to record its writes as discarded.
   const newer = newerBackups(self, saved).filter(({ lineage }) => !hasLeader || lineage);
   const isKept = hasLeader && !related.some((other) => leadsIdleSide(other, self));
   const rivals = related.filter((other) => {
@@ -130,8 +135,9 @@ export function checkDisaster(
 }
 
 /**
- * Whether `other` leads a side that lacks this host's writes and has none of its own. With no
- * writes to discard, "keep" would have no effect on that side: only a new incarnation replaces it.
+ * Whether `other` leads a side of a fork that lacks writes of `self`, but has no writes that `self`
+ * lacks. A "keep" plan works by discarding writes, so it would not affect that side. Only a
+ * recovery, which starts a new incarnation, can replace it.
  */
 function leadsIdleSide(other: HostFacts, self: HostFacts): boolean {
   return (
@@ -150,7 +156,8 @@ function isOtherCopy({ unconfirmed = [], member }: HostFacts, self: HostFacts): 
 }
 
 /**
- * This host, followed by the hosts of its cluster that normal Raft replication could sync with it.
+ * Returns this host, followed by the other hosts of its cluster that are on the same timeline,
+ * meaning that normal Raft replication could bring them and this host to the same state.
  */
 function peersOf([self, ...others]: Hosts): HostFacts[] {
   const isApart = (other: HostFacts): boolean =>
@@ -177,7 +184,9 @@ function isHeld({ hasData, member, lineage, isOpening }: HostFacts): boolean {
   return hasData && member === undefined && lineage !== undefined && isOpening !== true;
 }
 
-/** Why the first host, whose member has no leader, must not recover. Undefined if it may. */
+/**
+ * Why `hosts[0]`, whose member has no leader, must not recover the cluster. Undefined if it may.
+ */
 function refusalOf(hosts: Hosts): string | undefined {
   const [self] = hosts;
   const own = self.member;

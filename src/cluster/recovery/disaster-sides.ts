@@ -29,7 +29,7 @@ export interface OtherSides {
   readonly shown: readonly Lineage[];
   /** The names of the hosts in `lines`. Empty if only backups differ. */
   readonly names: readonly string[];
-  /** The other clusters among the hosts. Their hosts stop, and join this one. */
+  /** The other clusters found among the hosts. Their hosts will stop and join this cluster. */
   readonly replaces: readonly ClusterRef[];
 }
 
@@ -38,7 +38,8 @@ export function revisionOf(host: HostFacts): number {
 }
 
 /**
- * The backups of this host's cluster, from before or after a recovery, with writes that it lacks.
+ * Returns the backups of this host's cluster that contain writes which the host lacks. Backups from
+ * before or after a recovery are included.
  */
 export function newerBackups<Side extends BackupSide>(
   self: HostFacts,

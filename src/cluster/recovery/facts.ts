@@ -13,12 +13,13 @@ export const SUCCESSION_FIELDS = {
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
   /**
-   * After an offline recovery, holds the predecessors until an agent starts. The agent's address
-   * then shows whether this cluster replaces them or is a copy.
+   * The predecessor clusters of an offline recovery, listed here until an agent starts. The agent's
+   * address then shows whether this cluster replaces them or is only a copy.
    */
   unsettled: array(CLUSTER_REF).optional(),
   /**
-   * The original cluster, if this one was made from a copy. Only other copied hosts join this one.
+   * If this cluster was created from a copied host, the cluster that the host was copied from.
+   * Other copied hosts join this cluster, but the original's hosts do not.
    */
   copiedFrom: CLUSTER_REF.optional(),
   /**
@@ -47,9 +48,9 @@ export const MEMBER_FIELDS = {
   lastTerm: count,
   lastIndex: count,
   revision: count,
-  /** The member serves clients, and is not quarantined. */
+  /** Whether the member serves clients and is not quarantined. */
   isServing: boolean,
-  /** Its disk was rolled back, so it does not vote. Absent up to 0.4.0. */
+  /** Whether the member's disk was rolled back, which bars it from voting. Absent up to 0.4.0. */
   hasLostData: boolean.optional(),
   /** For a replica that has caught up at least once: the time since it was last up to date. */
   lagMs: count.optional(),
@@ -59,11 +60,11 @@ export const MEMBER_FIELDS = {
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
   /**
-   * The member refuses clients, because the cluster has split and the other side serves them. Since
-   * 0.7.0.
+   * Whether the member refuses clients because the cluster has split and the other side serves
+   * them. Since 0.7.0.
    */
   isFenced: boolean.optional(),
-  /** Its cluster began with a restore, and has taken no write since. Since 0.7.0. */
+  /** Whether the member's cluster began with a restore and has had no write since. Since 0.7.0. */
   isJustRestored: boolean.optional(),
 };
 
@@ -88,8 +89,8 @@ export const HOST_FIELDS = {
   name: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /**
-   * Peer URLs that the host saved while it had a different address. It does not use them, in case
-   * it is a copy. Absent up to 0.4.0.
+   * Peer URLs that the host saved while it had a different address. The host does not use them,
+   * because the changed address may mean that it is a copy of another host. Absent up to 0.4.0.
    */
   unconfirmed: array(string).optional(),
   /**
@@ -102,24 +103,31 @@ export const HOST_FIELDS = {
   hasData: boolean,
   /** The member whose data is on the host's disk. Set only while that member is not running. */
   stored: STORED_MEMBER.optional(),
-  /** The member in `stored` is being started. Absent up to 0.3.0. */
+  /** Whether the member in `stored` is being started. Absent up to 0.3.0. */
   isOpening: boolean.optional(),
-  /** The directory of a WAL whose data directory is empty. Since 0.6.0. */
+  /**
+   * The path of the WAL directory, if it holds a WAL but the data directory is empty. Since 0.6.0.
+   */
   orphanedWal: string.optional(),
   /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */
   lineage: LINEAGE.optional(),
   /**
-   * All writes in the log, including uncommitted ones. Set only without a leader, and if it differs
-   * from `lineage`.
+   * All writes in the log, including uncommitted writes. Set only if the member has no leader and
+   * the value differs from `lineage`.
    */
   logged: LINEAGE.optional(),
-  /** The host has a lineage, but the caller did not ask for it, or it has not been read yet. */
+  /** Whether `lineage` is left out only because it was not requested or has not been read yet. */
   omitsLineage: boolean.optional(),
-  /** The cluster whose data an operator chose instead. While set, the member serves no clients. */
+  /**
+   * The cluster whose data an operator chose to keep instead of this host's data. While this is
+   * set, the member serves no clients.
+   */
   replacedBy: CLUSTER_REF.optional(),
-  /** The member is stopped, because its cluster has removed it. */
+  /** Whether the member is stopped because its cluster has removed it. */
   isRemoved: boolean.optional(),
-  /** Peer URLs at which this host found a member that sends it no report. */
+  /**
+   * The peer URLs at which this host found a running member that does not send it a host report.
+   */
   servers: array(string),
 };
 
@@ -131,9 +139,9 @@ export type Hosts = readonly [HostFacts, ...HostFacts[]];
 
 export type DataState =
   | { readonly name: "empty" }
-  /** Its data directory is empty, but its WAL directory is not. */
+  /** The host's data directory is empty, but its WAL directory is not. */
   | { readonly name: "wal-only"; readonly directory: string }
-  /** An operator has chosen the data of another cluster, or of another side of its own. */
+  /** An operator chose to keep the data of another cluster, or of the other side of a fork. */
   | { readonly name: "replaced"; readonly by: ClusterRef }
   | { readonly name: "removed" }
   /**

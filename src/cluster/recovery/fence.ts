@@ -18,7 +18,10 @@ export class Fence {
     this.#holdMs = HOLD_TIMEOUTS * electionTimeoutMs;
   }
 
-  /** Why the member must refuse clients after this verdict; undefined if it may serve. */
+  /**
+   * Records the latest verdict. Returns why the member must refuse clients, or undefined if it may
+   * serve them.
+   */
   update(verdict: DataVerdict, [self, ...others]: Hosts, nowMs: number): string | undefined {
     const decision = self.lineage?.spans.findLast(({ writes }) => writes === 0)?.name;
     if (verdict.kind === "fence") {

@@ -6,8 +6,9 @@ import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, withReplacedStopped } from "./hosts.ts";
 
 /**
- * Whether the leader's report may simply predate the last writes that it sent to `host`, as just
- * after a removal. If the leader really lacks those writes, it reports the fork itself.
+ * Whether the leader (the first argument) may only appear to lack writes of `host`, because the
+ * leader's report is older than those writes. This happens just after a member is removed. A leader
+ * that really lacks the writes reports the fork itself.
  */
 function mayBeOutdated({ member, lineage }: HostFacts, host: HostFacts): boolean {
   const id = host.member?.id ?? host.stored?.memberId;
@@ -20,9 +21,10 @@ function mayBeOutdated({ member, lineage }: HostFacts, host: HostFacts): boolean
 }
 
 /**
- * A leader reports the hosts with writes that it lacks. A member without a leader reports the
- * leaders that lack writes of its own, since it may be the only endpoint that an operator asks. If
- * nobody leads, it reports the hosts from which it has forked.
+ * Returns the fork findings of this host, `hosts[0]`. If it is a leader, it reports the hosts with
+ * writes that it lacks. If it has no leader, it reports the leaders that lack some of its writes,
+ * because it may be the only endpoint that an operator queries. If no host is a leader, it reports
+ * the hosts from which it has forked.
  */
 export function forkFindings(hosts: Hosts): Finding[] {
   const [self, ...others] = withReplacedStopped(hosts);

@@ -38,7 +38,9 @@ export function areInStep({ cluster, member: own }: HostFacts, other: HostFacts)
   );
 }
 
-/** `others` without hosts that have forked from this host. Their member lists must be ignored. */
+/**
+ * Filters out the hosts that have forked from `self`, because their member lists must be ignored.
+ */
 export function withoutForks<Host extends HostFacts>(
   self: HostFacts,
   others: readonly Host[],
@@ -49,7 +51,7 @@ export function withoutForks<Host extends HostFacts>(
   );
 }
 
-/** The host's cluster, those that it replaced, and the one that has replaced it. */
+/** The host's cluster, along with that cluster's successor and predecessors. */
 function clustersOf({ cluster, member, replacedBy }: HostFacts): (ClusterRef | undefined)[] {
   return [cluster, replacedBy, ...(member?.record?.predecessors ?? [])];
 }
@@ -95,11 +97,14 @@ export function areRivals(a: HostFacts, b: HostFacts): boolean {
   return areRelated(a, b) || isWithin(a, b) || isWithin(b, a);
 }
 
-/** Whether `other` has writes that `host`, which has a leader, lacks and will never get by Raft. */
+/**
+ * Whether `other` has writes that `host` lacks and will never receive through Raft. `host` must
+ * have a leader.
+ */
 export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
   const { cluster, member, lineage } = other;
-  // Treat a stopped host as replaced if `host` succeeds its cluster: it stops a moment before it
-  // reports `replacedBy`.
+  // Treat `other` as replaced if its member is stopped and the cluster of `host` has replaced its
+  // cluster. A replaced host stops its member a moment before it reports `replacedBy`.
   const isReplaced = member === undefined && succeeds(host, cluster);
   const toPreserve = isReplaced ? storedWritesIn(other).logged : writesToPreserve(other);
   if (coverage(host.lineage, toPreserve) !== "lacks" || !areRelated(host, other)) return false;

@@ -24,7 +24,7 @@ export function isStopping({ member, omitsLineage }: HostFacts): boolean {
   return member === undefined && omitsLineage === true;
 }
 
-/** The leader's host. If several claim to lead, the one with the highest term. */
+/** Returns the host of the leader. If several hosts claim to lead, the highest term wins. */
 export function leaderAmong<Host extends HostFacts>(hosts: readonly Host[]): Host | undefined {
   const term = ({ member }: HostFacts): number => member?.term ?? 0;
   return hosts.filter(isLeader).sort((a, b) => term(b) - term(a))[0];

@@ -1,7 +1,7 @@
 /**
- * Lets a host without an agent join the side that an operator chose. The leader computes the host's
- * verdict from the same facts, and adds a learner at the host's address. The host then starts as
- * that learner. Pure.
+ * Lets a host without an agent join the side of a fork that an operator chose. The leader of that
+ * side works out from the host's report that the host must rejoin, and adds a learner at the host's
+ * address. The host then starts as that learner. Pure.
  */
 import type { HostFacts, Hosts, MemberRow } from "./facts.ts";
 import { isAt } from "./hosts.ts";
@@ -30,8 +30,9 @@ export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
 }
 
 /**
- * Given a "stop-removed" verdict: whether the member's addition was rolled back. In that case no
- * peer knows of a removal, so no peer will tell the member to stop.
+ * Whether this member is missing from its cluster because the entry that added it was rolled back,
+ * rather than because it was removed. No peer then knows of a removal, so no peer will tell the
+ * member to stop. Call only after a "stop-removed" verdict.
  */
 export function isUnlisted([self, ...others]: Hosts): boolean {
   const { id = "", leader, hasLostData } = self.member ?? {};

@@ -24,7 +24,10 @@ import {
 export interface Fenced {
   readonly kind: "fence";
   readonly reason: string;
-  /** The leader of the serving side. Undefined if this member is fenced because its leader is. */
+  /**
+   * The leader of the side that serves clients. Undefined if this member only copied the fenced
+   * state from its leader.
+   */
   readonly writer: HostFacts | undefined;
 }
 
@@ -77,7 +80,10 @@ function areSplit(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** Whether `a` lacks a write or member removal of `b`, although it has applied past that index. */
+/**
+ * Whether `b` has a write or a member removal that `a` lacks, even though `a` has applied its log
+ * at least that far.
+ */
 function hasSkipped(a: HostFacts, b: HostFacts): boolean {
   const { applied = 0, members = [] } = a.member ?? {};
   if (coverage(a.lineage, b.lineage) === "lacks")
@@ -87,7 +93,10 @@ function hasSkipped(a: HostFacts, b: HostFacts): boolean {
   );
 }
 
-/** Whether one side is a copy at other addresses. A copy has its own clients, so is not fenced. */
+/**
+ * Whether one side is a copy of the cluster at other addresses. A copy serves different clients, so
+ * it is not fenced.
+ */
 function isCopyOf(a: HostFacts, b: HostFacts): boolean {
   const isElsewhere = ({ id, peerUrls }: MemberRow): boolean =>
     b.member?.members.some((row) => row.id === id && !isAt(row, peerUrls)) === true;
@@ -108,7 +117,7 @@ export function succeedOneCluster(a: HostFacts, b: HostFacts): boolean {
   return a.member?.record?.predecessors.some((lost) => succeeds(b, lost)) === true;
 }
 
-/** Whether `host` was recovered while it was stopped, from data of the cluster of `other`. */
+/** Whether the cluster of `host` was created by an offline recovery from the cluster of `other`. */
 function isRecoveredFrom(host: HostFacts, other: HostFacts): boolean {
   return (
     host.member?.record?.unsettled?.some((lost) => isSameCluster(lost, other.cluster)) === true
@@ -145,7 +154,8 @@ function rankOf(side: Side, other: Side): number[] {
     isRecoveredFrom(own, theirs) ||
     overrules(lineage, theirs.lineage) ||
     hasRemoved(own, theirs);
-  // If a side still lists a host of the other side, its voter list predates the split.
+  // Collect in `common` the voters from before the split. A side's voter list dates from before the
+  // split if the side still lists a host of the other side.
   const isListed = side.hosts.some((host) => lists(theirs, host));
   const common = [
     ...(other.hosts.some((host) => lists(own, host)) ? voterRows(member) : []),

@@ -33,7 +33,10 @@ export type DataVerdict =
   | { readonly kind: "set-replaced"; readonly by: ClusterRef | undefined }
   /** Reads the lineage of the stopped member from its disk. */
   | { readonly kind: "inspect" }
-  /** Moves the data aside, since `successor` has its writes or an operator has discarded them. */
+  /**
+   * Moves the host's data aside, because `successor` has all of the host's writes or an operator
+   * has discarded them.
+   */
   | {
       readonly kind: "leave";
       readonly reason: LeaveReason;
@@ -51,7 +54,10 @@ export function verdictOn(hosts: Hosts): DataVerdict {
   return isUnread ? { kind: "inspect" } : verdict;
 }
 
-/** The verdict if an operator has chosen another timeline. It overrides the host's own state. */
+/**
+ * Returns the verdict for a host whose timeline an operator has replaced, or else undefined. This
+ * verdict takes precedence over the verdict for the host's data state.
+ */
 function succession(self: HostFacts, others: readonly HostFacts[]): DataVerdict | undefined {
   if (!self.hasData || others.some((other) => isJoining(self, other))) return undefined;
   const leadersOf = (cluster: ClusterRef | undefined): HostFacts[] =>
@@ -101,14 +107,14 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
       return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(state.by));
     }
     case "removed":
-      // If the removal was rolled back, no host reports it. Fall back to comparing data with the
-      // leader.
+      // Compare this host's data with that of a host that has applied the removal. If the removal
+      // was rolled back, there is no such host, so use the leader.
       return leaveFor(removerOf(self, own) ?? leader, self, "removed");
     case "copy":
       return wait(copyText(self, state.originalAt));
     case "stopped": {
-      // With no leader on this side, include forked hosts: a clone must not start beside its
-      // original.
+      // If this side has no leader, also search the forked hosts for a copy of this member. A clone
+      // must not start while its original runs.
       const copy = decideCopy(self, leader === undefined ? others : withoutForks(self, others));
       if (copy?.kind !== "discard-copy") return copy ?? RUN;
       const twin = own.find(({ member }) => member && member.id === self.stored?.memberId);
@@ -205,9 +211,9 @@ function leaveFor(
   reason: LeaveReason,
 ): DataVerdict {
   const own = writesToPreserve(self);
-  // Members without an agent (`servers`) send no report, but they announce a removal only if they
-  // have the removed member's writes. So if such members exist, do not wait for a successor's
-  // report.
+  // Wait until the successor's lineage is known, unless there is no successor and some members send
+  // this host no report (`servers`), as when they run without an agent. Going ahead is then safe,
+  // because those members announce a removal only if they have the removed member's writes.
   const isUnseen =
     successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
   // If lineages are unavailable, trust the removal or the operator's choice, as 0.5.0 did.

@@ -98,7 +98,10 @@ class AlarmRows {
     return true;
   }
 
-  /** Removes the alarm of that member and type, of any scope. Returns whether there was one. */
+  /**
+   * Removes the alarm with the member ID and type of `wanted`, whatever its scope. Returns whether
+   * the alarm existed.
+   */
   remove(wanted: AlarmMember): boolean {
     const known = this.find(wanted);
     if (known === undefined) return false;

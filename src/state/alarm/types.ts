@@ -10,9 +10,11 @@ export interface AlarmSet {
   apply(request: AlarmRequest): AlarmMember[] | EtcdError;
   /** All alarms, sorted by type and member ID. */
   list(): readonly AlarmMember[];
-  /** A cluster-wide NOSPACE alarm is set: requests that need space are rejected (MA-02). */
+  /**
+   * Whether a cluster-wide NOSPACE alarm is set, which rejects requests that need space (MA-02).
+   */
   readonly isCapped: boolean;
-  /** A cluster-wide CORRUPT alarm is set: almost all requests are rejected (MA-02). */
+  /** Whether a cluster-wide CORRUPT alarm is set, which rejects almost all requests (MA-02). */
   readonly isCorrupt: boolean;
   /** IDs of the members with a member-scoped CORRUPT alarm, in ascending order. */
   readonly scoped: readonly bigint[];

@@ -5,7 +5,7 @@
 import { type Backend, CLUSTER_ORIGIN } from "#backend";
 import { type ClusterOrigin, parseOrigin } from "#peer-api";
 
-/** Bootstraps and restores both write term 1, so the first leader has a later one. */
+/** The Raft term that a bootstrap or a restore writes. The first leader has a higher term. */
 const BOOTSTRAP_TERM = 1;
 
 export class BootstrapRecord {
@@ -26,7 +26,10 @@ export class BootstrapRecord {
     return this.#holdsData() ? "restored" : "empty";
   }
 
-  /** Call before applying an entry of `term`. Saves how the cluster began at its first election. */
+  /**
+   * Saves the cluster's origin when the first elected leader's term begins. Call before applying an
+   * entry of `term`.
+   */
   enterTerm(term: number): void {
     if (term <= BOOTSTRAP_TERM || this.#backend.applied.term > BOOTSTRAP_TERM) return;
     this.#origin = this.origin;

@@ -1,6 +1,7 @@
 /**
- * Evaluates a transaction's comparisons (TX-05 to TX-08). As in etcd, unknown targets compare as
- * equal and unknown results hold (DV-12), although no client sends them.
+ * Evaluates a transaction's comparisons (TX-05 to TX-08). As in etcd, a comparison with an unknown
+ * target treats its operands as equal, and a comparison with an unknown operator is true (DV-12).
+ * No client sends either.
  */
 import type { Sliced, WorkBudget } from "#base";
 import type { RecordRef } from "#mvcc";
@@ -52,7 +53,10 @@ export function* holdAll(
   return true;
 }
 
-/** A key that does not exist has no value to compare, and zero for everything else (TX-06). */
+/**
+ * Whether the comparison is true for a key that does not exist. Such a key has no value to compare,
+ * and all its other fields are zero (TX-06).
+ */
 function holdsForMissing(compare: Compare): boolean {
   switch (compare.target) {
     case CompareTarget.VALUE:

@@ -58,12 +58,15 @@ export function writeMembership(
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf({ members })));
 }
 
-/** The only writer of the membership tables. Caches them: each peer message calls `isRemoved`. */
+/**
+ * Reads and writes the membership tables, and is their only writer. The tables are cached in
+ * memory, because `isRemoved` is called for every peer message.
+ */
 export class MemberTable {
   readonly #backend: Backend;
   readonly #members = new Map<bigint, MemberRecord>();
   readonly #removed = new Set<bigint>();
-  /** Sorted by id; rebuilt after a change. */
+  /** The members sorted by ID, cached until the next change. */
   #list: readonly MemberRecord[] | undefined;
 
   constructor(backend: Backend) {

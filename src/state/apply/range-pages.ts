@@ -41,8 +41,8 @@ export class RecordsAhead {
 
 export class RangePages {
   /**
-   * The last page ended early, after skipping many keys that do not exist at the revision. The
-   * caller must yield before it reads the next page.
+   * Whether the last page ended early, after skipping many keys that do not exist at the revision.
+   * If so, the caller must yield before it reads the next page.
    */
   isCut = false;
   readonly #view: PagedView;

@@ -1,4 +1,4 @@
-/** The ranges that are short enough to be read in one step: one key, or a count. */
+/** Serves the range requests that are short enough to run in one step: one key, or a count. */
 import type { Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { RangeQuery, Store } from "#mvcc";

@@ -14,7 +14,7 @@ export type ReadTxnOutcome = TxnResponse | EtcdError;
 /** The approximate limit on the bytes that a transaction reads between two yields. */
 export const TXN_SLICE_BYTES = DEFAULT_APPLY_SETTINGS.sliceUnits * BYTES_PER_UNIT;
 
-/** Whether a transaction reads only: no operation but ranges at its top level (TX-12). */
+/** Whether a transaction is read-only: both branches contain only range operations (TX-12). */
 export function isReadOnlyTxn(txn: TxnRequest): boolean {
   return txn.success.every(isRange) && txn.failure.every(isRange);
 }

@@ -15,7 +15,7 @@ import { dropsValues, hasMore, needsSelection, queryOf, Selection } from "./sele
 
 export interface ResponseSettings {
   readonly bytesMax: number;
-  /** Limits the record count too, because each record of a response is an object on the V8 heap. */
+  /** The most records in a response. Limited because each record is an object on the V8 heap. */
   readonly recordsMax: number;
 }
 
@@ -115,7 +115,10 @@ export class ResponseRecords {
     this.#records += sign;
   }
 
-  /** Counts one more record; false when the response is over a limit. */
+  /**
+   * Adds the record to the response's size. Returns whether the response is still within its
+   * limits.
+   */
   #admits(ref: RecordRef): boolean {
     if (this.tooLarge !== undefined) return false;
     this.#count(ref, 1);

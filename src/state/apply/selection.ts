@@ -76,12 +76,12 @@ export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
 interface Ranked<T> {
   readonly item: T;
   readonly field: number | Buffer;
-  /** The position in key order, which breaks ties, even when descending. */
+  /** The record's position in key order. It breaks ties, even in a descending sort. */
   readonly number: number;
   position: number;
 }
 
-/** Keeps the records that the response will hold. `T` is what the caller keeps for each. */
+/** Filters, sorts and limits the records of a range. `T` is the caller's handle for a record. */
 export class Selection<T> {
   /** Whether the limit cut off matching records. Final once all records are added. */
   more = false;
@@ -107,7 +107,7 @@ export class Selection<T> {
     });
   }
 
-  /** No further record can change the result. */
+  /** Whether the selection is final, so that adding more records cannot change it. */
   get isComplete(): boolean {
     return this.more && this.#heap === undefined;
   }

@@ -3,7 +3,7 @@ import type { ResponseSettings } from "./response-records.ts";
 
 /** Settings for responses and for the work done between yields. They never affect the state. */
 export interface ApplySettings extends ResponseSettings {
-  /** Keys deleted, compared or read before the event loop runs again. */
+  /** How many keys are deleted, compared or read before yielding to the event loop. */
   readonly sliceUnits: number;
 }
 

@@ -40,10 +40,12 @@ export function viewOf(store: Store): PagedView {
 }
 
 /**
- * Adds to `path` the branches that a transaction takes: its own decision, then those of the
- * transactions nested in the branch taken, depth first. It reads the store, so authorize first.
- * Like etcd, it follows any depth: the proposer enforces `--max-txn-ops` (TX-02), and the decoder
- * bounds the recursion.
+ * Evaluates the comparisons, and appends to `path` which branch each transaction takes: first
+ * `txn`, then the transactions nested in its chosen branch, depth first. This reads the store, so
+ * authorize the request first.
+ *
+ * As in etcd, nesting is not limited here: the proposer enforces `--max-txn-ops` (TX-02), and the
+ * decoder bounds the recursion.
  */
 export function* decide(
   path: boolean[],

@@ -104,10 +104,13 @@ export interface Machine {
   readonly stored: States;
   /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];
-  /** The effects of a configuration change, for member/ to call while it applies one. */
+  /**
+   * Adds or updates a member. The member/ module calls this and `removeMember` when it applies a
+   * configuration change.
+   */
   putMember(member: MemberRecord): void;
   removeMember(id: bigint): void;
-  /** The configuration as of the applied index; undefined in stores that never had one. */
+  /** The Raft configuration as of the applied index; undefined if the store never recorded it. */
   confState(): ConfState | undefined;
   putConfState(state: ConfState): void;
   isRemovedMember(id: bigint): boolean;

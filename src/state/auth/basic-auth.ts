@@ -1,6 +1,9 @@
 /** HTTP basic authentication (RFC 7617). */
 
-/** A longer header cannot hold valid credentials, and is treated as a wrong password. */
+/**
+ * The longest header accepted. A longer header cannot hold valid credentials, and is treated as a
+ * wrong password.
+ */
 const HEADER_LENGTH_MAX = 4_096;
 
 export function parseBasicAuth(header: string): [name: string, password: string] | undefined {

@@ -3,7 +3,7 @@ import bcrypt from "bcrypt";
 import { xxh32 } from "#base";
 import type { PasswordHasher } from "#io";
 
-/** bcrypt ignores the rest of a longer password. */
+/** How many bytes of a password bcrypt uses. It ignores the rest. */
 export const PASSWORD_BYTES_MAX = 72;
 const DEFAULT_COST = 10;
 

@@ -1,6 +1,7 @@
 /**
- * Applies the requests of the Auth service (AU-01 to AU-16). Results, their order of precedence and
- * the revision follow etcd exactly, because members of both kinds apply the same log.
+ * Applies the requests of the Auth service (AU-01 to AU-16). The results, the precedence of errors
+ * and the auth revision follow etcd exactly, because etcd and Holdfast members may apply the same
+ * log.
  */
 import { assert } from "#base";
 import { type EtcdError, errors } from "#errors";
@@ -66,7 +67,8 @@ function dispatch(store: AuthStore, request: AuthRequest): Outcome {
       return grantPermission(store, request);
     case "roleRevokePermission":
       return revokePermission(store, request);
-    // etcd members log auth reads too. Only the proposing member needs the result.
+    // etcd members write these read-only requests to the Raft log too. Only the member that
+    // proposed them needs the result.
     case "status":
     case "userGet":
     case "userList":
@@ -191,7 +193,8 @@ function grantPermission(
   if (role === undefined) return errors.RoleNotFound;
   const granted = { type: perm.permType, key, rangeEnd };
   const permissions = [...role.permissions];
-  // Like etcd, this replaces only the first permission with that key, and otherwise adds one.
+  // As in etcd, look only at the first permission with this key. Replace it if its range end
+  // matches too, and otherwise add a new permission.
   const first = permissions.findIndex((other) => other.key === key);
   if (permissions[first]?.rangeEnd === rangeEnd) permissions[first] = granted;
   else permissions.splice(permissions.findLastIndex((other) => other.key <= key) + 1, 0, granted);

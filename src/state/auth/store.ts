@@ -73,7 +73,10 @@ export class AuthStore {
     return this.#mode === "on";
   }
 
-  /** Grows by one with each change of a user or role, and when authentication is disabled. */
+  /**
+   * The auth revision. It grows by one with each change of a user or role, and when authentication
+   * is disabled.
+   */
   get revision(): number {
     return this.#revision;
   }

@@ -18,7 +18,7 @@ export interface User {
   readonly name: string;
   /** A bcrypt hash; empty for a user without a password. */
   readonly passwordHash: Buffer;
-  /** Sorted by their UTF-8 bytes. */
+  /** The names of the user's roles, sorted by their UTF-8 bytes. */
   readonly roles: readonly string[];
   /** Missing in rows that etcd wrote before 3.4. */
   readonly options: { readonly noPassword: boolean } | undefined;

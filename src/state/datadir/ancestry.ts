@@ -10,7 +10,7 @@ import { type Backend, CLUSTER_ANCESTRY } from "#backend";
 import { parseJsonObject, stringsOf } from "#base";
 import { formatId } from "./ids.ts";
 
-/** The IDs of all ancestors must fit into one file name in a backup location. */
+/** The most ancestors that are recorded. Their IDs must fit into one backup file name. */
 const ANCESTORS_MAX = 8;
 
 /** Parses the row's ancestor IDs, nearest first, without checking which cluster wrote the row. */

@@ -50,7 +50,8 @@ export async function prepareDataDirectory(
     await disk.syncDirectory(parentOf(directory));
   }
   await checkFormat(disk, paths, { repairs: true });
-  // Create the guard last: earlier releases mistake a directory with only the guard for etcd data.
+  // Create the guard against etcd last. Earlier releases would mistake a directory that holds only
+  // the guard for etcd's data.
   await guardAgainstEtcd(disk, root);
   return paths;
 }

@@ -15,7 +15,10 @@ import type { Disk } from "#io";
 import { pathsOf, entryName } from "./layout.ts";
 import { writeWhole } from "./whole-file.ts";
 
-/** Backup jobs that copy member/snap/db cannot be made to fail, so operators must be warned. */
+/**
+ * A warning about backup jobs that copy member/snap/db. Such jobs cannot be made to fail, so they
+ * would silently save nothing.
+ */
 export const FILE_COPY_WARNING =
   "under Holdfast, member/snap/db is a directory without data, so a backup job that copies it " +
   'still succeeds but saves nothing; change such jobs to "etcdctl snapshot save", or set ' +

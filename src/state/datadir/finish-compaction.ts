@@ -4,7 +4,7 @@ import type { Store } from "#mvcc";
 
 const STEP_RECORDS = 10_000;
 
-/** Deletes the records that the store's compaction has left to delete, and commits. */
+/** Finishes the store's pending compaction by deleting the compacted records, and commits. */
 export async function finishCompaction(
   store: Store,
   backend: Backend,

@@ -109,7 +109,10 @@ class Configuration {
     this.isJoint = votersOutgoing.length > 0;
   }
 
-  /** A change that cannot be decoded is ignored, as it is when a member applies it. */
+  /**
+   * Applies the entry if it is a configuration change. Like a running member, ignores a change that
+   * cannot be decoded.
+   */
   apply(entry: Entry): void {
     try {
       if (entry.type === EntryType.CONF_CHANGE) {

@@ -29,8 +29,9 @@ export async function unmarkForced(disk: Disk, { forced }: DataDirectory): Promi
 }
 
 /**
- * Whether the flag has taken effect and another member has run since. A member that was added but
- * never started does not count: it holds no data, and etcd users force again to undo the addition.
+ * Whether --force-new-cluster is left over from an earlier use: it has already taken effect, and
+ * another member has run since. A member that was added but never started is ignored, because it
+ * holds no data, and etcd users repeat the flag to undo such an addition.
  */
 export async function isForceLeftOver(disk: Disk, paths: DataDirectory): Promise<boolean> {
   if (!(await disk.exists(paths.forced))) return false;

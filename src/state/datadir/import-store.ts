@@ -18,9 +18,12 @@ import { checkRow, RowChecker } from "./row-checker.ts";
 import { SnapshotRefused } from "./errors.ts";
 
 const MARK = Buffer.from("imported", "latin1");
-/** Commit once this much is pending: syncs are few, and memory holds two reusable batches. */
+/**
+ * The import commits once this many bytes are pending. The size keeps syncs rare, while two
+ * reusable batches still fit in memory.
+ */
 const BATCH_BYTES = 15 * 1024 * 1024;
-/** LMDB's lock file and meta pages, with a margin. */
+/** The disk space that an empty store needs: LMDB's lock file and meta pages, plus a margin. */
 const NEW_STORE_BYTES = 128 * 1024;
 
 /** Called for each imported row. Returning false leaves the row out. */
@@ -149,7 +152,10 @@ class Import {
     await this.#commitBatch();
   }
 
-  /** Waits for the previous batch first, so that at most two batches are in memory. */
+  /**
+   * Starts committing the current batch. Waits for the previous commit first, so that at most two
+   * batches are in memory.
+   */
   async #commitBatch(): Promise<void> {
     await this.#committed;
     this.#committed = this.#backend.commit();
@@ -161,7 +167,8 @@ class Import {
     const { point, newPoint, snapshotPath } = this.#options;
     if (newPoint !== undefined) return newPoint;
     if (point === undefined) return found;
-    // etcd before 3.5 stores no term, and its stored index may omit entries that changed nothing.
+    // Prefer the index and term that the sender declared. etcd before 3.5 stores no term, and its
+    // stored index may lag because it omits entries that changed nothing.
     if (found.index <= point.index) return point;
     throw new SnapshotRefused(
       snapshotPath,

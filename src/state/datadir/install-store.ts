@@ -34,7 +34,10 @@ interface Installation {
   readonly permit: Permit;
   /** Which writes the old store holds. `permit` must allow discarding them. */
   readonly data: Lineage | undefined;
-  /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
+  /**
+   * Whether to set the old store aside instead of deleting it, so that a divergence can be
+   * examined.
+   */
   readonly keepsReplaced?: boolean;
 }
 

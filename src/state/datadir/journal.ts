@@ -44,7 +44,10 @@ export interface Journal {
 }
 
 interface StoredJournal extends Journal {
-  /** The WAL directory when the journal was written. Renames always use the current directory. */
+  /**
+   * The WAL directory's path when the journal was written. The renames ignore it, and use the WAL
+   * directory that is configured now.
+   */
   readonly wal?: string;
 }
 
@@ -87,7 +90,7 @@ export async function readJournal(place: DataPlace): Promise<StoredJournal | und
   return text === undefined ? undefined : (JSON.parse(text) as StoredJournal);
 }
 
-/** Like finishJournal, for the list that the caller has read from the journal's file. */
+/** Like `finishJournal`, but takes a journal that the caller has already read from disk. */
 export async function resumeJournal(
   place: DataPlace,
   journal: StoredJournal,
@@ -114,7 +117,7 @@ export async function resumeJournal(
 async function pendingRenames(place: DataPlace, journal: StoredJournal): Promise<Rename[]> {
   const { disk, paths } = place;
   const { kind, renames, wal } = journal;
-  // Files that were lost with their disk need not be set aside.
+  // When only setting files aside, skip a source that is missing: it was lost with its disk.
   const skipsLost = (kind === "move" || kind === "rejoin") && wal === paths.wal;
   const pending: Rename[] = [];
   for (const rename of renames) {

@@ -35,7 +35,7 @@ const ROWS = {
   writeCheck: ["<any>/write-check.tmp", "datadir", "keeps", "keeps", "keeps"],
 
   member: [`${member}/`, "datadir", "refuses", "keeps", "moves"],
-  // An export moves this first: without it, no Holdfast tool accepts the directory.
+  // An export moves the format file first, because no Holdfast tool accepts a directory without it.
   format: [`member/${format}`, "datadir", "refuses", "moves", "moves"],
   store: [`member/${store}/`, "backend", "refuses", "moves", "moves"],
   storeFile: ["member/store/data-*.mdb*", "backend", "refuses", "moves", "moves"],

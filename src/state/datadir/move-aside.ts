@@ -43,7 +43,7 @@ export interface RecoveryMove {
 }
 
 export interface RecoveryPaths<Path = string> {
-  /** A data directory with the new member. */
+  /** The data directory in which the recovered member's new data is built. */
   readonly draft: Path;
   readonly kept: Path;
   readonly wal: { readonly draft: Path; readonly kept: Path } | undefined;

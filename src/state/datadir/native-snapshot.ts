@@ -13,7 +13,10 @@ import type { SnapshotSource } from "#peer-api";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;
-/** The leader sends a chunk in one event-loop iteration, so small chunks limit client latency. */
+/**
+ * The size of a snapshot chunk. It is small because the leader sends each chunk in one event-loop
+ * iteration, during which clients wait.
+ */
 const CHUNK_BYTES = 256 * 1024;
 /** How many offsets are read to estimate how much of a store is in the page cache. */
 const SAMPLES = 32;

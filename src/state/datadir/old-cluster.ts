@@ -1,4 +1,4 @@
-/** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
+/** Collects facts about the cluster that a snapshot came from, using rows that a restore drops. */
 import {
   CLUSTER_ANCESTRY,
   CLUSTER_LINEAGE,

@@ -29,7 +29,7 @@ const DISCARD_MARKER_TEXT =
   "This data may hold writes that its cluster lacks. Only you delete it.\n";
 
 export interface Rejoin {
-  /** `moving`: the old data may not have been moved aside yet. */
+  /** How far the rejoin has come. In "moving", the old data may not have been moved aside yet. */
   readonly stage: "moving" | "joining";
   /** The suffix after ".quarantine-", such as "20261121T162200Z-time-travel". */
   readonly label: string;
@@ -47,7 +47,10 @@ export interface Rejoin {
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
-  /** An operator chose to discard writes in the old data, so its copy is never pruned. */
+  /**
+   * Whether an operator chose to discard writes in the old data. If so, the moved-aside data is
+   * never deleted automatically.
+   */
   readonly isWaived?: boolean;
 }
 

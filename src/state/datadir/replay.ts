@@ -32,7 +32,7 @@ import { finishCompaction } from "./finish-compaction.ts";
 
 /** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 512;
-/** Fewer writes than this are not worth a pass over the key index. */
+/** The fewest writes between two compaction passes. Fewer do not justify walking the key index. */
 const COMPACTION_WRITES_MIN = 10_000;
 
 export class Replay {

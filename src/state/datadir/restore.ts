@@ -64,8 +64,8 @@ export interface RestoreOptions {
   /** Disables authentication in the restored state; users and roles stay. */
   readonly acceptsOpenAccess: boolean;
   /**
-   * Adds this to the revision and marks all earlier ones as compacted, so that clients which have
-   * seen later revisions than the snapshot's get an error. 0 = no bump.
+   * How much to add to the revision; 0 = no bump. A bump also marks all earlier revisions as
+   * compacted, so that clients which have seen revisions newer than the snapshot get an error.
    */
   readonly revisionBump: number;
   /**

@@ -25,16 +25,21 @@ export interface SnapshotName {
   readonly from: bigint;
   readonly index: number;
   readonly term: number;
-  /** A transfer can be resumed only in the same format. Defaults to "bbolt". */
+  /**
+   * The snapshot's format, "bbolt" by default. A transfer can be resumed only in the same format.
+   */
   readonly format?: SnapshotFormat;
 }
 
 export interface Arrival extends SnapshotName {
-  /** The store is mostly outside the sender's page cache, so the receiver does not cache it. */
+  /**
+   * Whether the store is mostly outside the sender's page cache. If so, the receiver bypasses its
+   * page cache too.
+   */
   readonly isCold?: boolean;
   /** Where in the file the chunks begin. */
   readonly offset: number;
-  /** Pulled one at a time, as fast as the disk accepts them. */
+  /** The snapshot's bytes. Chunks are pulled one at a time, as fast as the disk accepts them. */
   readonly chunks: AsyncIterable<Buffer>;
   /** The sender's checksum of the whole file, read after the last chunk; undefined = unknown. */
   checksum(): Buffer | undefined;

@@ -31,7 +31,7 @@ export interface TakeStoreOptions {
   readonly point: AppliedPoint;
   /** The sender's state digest at `point`; undefined if it sent none. */
   readonly digest: StateDigest | undefined;
-  /** Also checks every key record, at about half a million per second. */
+  /** Whether to check every key record too. About half a million are checked per second. */
   readonly areRecordsChecked: boolean;
   readonly yieldToLoop: () => Promise<void>;
 }

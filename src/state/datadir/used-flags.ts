@@ -1,7 +1,8 @@
 /**
- * A file that lists the flags that have already discarded writes and have been given at every start
- * since. Such a flag authorizes one use, and must not act again if the operator forgets to remove
- * it. The file is outside `member`, because these flags may move `member` aside.
+ * Records in a file which command-line flags have already been used to discard writes. A flag stays
+ * listed as long as it is given at every start. Such a flag authorizes one use, and must not act
+ * again if the operator forgets to remove it. The file is outside `member`, because these flags may
+ * move `member` aside.
  */
 import { type DataPlace, removeDurably } from "./journal.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";

@@ -22,7 +22,7 @@ export interface StoredFeature<
    */
   isRestored(table: EtcdTable, key: Buffer): boolean;
   afterRestore: ((backend: Backend, facts: RestoreFacts) => void) | "nothing";
-  /** What to tell the operator who exports the store to an etcd, if anything. */
+  /** Returns the notice, if any, for an operator who is about to export the store to etcd. */
   beforeExport: ((backend: Backend, etcd: EtcdFacts) => ExportNotice | undefined) | "nothing";
   /** Corrects a store that etcd has written: an imported one, or an etcd leader's snapshot. */
   afterEtcd: ((backend: Backend, source: "import" | "snapshot") => void) | "nothing";
@@ -42,13 +42,19 @@ export interface Entries<State, Operation extends RaftOperation, Result> {
   apply(state: State, operation: Operation, entry: EntryContext): Applied<Result>;
   /** The bytes that the entry may add to the store. Used for the backend quota check. */
   cost(operation: Operation): number;
-  /** The entry's line in the audit log, or undefined for none. `result` is missing if refused. */
+  /**
+   * Returns the entry's audit log line, or undefined if it gets none. `result` is undefined if the
+   * entry was rejected.
+   */
   audit(
     operation: Operation,
     result: Result | undefined,
     deletedKeys: AuditLineFields,
   ): Line | undefined;
-  /** Whether this etcd can apply the entries. If not, a log that contains one is not exported. */
+  /**
+   * Whether the given etcd version can apply the feature's entries. If not, a log that contains
+   * such an entry is not exported.
+   */
   isKnownTo(etcd: EtcdFacts): boolean;
 }
 
@@ -75,7 +81,7 @@ export interface EntryContext {
 }
 
 export interface RestoreFacts {
-  /** The operator asked for a cluster without authentication. */
+  /** Whether the operator asked for a cluster without authentication. */
   readonly acceptsOpenAccess: boolean;
   readonly mayBeWrittenByEtcd: boolean;
 }

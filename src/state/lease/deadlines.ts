@@ -1,9 +1,11 @@
 /**
- * The primary's lease deadlines: one heap of wake-up times for expiry and one for checkpoints.
+ * Tracks lease deadlines on the primary (the leader), in two heaps of wake-up times: for expiry and
+ * for checkpoints.
  *
- * A renewal only stores the new deadline in the lease. Its heap positions are corrected lazily, at
- * the old wake-up time, so a keep-alive costs no heap operation and a lease costs one per period.
- * All times are milliseconds of the caller's monotonic clock.
+ * A renewal only stores the new deadline in the lease. The lease's heap positions are corrected
+ * later, when its old wake-up time arrives. A keep-alive therefore costs no heap operation, and a
+ * lease is repositioned only once per wake-up. All times are milliseconds of the caller's monotonic
+ * clock.
  */
 import { Heap } from "#base";
 import type { LeaseCheckpoint } from "#wire";
@@ -12,11 +14,14 @@ import type { GrantedLease } from "./lease.ts";
 const NEVER = Number.POSITIVE_INFINITY;
 /** An expired lease that has not been revoked after this long is reported again (LE-08). */
 export const REVOKE_RETRY_MS = 7_000;
-/** With at least this many leases, a promotion spreads their deadlines out (LE-09). */
+/** With at least this many leases, a new leader spreads their deadlines out (LE-09). */
 export const SPREAD_LEASES_MIN = 1_000;
 /** Maximum deadlines in any one second after spreading. */
 export const SPREAD_PER_SECOND_MAX = 750;
-/** Leases examined per scan, which keeps it under a millisecond. The next scan does the rest. */
+/**
+ * The most leases that one scan examines, so that it takes under a millisecond. The next scan
+ * continues with the rest.
+ */
 const VISITS_MAX = 2_000;
 
 /** The interval between checkpoints of a lease's remaining TTL. */
@@ -39,7 +44,7 @@ export class LeaseDeadlines {
       lease.checkpointPosition = position;
     },
   });
-  /** Newly granted leases, whose deadlines the next `startFresh` starts. */
+  /** Newly granted leases that have no deadline yet. The next `startFresh` sets their deadlines. */
   #fresh: GrantedLease[] = [];
 
   /** The number of leases whose deadline has started. */

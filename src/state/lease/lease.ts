@@ -16,7 +16,10 @@ export interface GrantedLease {
   /** The lease's priority in the checkpoint heap. Invariant: <= checkpointMs. */
   checkpointWakeMs: number;
   checkpointPosition: number;
-  /** `dueCheckpoints` returned a checkpoint that is neither applied nor known to be dropped. */
+  /**
+   * Whether `dueCheckpoints` returned a checkpoint for this lease that is neither applied yet nor
+   * known to be dropped.
+   */
   isCheckpointInFlight: boolean;
   /** When the lease was last renewed; 0 = never on this leader. */
   renewedMs: number;

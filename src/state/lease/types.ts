@@ -66,8 +66,8 @@ export interface LeaseClock {
    */
   expired(nowMs: number, limit: number): bigint[];
   /**
-   * At most `limit` remaining times that should be replicated, for the caller to propose as one
-   * LeaseCheckpoint entry.
+   * Returns at most `limit` checkpoints (remaining TTLs of leases) that are due. The caller
+   * proposes them as one LeaseCheckpoint entry.
    */
   dueCheckpoints(nowMs: number, limit: number): LeaseCheckpoint[];
   /** Returns at most `limit` checkpoints with a remaining TTL of 0, which clear the stored ones. */

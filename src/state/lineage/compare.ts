@@ -44,8 +44,9 @@ export function knowsPartOf(holder: Lineage | undefined, other: Lineage | undefi
 }
 
 /**
- * Like `coverage`, but valid across restores. A restore renumbers the log, so `unnamedUpTo` does
- * not bound the indexes of writes that are in no span.
+ * Like `coverage`, for a backup that may predate a restore. Returns "unknown" instead of "lacks" if
+ * the lineages share no span and `holder` has writes that are in no span. Those writes may include
+ * the backup's, and log indexes cannot rule that out, because a restore renumbers the log.
  */
 export function coverageOfBackup(
   holder: Lineage | undefined,
@@ -82,7 +83,8 @@ export function overrules(winner: Lineage | undefined, loser: Lineage | undefine
 }
 
 /**
- * The spans of `other` with writes unknown to `holder`, starting at the last span that they share.
+ * Returns the spans of `other` that contain writes unknown to `holder`. The search starts at the
+ * last span that both lineages share.
  */
 function spansBeyond(holder: Lineage, other: Lineage): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);
@@ -93,8 +95,8 @@ function spansBeyond(holder: Lineage, other: Lineage): LineageSpan[] {
 }
 
 /**
- * The spans that `holder` must record as discarded to account for all writes of `others`. This also
- * accounts for any host that lags behind one of them.
+ * Returns the spans that `holder` must record as discarded, so that every write of `others` is
+ * either held or discarded. This also covers any host that merely lags behind one of `others`.
  */
 export function spansToDiscard(holder: Lineage, others: readonly Lineage[]): LineageSpan[] {
   const known = byName([...holder.spans, ...holder.waived]);

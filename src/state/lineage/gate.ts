@@ -70,8 +70,8 @@ export function permitWithoutData(): Permit {
 }
 
 /**
- * A permit to move data whose lineage has been saved elsewhere. The saved lineage must still pass
- * the gate before the member is replaced.
+ * A permit to move aside data whose lineage has been saved elsewhere. Replacing the member later
+ * requires another permit, for the saved lineage.
  */
 export function permitOnRecord(recorded: Lineage | undefined): Permit {
   return new Permit([recorded], false);

@@ -55,7 +55,8 @@ export function spanName(seed: string): string {
 }
 
 /**
- * Keeps the last `limit` held and discarded spans. Whether older writes are held becomes unknown.
+ * Shortens a lineage to its last `limit` held spans and last `limit` discarded spans. The result no
+ * longer tells whether older writes are held.
  */
 export function abridged(lineage: Lineage, limit: number): Lineage {
   const { spans, waived, unnamedUpTo } = lineage;
@@ -74,7 +75,10 @@ export function abridged(lineage: Lineage, limit: number): Lineage {
 }
 
 export interface Decision {
-  /** Equal on all members that record this decision, and different for any other decision. */
+  /**
+   * The seed for the name of the decision's span. It must be equal on all members that record this
+   * decision, and different for any other decision.
+   */
   readonly seed: string;
   /** The decision's log index. */
   readonly index: number;

@@ -17,7 +17,10 @@ export function isMissingWrites(holder: LineagePosition, other: LineagePosition)
   return found === "unknown" ? other.revision > holder.revision : found === "lacks";
 }
 
-/** Whether a clone of a member may have committed writes alone, which needs a one-voter cluster. */
+/**
+ * Whether a clone of a member may have committed writes without its peers. That is possible only in
+ * a cluster with one voter.
+ */
 export function mayHaveWrittenAlone(
   original: Lineage | undefined,
   copy: Lineage | undefined,

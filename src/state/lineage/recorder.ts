@@ -27,7 +27,10 @@ const HEAD = object({
   index: count,
   term: count,
   revision: count,
-  /** The next write extends `span`, begins a span, or is part of one whose start was not seen. */
+  /**
+   * What the next write does: it "extends" `span`, "begins" a new span, or stays "unnamed" because
+   * this member did not see the start of the current span.
+   */
   next: oneOf("extends", "begins", "unnamed"),
   /** The newest span, if the main lineage row does not include it yet. */
   span: SPAN.optional(),

@@ -29,11 +29,14 @@ export const CHECKPOINT_KEY = Buffer.from("indexCheckpoint", "latin1");
 const FILE_NAME = /^index-(\d+)\.ckpt$/;
 const BLOCK_HEADER_BYTES = 8;
 /**
- * Each block is synced separately, so a WAL write on the same disk waits for at most one block
- * (docs/internals/replication.md).
+ * The size of a block in the file. Each block is synced separately, so a WAL write on the same disk
+ * waits for at most one block (docs/internals/replication.md).
  */
 const BLOCK_BYTES = 256 * 1024;
-/** Revisions encoded between yields. Kept small, since each put needs four event-loop turns. */
+/**
+ * How many revisions are encoded between yields. Kept small, because a concurrent put needs four
+ * event-loop turns and may wait for a slice in each.
+ */
 const SLICE_REVISIONS = 250;
 
 /** The checkpoint file number stored in a row of table `local`; undefined if it is malformed. */
@@ -121,8 +124,9 @@ export class CheckpointFile {
   }
 
   /**
-   * Writes a new file; the previous one stays valid until the new one is committed. The caller must
-   * pause compaction until this settles. On a disk error it rejects and removes the partial file.
+   * Writes the key index to a new checkpoint file. The previous file stays valid until the new file
+   * is committed. The caller must pause compaction until this settles. On a disk error, rejects and
+   * removes the partial file.
    */
   async write(index: KeyIndex, revision: number, pacing: Pacing): Promise<void> {
     const name = await this.#unusedName();

@@ -35,7 +35,10 @@ export class Compaction {
   #waited = 0;
   /** Called before the record of a tombstone is deleted. */
   onTombstoneDropped: (main: number) => void = () => {};
-  /** Running HashKV calls and index checkpoints. Compaction deletes nothing while there are any. */
+  /**
+   * How many HashKV calls and index checkpoints are running. Compaction deletes nothing until this
+   * is 0.
+   */
   #holds = 0;
   /** The last key visited by the walk over the index. */
   #after: Key | undefined;
@@ -73,7 +76,10 @@ export class Compaction {
     }
   }
 
-  /** Counts the tombstones that a finished compaction has kept, in an index read from the store. */
+  /**
+   * Counts the tombstones that the last finished compaction kept. Used after the key index was read
+   * from the store.
+   */
   async countKept(yieldToLoop: () => Promise<void>): Promise<void> {
     const index = this.#index;
     if (this.revision === -1 || index.keys === index.liveKeys) return;

@@ -53,7 +53,7 @@ export class DroppedRevisions {
     if (head !== 0) this.#unsorted.push(head);
   }
 
-  /** Sorts at most `max` revisions; returns what is left of `max`. */
+  /** Sorts at most `max` revisions into buckets. Returns `max` minus the number sorted. */
   sort(max: number): number {
     const history = this.#history;
     this.#order.length = 0;

@@ -31,7 +31,7 @@ export class IndexEncoder {
     this.#index = index;
   }
 
-  /** Writes about `max` revisions; false when all is written. */
+  /** Encodes about `max` revisions into `writer`. Returns whether any remain. */
   write(writer: ByteWriter, max: number): boolean {
     let budget = this.#writeOlder(writer, max);
     if (budget === 0) return true;
@@ -80,13 +80,16 @@ export class IndexEncoder {
   }
 }
 
-/** Reads what the encoder wrote. Throws MalformedError on anything else. */
+/** Rebuilds the key index from IndexEncoder's output. Throws MalformedError on invalid input. */
 export class IndexDecoder {
   readonly #index: KeyIndex;
   readonly #loader: KeyTreeLoader;
   #isListOpen = false;
   #nodeMain = 0;
-  /** Main revision and sub-revision (with the tombstone bit) of the current key, newest first. */
+  /**
+   * The current key's older revisions, newest first. Each takes two numbers: the main revision, and
+   * the sub-revision with the tombstone bit.
+   */
   #older: number[] = [];
   /** The key decoded last: its address in KeySlots, and its position in the input block. */
   #slot = 0;

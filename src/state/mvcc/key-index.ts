@@ -82,7 +82,7 @@ export class KeyIndex {
     this.#tree.touch(main, version === 0 ? 1 : 0);
   }
 
-  /** Deletes a live key; false when there is none. */
+  /** Records the deletion of `key`. Returns false if the key is not live. */
   tombstone(key: Key, main: number, sub: number): boolean {
     if (!this.#tree.seek(key)) return false;
     const slot = this.#tree.leaf.slotAt(this.#tree.position);
@@ -141,7 +141,10 @@ export class KeyIndex {
     return next;
   }
 
-  /** Whether the located revision is the key's newest. If so, sets `create` and `version`. */
+  /**
+   * Whether the revision that the last `locate` found is the key's newest. If so, sets `create` and
+   * `version`.
+   */
   isNewest(slot: number): boolean {
     if (this.slots.main(slot) !== this.main || this.slots.sub(slot) !== this.sub) return false;
     this.create = this.slots.create(slot);
@@ -158,7 +161,10 @@ export class KeyIndex {
     return this.slots.lease(slot);
   }
 
-  /** Live keys with lo <= key < hi (undefined = no end) at `revision`. */
+  /**
+   * Counts the keys in [lo, hi) that are live at `revision`. An undefined `hi` means no upper
+   * bound.
+   */
   count(lo: Key, hi: Key | undefined, revision: number): number {
     return this.countPart(lo, hi, revision, Number.POSITIVE_INFINITY).count;
   }

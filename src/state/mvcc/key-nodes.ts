@@ -17,9 +17,15 @@ export const FANOUT = 64;
 const PAGE_WORDS = 2 * FANOUT;
 /** Maximum children of a branch. Wide branches mean fewer levels, and so fewer cache misses. */
 export const CHILDREN_MAX = PAGE_WORDS;
-/** Node pages allocated at a time. Untouched ones use no physical memory, so this can be large. */
+/**
+ * How many node pages are allocated at a time. This can be large, because untouched pages use no
+ * physical memory.
+ */
 const CHUNK_PAGES = 1_024;
-/** Cached key bytes are compared as signed integers. Flipping this bit gives them byte order. */
+/**
+ * The sign bit. Four key bytes are compared as one signed integer, and flipping this bit makes
+ * those integers sort in byte order.
+ */
 const SIGN = 0x8000_0000;
 /** Value of `skip` while a node's heads (4 cached bytes of each key) are not computed. */
 const UNKNOWN = -1;
@@ -141,7 +147,8 @@ export function searchBranch(branch: Branch, key: Key): number {
   const { words, base, separators } = branch;
   const count = separators.length;
   const head = headOf(key, branch.skip);
-  // Fast path for ascending inserts, whose 4 cached key bytes often tie in the rightmost nodes.
+  // Fast path for ascending inserts: try the last child first. In the rightmost nodes, the 4 cached
+  // bytes of the keys are often equal, which makes a search slow.
   if (head === words[base + count - 1] && (separators[count - 1] as Key) <= key) return count;
   let low = 0;
   let high = count;
@@ -204,7 +211,10 @@ export function insertSeparator(branch: Branch, position: number, separator: Key
   words[base + position] = headOf(separator, branch.skip);
 }
 
-/** Recomputes a node's shared prefix and cached key bytes for new bounds (undefined = none). */
+/**
+ * Recomputes a node's shared prefix and cached key bytes after its key range has changed to [lo,
+ * hi). An undefined bound means that the range is open on that side.
+ */
 export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: Key | undefined) {
   const skip = lo === undefined || hi === undefined ? 0 : sharedBytes(lo, hi);
   if (!node.isLeaf) {

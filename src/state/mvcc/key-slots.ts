@@ -53,7 +53,7 @@ export class KeySlots {
   /** The slots of each lease, kept up to date by `setLease`. */
   readonly leases = new LeaseLists();
   readonly #chunks: Chunk[] = [];
-  /** First unused unit of the last chunk. */
+  /** The offset of the unused space in the last chunk, in 8-byte units. */
   #unused = CHUNK_UNITS;
   /** Free lists of released memory, indexed by size in 8-byte units. */
   readonly #free: (NumberList | undefined)[] = [];
@@ -70,7 +70,7 @@ export class KeySlots {
     return length === LONG ? this.#longKey(slot).length : length;
   }
 
-  /** What a slot adds to `usedBytes`, without its lease. */
+  /** The bytes that a slot adds to `usedBytes`, not counting its entry in a lease's list. */
   bytesOf(slot: number): number {
     const length = lengthIn(this.#word(slot, 1));
     const units = unitsOf(length) + (this.#rest(slot) < 0 ? 0 : REST_UNITS);
@@ -163,7 +163,7 @@ export class KeySlots {
     return length - key.length;
   }
 
-  /** < 0, 0 or > 0: how the keys of two slots sort. */
+  /** Compares the keys of two slots. Negative if the first sorts first, and 0 if they are equal. */
   compareSlots(one: number, other: number): number {
     const first = this.#chunk(one);
     const second = this.#chunk(other);

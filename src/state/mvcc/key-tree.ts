@@ -35,7 +35,10 @@ import {
 } from "./key-nodes.ts";
 import type { KeySlots } from "./key-slots.ts";
 
-/** A node smaller than this is merged with a neighbor if together they fit in MERGED_MAX. */
+/**
+ * A node with fewer entries than this is merged with a neighbor, if together they have at most
+ * MERGED_MAX entries.
+ */
 const SPARSE = 16;
 const MERGED_MAX = 48;
 /** Entries per bulk-loaded node. Leaves space so that the first inserts do not split every node. */
@@ -63,7 +66,7 @@ export class KeyTree {
   readonly #isLiveAt: (slot: number, revision: number) => boolean;
   readonly #pages = new NodePages();
   #root: Node = new Leaf(this.#pages.take());
-  /** Keys held, live or not. */
+  /** The number of keys in the tree, including deleted keys. */
   size = 0;
   /** Where the last `seek` ended. */
   leaf: Leaf;
@@ -119,7 +122,10 @@ export class KeyTree {
     return this.seek(key) ? this.leaf.slotAt(this.position) : -1;
   }
 
-  /** After `seek`: records a change at revision `main`, and adds `liveChange` to the counts. */
+  /**
+   * Records that the key found by the last `seek` changed at revision `main`. Adds `liveChange` to
+   * the live key count of each node on the path to that key.
+   */
   touch(main: number, liveChange: number): void {
     const path = this.#path;
     for (let depth = 0; depth < this.#depth; depth += 1) {
@@ -128,7 +134,10 @@ export class KeyTree {
     touchNode(this.leaf, main, liveChange);
   }
 
-  /** Inserts the key of `slot`, as not live, where a `seek` has just failed to find it. */
+  /**
+   * Inserts the key of `slot`, without counting it as live. Call right after a `seek` that did not
+   * find the key.
+   */
   insert(slot: number): void {
     const leaf = this.leaf;
     const slots = this.#slots;
@@ -159,7 +168,7 @@ export class KeyTree {
     setFences(leaf, slots, this.#lowFence(this.#depth), low);
     setFences(right, slots, low, this.#highFence(this.#depth));
     this.#insertChild(low, leaf, right);
-    // The split may have invalidated the path.
+    // Seek again, because the split may have invalidated the path that the last seek recorded.
     this.seek(slots.key(slot));
   }
 
@@ -173,7 +182,7 @@ export class KeyTree {
     if (leaf.count < SPARSE && this.#depth > 0) this.#rebalance(this.#depth - 1);
   }
 
-  /** Live keys with lo <= key < hi (undefined = no end). */
+  /** Counts the live keys with lo <= key < hi. An undefined `hi` means no upper bound. */
   countLive(lo: Key, hi: Key | undefined): number {
     const below = hi === undefined ? this.#root.live : this.#liveBelow(hi);
     return Math.max(0, below - this.#liveBelow(lo));
@@ -329,7 +338,7 @@ export class KeyTree {
     return found < 0 ? ~found : found;
   }
 
-  /** The separator before the node at `depth` of the path of the last seek. */
+  /** The lower key bound of the node at `depth` on the last seek's path; undefined if unbounded. */
   #lowFence(depth: number): Key | undefined {
     for (let above = depth - 1; above >= 0; above -= 1) {
       const position = this.#pathPositions[above] as number;
@@ -338,7 +347,7 @@ export class KeyTree {
     return undefined;
   }
 
-  /** The separator after the node at `depth` of the path of the last seek. */
+  /** The upper key bound of the node at `depth` on the last seek's path; undefined if unbounded. */
   #highFence(depth: number): Key | undefined {
     for (let above = depth - 1; above >= 0; above -= 1) {
       const { separators } = this.#path[above] as Branch;

@@ -15,7 +15,7 @@ const NEXT = 2;
 export class LeaseLists {
   readonly #leases: BigInt64Array[] = [];
   readonly #words: Uint32Array[] = [];
-  /** The first node of each lease that holds a key. */
+  /** Maps the ID of each lease that has keys to the first node of its list. */
   readonly #heads = new Map<bigint, number>();
   #unused = 1;
   #free = 0;

@@ -29,7 +29,10 @@ export function* sortedSlotsOf(
   return sorted;
 }
 
-/** Bottom-up merge sort. Skips runs that are already in order, as all are after a restart. */
+/**
+ * Sorts slots by key with a bottom-up merge sort. Skips merging runs that are already in order,
+ * which is true of all runs after a restart.
+ */
 function* mergeSort(items: Int32Array, slots: KeySlots, budget: WorkBudget): Sliced<void> {
   const isBefore = (a: number | undefined, b: number | undefined): boolean =>
     slots.compareSlots(a as number, b as number) < 0;

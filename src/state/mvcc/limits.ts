@@ -3,7 +3,8 @@ export const CHANGES_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum changes of one revision held in memory. Watchers read larger revisions in slices. */
 export const LISTED_CHANGES_MAX = 5_000;
 /**
- * Maximum bytes of one revision's deleted keys held in memory. Request size does not bound them.
+ * The most bytes of deleted keys that are held in memory for one revision. The request size limit
+ * does not bound this, because a small request can delete many keys.
  */
 export const LISTED_KEY_BYTES_MAX = 4 * 1024 * 1024;
 /** A lease's keys are returned sorted up to this count, and otherwise unordered, as in etcd. */
@@ -11,8 +12,8 @@ export const SORTED_LEASE_KEYS_MAX = 10_000;
 /** A compaction step may visit this many keys or revisions for the cost of deleting one record. */
 export const STEPS_PER_RECORD = 4;
 /**
- * Steps that a compaction waits for readers of the revisions it removes: about ten seconds at the
- * usual pause between steps. After that the readers get "compacted".
+ * The most steps that a compaction waits for readers of the revisions that it removes. This is
+ * about ten seconds at the usual pause between steps. The readers then get "compacted".
  */
 export const READERS_STEPS_MAX = 1_000;
 /** Maximum keys examined to find the next change for a watch that starts in the past. */
@@ -24,15 +25,17 @@ export const CHECKPOINT_RECORDS = 100_000;
 /** For checkpoints, this many bytes of values cost as much to replay as one more record. */
 export const CHECKPOINT_RECORD_BYTES = 4_096;
 /**
- * A checkpoint is due when the records written since the last one reach this share of the indexed
- * revisions. This bounds the replay after a crash, at a cost of ten revisions written per put.
+ * A checkpoint is due when the number of records written since the last checkpoint reaches this
+ * fraction of the revisions in the key index. This bounds the replay after a crash. The cost is
+ * that checkpoints write ten revisions for each put.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
 /** A checkpoint is also due when the new records reach this share of the number of keys. */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
- * Revisions that a running index checkpoint must save, per record written meanwhile, before it may
- * pause. Otherwise heavy writes would leave it far out of date by the time it is complete.
+ * For each record written to the store during an index checkpoint, the checkpoint must save this
+ * many revisions before it may pause. Otherwise, under heavy writes, it would be far out of date
+ * when it completes.
  */
 export const CHECKPOINT_PACE = 20;
 /** Share of the free disk space that a checkpoint may use. A larger one is abandoned. */

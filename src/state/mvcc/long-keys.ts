@@ -11,7 +11,7 @@ const LENGTH_BYTES = 4;
 const RELEASED = Buffer.alloc(0);
 
 export class LongKeys {
-  /** The size of the cells in use. */
+  /** The total bytes of the cells that hold a key. */
   usedBytes = 0;
   readonly #blocks: Buffer[] = [];
   readonly #releasedBlocks: number[] = [];

@@ -12,7 +12,7 @@
 import type { Key, Wait } from "#base";
 import type { KeyIndex } from "./key-index.ts";
 
-/** About a millisecond of work. */
+/** How many index leaves a count reads between yields: about a millisecond of work. */
 const SLICE_LEAVES = 64;
 const KEPT_MAX = 64;
 
@@ -28,7 +28,10 @@ export class RangeCounts {
   readonly #yieldToLoop: () => Promise<void>;
   /** Cached counts, oldest first. */
   readonly #kept: Count[] = [];
-  /** The last queued count. Long counts run in sequence, using one slice per event-loop turn. */
+  /**
+   * Resolves when the last queued count is done. Long counts run one after another, with one slice
+   * per event-loop turn.
+   */
   #last: Promise<void> = Promise.resolve();
 
   constructor(index: KeyIndex, yieldToLoop: () => Promise<void>) {
@@ -36,7 +39,10 @@ export class RangeCounts {
     this.#yieldToLoop = yieldToLoop;
   }
 
-  /** Live keys with lo <= key < hi (undefined = no end). Quick right after `prepare`. */
+  /**
+   * Counts the keys in [lo, hi) that are live at `revision`. An undefined `hi` means no upper
+   * bound. Fast if `prepare` has just cached the result.
+   */
   count(lo: Key, hi: Key | undefined, revision: number): number {
     if (this.#index.isCurrent(revision)) return this.#index.count(lo, hi, revision);
     const slices = this.#slices(lo, hi, revision);
@@ -47,8 +53,8 @@ export class RangeCounts {
   }
 
   /**
-   * Computes a count in slices and caches it. An urgent count blocks a write, so it skips the
-   * queue.
+   * Computes a count in slices and caches it. Set `isUrgent` if a write waits for the count, which
+   * then runs without waiting for the queued counts.
    */
   prepare(lo: Key, hi: Key | undefined, revision: number, isUrgent = false): Wait {
     if (this.#index.isCurrent(revision)) return undefined;

@@ -39,7 +39,7 @@ export class StoreCursor implements RangeCursor {
   #position: Position;
   #mark: Position;
   #count: number | undefined;
-  /** The number of records from the position on that have been prefetched. */
+  /** How many records ahead of the cursor have been prefetched. */
   #prefetched = 0;
 
   constructor(host: CursorHost, query: RangeQuery, revision: number) {
@@ -143,7 +143,10 @@ export class StoreCursor implements RangeCursor {
     return sizes;
   }
 
-  /** Visits keys until `visit` returns false, and moves past them. Returns their number. */
+  /**
+   * Visits up to `maxRecords` keys, stopping if `visit` returns false, and advances the cursor past
+   * them. Returns the number of keys visited.
+   */
   #walk(maxRecords: number, visit: Visit): number {
     const { lo, remaining } = this.#position;
     const max = Math.min(maxRecords, remaining);

@@ -21,8 +21,8 @@ export function isEmptySpan(span: KeyInterval): boolean {
 export type QueryRefusal = "compacted" | "future";
 
 /**
- * Returns why the query's revision cannot be read (compacted or in the future), if it cannot. The
- * compact revision itself can still be read (KV-03).
+ * Returns why the query's revision cannot be read (compacted or in the future), or undefined if it
+ * can. The compact revision itself can still be read (KV-03).
  */
 export function refusalOf(
   query: RangeQuery,

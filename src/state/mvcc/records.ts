@@ -42,7 +42,7 @@ export function recordSize(backend: Backend, main: number, sub: number): number 
   return bytes;
 }
 
-/** The key of a record's row, owned by the caller. */
+/** Returns the row key of the record at this revision, in a new buffer. */
 export function rowKeyOf(main: number, sub: number): Buffer {
   return Buffer.from(revisionKey(main, sub, false));
 }

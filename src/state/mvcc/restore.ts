@@ -118,7 +118,10 @@ async function replayTail(
   return { index, compaction, lastRevision: last, recordsRead: records };
 }
 
-/** Indexes all revisions > `after`; `last` is the last one found, or `after`. */
+/**
+ * Adds all records with a revision above `after` to the index. In the result, `last` is the highest
+ * revision found, or `after` if there was none.
+ */
 async function scanInto(
   index: KeyIndex,
   backend: Backend,
@@ -128,7 +131,7 @@ async function scanInto(
   let lo = lowestKey(after + 1);
   let last = after;
   let records = 0;
-  // A view sees only durable writes, so use one only if no write is pending.
+  // Use a read view only if no write is pending, because a view sees only durable writes.
   const view = backend.overlayBytes === 0 ? backend.openReadView() : undefined;
   try {
     for await (const { bytes, ends, nextKey } of view?.packedRecords?.(lo, ABOVE_ALL) ?? []) {

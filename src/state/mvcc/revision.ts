@@ -21,7 +21,7 @@ export function revisionKey(main: number, sub: number, isTombstone: boolean): Bu
   return key;
 }
 
-/** The first possible key of a main revision, owned by the caller. */
+/** Returns the lowest possible row key of a main revision, in a new buffer. */
 export function lowestKey(main: number): Buffer {
   const key = Buffer.alloc(REVISION_BYTES);
   writeMain(key, main);

@@ -72,14 +72,17 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   readonly #checkpoint: CheckpointFile | undefined;
   readonly yieldToLoop: () => Promise<void>;
   #isCheckpointing = false;
-  /** Records that a restart would have to replay. Large ones count several times. */
+  /** How many records a restart would have to replay. A large record is counted as several. */
   #tailRecords: number;
   /** The part of `putBytes` that has been added to `#tailRecords`. */
   #tailPutBytes = 0;
   /** After a failed checkpoint, the next is not due until `#tailRecords` reaches this. */
   #retryRecords = 0;
   #isWriting = false;
-  /** 1 if the index has the empty key, which a restore's revision bump leaves permanently. */
+  /**
+   * 1 if the index holds the empty key, and otherwise 0. A restore's revision bump writes that key
+   * permanently, and `keyCount` must not include it.
+   */
   readonly #bumpKeys: number;
 
   constructor(parts: StoreParts) {

@@ -7,8 +7,8 @@ import { lowestKey, mainOf, revisionKey, subOf } from "./revision.ts";
 import type { Change, RevisionChanges } from "./types.ts";
 
 /**
- * Extra rows to prefetch so that the last revision is complete: the default of --max-txn-ops.
- * Larger revisions mostly consist of tombstones, which take few pages.
+ * How many extra rows to prefetch so that the last revision is complete. This is the default of
+ * --max-txn-ops. Revisions with more changes mostly consist of tombstones, which take few pages.
  */
 const USUAL_REVISION_CHANGES = 128;
 

@@ -17,13 +17,13 @@ export interface RangeQuery {
   readonly rangeEnd: Key;
   /** The revision to read at; 0 = current. */
   readonly revision: number;
-  /** 0 = unlimited; the store takes no more records than this. */
+  /** The most records to return; 0 = unlimited. */
   readonly limit: number;
   /** Return only the count. */
   readonly countOnly: boolean;
-  /** Records hold no value, and are made from the index alone (KV-06). */
+  /** Whether to omit values, so that current records can be built from the index alone (KV-06). */
   readonly keysOnly: boolean;
-  /** From the last key to the first. Only for cursors and `locate`. */
+  /** Whether to read from the last key to the first. Only cursors and `locate` support this. */
   readonly isDescending?: boolean;
 }
 
@@ -50,7 +50,7 @@ export interface RecordRef {
 
 /** Makes compaction wait, for about ten seconds at most, before it removes a revision. */
 export interface RevisionPin {
-  /** Compaction stopped waiting, and the revision can no longer be read. */
+  /** Whether compaction has stopped waiting, so that the revision can no longer be read. */
   readonly isCompacted: boolean;
   release(): void;
 }
@@ -82,7 +82,10 @@ export interface UnlistedChanges {
 }
 
 export interface ChangeCursor {
-  /** At most `maxChanges` from position `sub` on; an empty array at the end of the revision. */
+  /**
+   * Reads at most `maxChanges` changes, starting at sub-revision `sub`. Returns an empty array at
+   * the end of the revision.
+   */
   read(sub: number, maxChanges: number): readonly Change[] | "compacted";
   close(): void;
 }
@@ -103,7 +106,9 @@ export interface KeyAt {
   readonly revision: number;
 }
 
-/** One mutating request: at most one main revision, sub-revisions in order (AP-05). */
+/**
+ * The writes of one request. They share one main revision, and get sub-revisions in order (AP-05).
+ */
 export interface WriteTransaction {
   /** The revision that the transaction's own reads see. It advances with the first change. */
   readonly revision: number;
@@ -115,7 +120,10 @@ export interface WriteTransaction {
   put(key: Key, value: Buffer, lease: bigint): void;
   /** Deletes the first `keysMax` keys of the range, or all, and returns them in order. */
   deleteRange(key: Key, rangeEnd: Key, keysMax?: number): Key[];
-  /** Prefetches what the observer will read when `deleteRange` gets the same arguments. */
+  /**
+   * Prefetches the records that the WriteObserver will read during a `deleteRange` with the same
+   * arguments.
+   */
   prefetchDelete(key: Key, rangeEnd: Key, keysMax: number): Wait;
   /** Deletes the keys attached to a lease, in key order. */
   deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void>;
@@ -124,14 +132,20 @@ export interface WriteTransaction {
 }
 
 export interface WriteObserver {
-  /** Called before each put or delete (`valueBytes` undefined), even if the key does not exist. */
+  /**
+   * Called before each put or delete, even if the key does not exist. `valueBytes` is undefined for
+   * a delete.
+   */
   beforeWrite(key: Key, valueBytes: number | undefined): void;
 }
 
 /** A range pinned at a revision and read in slices. */
 export interface RangeCursor {
   readonly revision: number;
-  /** No record is left. A short batch does not imply this, as it may end where the prefetch did. */
+  /**
+   * Whether all records have been read. A short batch does not imply this, because a batch may stop
+   * at the last prefetched record.
+   */
   readonly isAtEnd: boolean;
   /**
    * Prefetches and counts in advance, so that reads do not block the event loop. Call before each
@@ -154,7 +168,7 @@ export interface RangeCursor {
   count(): number | "compacted";
   /** Remembers the position for `restart`. */
   mark(): void;
-  /** Goes back to the mark, or without one to the first record. */
+  /** Moves back to the position saved by `mark`, or to the first record if none was saved. */
   restart(): void;
   /** Releases the pinned revision. Must always be called, because compaction waits for it. */
   close(): void;
@@ -254,7 +268,7 @@ export interface Store extends Prefetching {
    * must not be below the compact revision.
    */
   nextChange(key: Key, end: Key, lo: number): number;
-  /** The hash that a recent compaction at `revision` took of the history before it. */
+  /** The HashKV computed during the compaction at `revision`, if it is still cached. */
   compactionHash(revision: number): HashOutcome | undefined;
   /** Computes HashKV (MA-06) in steps. Between them, awaits `rest` or yields to the event loop. */
   hashKv(

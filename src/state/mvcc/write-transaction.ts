@@ -181,7 +181,7 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   /**
-   * Appends a change to the list. The first one gets an array of length 1, because `push` on an
+   * Appends a change to the list. The first change gets an array of length 1, because `push` on an
    * empty array reserves 17 elements, and most transactions change one key.
    */
   #list(change: Change): void {

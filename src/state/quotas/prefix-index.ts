@@ -9,7 +9,7 @@ export class PrefixIndex {
   readonly quotas: readonly PrefixQuota[];
   /** For each quota: itself and the quotas that enclose it, innermost first. */
   readonly #chains: (readonly PrefixQuota[])[] = [];
-  /** For each quota: the position of the next enclosing one, or -1. */
+  /** For each quota, the position in `quotas` of the nearest enclosing quota, or -1. */
   readonly #parents: number[] = [];
 
   constructor(quotas: readonly PrefixQuota[]) {

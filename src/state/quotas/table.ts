@@ -42,7 +42,10 @@ export type QuotaReader = Pick<
 export class QuotaTable {
   /** The index of the last quota entry in this cluster's log, or 0. */
   lastIndex: number;
-  /** Called with the quota that refuses a write, or else with each warn-only quota it exceeds. */
+  /**
+   * Called when a write exceeds a quota. If the write is refused, called for the quota that refuses
+   * it. Otherwise, called for each warn-only quota that the write exceeds.
+   */
   onExcess: (excess: Excess) => void = () => {};
   readonly #backend: Backend;
   readonly #store: Store;
@@ -136,7 +139,7 @@ export class QuotaTable {
     return prefetchKeys(this.#store, keysIn(this.#store, { ...span, lo }, COUNT_STEP_KEYS));
   }
 
-  /** Counts the next keys, if any are left, and stores the quota. */
+  /** Adds the next batch of uncounted keys, if any, to the quota's usage, and stores the quota. */
   #count(quota: PrefixQuota, budget: WorkBudget): void {
     if (quota.uncountedFrom !== undefined) {
       const rest = { ...spanOfPrefix(quota.spec.prefix), lo: quota.uncountedFrom };

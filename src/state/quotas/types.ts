@@ -5,7 +5,10 @@
 import type { Key } from "#base";
 import type { QuotaSpec } from "#wire";
 
-/** The live keys under a prefix, and the bytes of their keys and values; or a change in those. */
+/**
+ * The number of live keys under a prefix, and the total bytes of their keys and values. Also used
+ * for a change in these two numbers.
+ */
 export interface Usage {
   bytes: number;
   keys: number;

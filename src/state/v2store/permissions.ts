@@ -20,7 +20,8 @@ export class V2Permissions {
   checkRead(caller: Caller, key: Key): EtcdError | undefined {
     const kind = this.#store.kindOf(key);
     if (kind !== undefined) return this.check(caller, "read", key, kind);
-    // To learn that a key is missing, read permission as either a file or a directory suffices.
+    // The key does not exist. Let the caller learn that if it may read the key either as a file or
+    // as a directory. `check` returns an error, so `&&` denies only if both checks fail.
     return this.check(caller, "read", key, "file") && this.check(caller, "read", key, "directory");
   }
 

@@ -131,13 +131,13 @@ export class V2Store implements V2Reader {
       return yield* this.#remove(action, found, budget);
     }
     if (action !== "set") return this.#update(action, found, request);
-    // A set replaces the node, so its createdIndex starts again.
+    // A set replaces the existing node with a new node, which gets a new createdIndex.
     this.#detach(found);
     deleteNode(this.#backend, node);
     return this.#create(action, names, request, node);
   }
 
-  /** Why `action` cannot be done to an existing node. */
+  /** Returns the failure if `action` cannot be applied to this existing node. */
   #check(action: V2Action, { node, children }: V2Entry, request: V2Request): V2Failure | undefined {
     if (action === "create") return this.#fail(V2Code.KEY_EXISTS, node.key);
     if (children !== undefined) {
@@ -196,7 +196,7 @@ export class V2Store implements V2Reader {
     const value = isRefresh || isDirectory ? prevNode.value : request.value;
     const node = { ...prevNode, value, modifiedIndex: index, expiresAtMs };
     for (const listing of this.#listings) listing.updating(entry);
-    // As in etcd, a directory keeps its modifiedIndex; only the event has the new one.
+    // As in etcd, a stored directory keeps its old modifiedIndex. Only the event has the new index.
     this.#tree.update(entry, isDirectory ? { ...prevNode, expiresAtMs } : node);
     this.#save(entry);
     return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);

@@ -10,7 +10,7 @@ export interface V2Entry {
   node: V2Node;
   readonly name: Key;
   readonly parent: V2Entry | undefined;
-  /** Undefined for a file. */
+  /** A directory's children by name. Undefined for a file. */
   readonly children: Map<Key, V2Entry> | undefined;
   heapPosition: number;
 }

@@ -9,9 +9,9 @@ export interface V2Node {
   readonly value: Key | undefined;
   readonly createdIndex: number;
   readonly modifiedIndex: number;
-  /** Milliseconds since the Unix epoch; 0 = never. */
+  /** When the node expires, in milliseconds since the Unix epoch; 0 = never. */
   readonly expiresAtMs: number;
-  /** 0 for the root. */
+  /** How many levels the node is below the root. */
   readonly depth: number;
 }
 
@@ -32,7 +32,7 @@ export interface V2Event {
   /** Undefined if the node was removed. */
   readonly node: V2Node | undefined;
   readonly prevNode: V2Node | undefined;
-  /** Only the TTL was renewed; watchers are not told. */
+  /** Whether only the TTL was renewed. Watchers are not notified of such an event. */
   readonly isRefresh: boolean;
 }
 
@@ -81,7 +81,7 @@ export interface V2Reader {
   readonly isActive: boolean;
   /** An estimate of the memory that the tree takes. */
   readonly sizeBytes: number;
-  /** Infinity if no node has a TTL. */
+  /** When the next node expires. Infinity if no node has a TTL. */
   readonly nextExpiryMs: number;
   /**
    * The node, then the nodes below it in depth-first order: its children, or with `recursive` all

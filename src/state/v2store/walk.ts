@@ -13,7 +13,7 @@ export interface WalkOptions {
   readonly sorted: boolean;
   /** Whether names that start with "_" are included. */
   readonly hidden: boolean;
-  /** A directory's children, in a new array. By default its current ones. */
+  /** Returns a directory's children in a new array. Defaults to `currentChildren`. */
   readonly childrenOf?: (directory: V2Entry) => V2Entry[];
   /** Children for which this is false are left out, with their descendants. */
   readonly includes?: (entry: V2Entry) => boolean;

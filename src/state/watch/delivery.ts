@@ -20,7 +20,7 @@ import type { WatchedStore } from "./types.ts";
 
 export class Delivery {
   readonly #store: WatchedStore;
-  /** From this size on, events go out in fragments to a watch that accepts them. */
+  /** A response with at least this many bytes of events is fragmented, if the watch allows it. */
   readonly fragmentedBytes: number;
   eventsSent = 0;
 
@@ -59,7 +59,7 @@ export class Delivery {
     return true;
   }
 
-  /** Sends what `watch` sees of a large revision, under the same conditions as `send`. */
+  /** Sends `watch` its events from one large revision. The stream must be open and not blocked. */
   sendCollected(watch: Watch, { first, count, whole }: CollectedEvents): void {
     this.#respond(watch, first, count, whole, first.revision);
   }

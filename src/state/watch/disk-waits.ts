@@ -23,8 +23,8 @@ export class DiskWaits {
   }
 
   /**
-   * Prefetches a slice of history, and then its prev_kv. Without `sub`, the slice has whole
-   * revisions. Returns whether delivery must wait.
+   * Prefetches a slice of history, and then the previous values (prev_kv) of its changes. If `sub`
+   * is undefined, the slice consists of whole revisions. Returns whether delivery must wait.
    */
   forHistory(main: number, sub: number | undefined, maxChanges: number): boolean {
     const store = this.#store;

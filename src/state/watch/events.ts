@@ -6,7 +6,7 @@ import type { Change, RevisionChanges } from "#mvcc";
 import { type EncodedKeyValue, encodeEventField, keyValueCreateRevision, marshal } from "#wire";
 import type { WatchedStore } from "./types.ts";
 
-/** A response ends at the next whole revision once it holds this much. */
+/** Once a response holds this many bytes, it ends at the next revision boundary. */
 export const RESPONSE_BYTES_TARGET = 1024 * 1024;
 
 /** One change to a key, with its watch event, which is encoded on first use. */
@@ -48,7 +48,7 @@ export class ChangeRef {
 export interface EventPart {
   readonly refs: readonly ChangeRef[];
   readonly lastRevision: number;
-  /** Size of its events. Counting stops at RESPONSE_BYTES_TARGET. */
+  /** The size of the encoded events in bytes. Counting stops at RESPONSE_BYTES_TARGET. */
   readonly bytes: number;
   /** The concatenated events, cached by the first unfragmented send. */
   encoded: Buffer | undefined;

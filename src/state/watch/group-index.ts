@@ -7,7 +7,10 @@ import type { ChangeRef } from "./events.ts";
 import { WatchGroup, type WatchShape } from "./watch.ts";
 
 export class GroupIndex {
-  /** At most eight groups per key or range: one for each combination of filters and prev_kv. */
+  /**
+   * The watch groups by single key and, in `#ranges`, by range. A key or range has at most eight
+   * groups: one for each combination of filters and prev_kv.
+   */
   readonly #points = new Map<Key, WatchGroup[]>();
   readonly #ranges = new IntervalTree<WatchGroup[]>();
   #stabbed: WatchGroup[][] = [];

@@ -193,7 +193,7 @@ class Hub implements WatchHub, StreamHost {
     this.#laggards.enqueue(stream);
   }
 
-  /** Too many new changes are queued: makes all watches catch up from history instead. */
+  /** Makes all watches catch up from history. Called when the live queue holds too many changes. */
   #overflow(): void {
     // Register a temporary history reader, so that the changes the live queue drops get cached.
     this.historyReadersChanged(1);
@@ -218,7 +218,7 @@ class Hub implements WatchHub, StreamHost {
     }
   }
 
-  /** Marks synced watches as behind. They have been sent everything below `lo`. */
+  /** Marks all synced watches as behind. They have received all events below revision `lo`. */
   #sendBehind(lo: number): void {
     for (const stream of this.#streams) {
       for (const watch of stream.watches()) {

@@ -19,7 +19,10 @@ import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
 import type { Watch, WatchGroup } from "./watch.ts";
 
-/** Changes read per round, adapted to stay between SLICE_BYTES_LOW and SLICE_BYTES_HIGH. */
+/**
+ * Bounds and initial value for the number of changes read per catch-up round. The number is
+ * adjusted so that a round reads between SLICE_BYTES_LOW and SLICE_BYTES_HIGH bytes.
+ */
 const SLICE_CHANGES_MIN = 1;
 const SLICE_CHANGES_FIRST = 64;
 const SLICE_CHANGES_MAX = 1_024;
@@ -28,7 +31,10 @@ const SLICE_BYTES_LOW = 512 * 1024;
 
 const UNKNOWN_CLIENT = internalRequester("watcher");
 
-/** One catch-up round: the changes of revisions `lo` to `hi`, and which each watch group sees. */
+/**
+ * One catch-up round. Holds the changes of revisions `lo` to `hi`, and the subset that matches each
+ * watch group.
+ */
 interface Round {
   readonly lo: number;
   readonly hi: number;
@@ -38,7 +44,7 @@ interface Round {
   readonly shared: EventLists;
   /** Set instead of `refs` when revision `hi` is too large to read at once. */
   readonly large: LargeRevision | undefined;
-  /** Streams still to be served in this round, the next one last. */
+  /** The streams still to be served in this round. They are taken from the end of the array. */
   readonly streams: HubStream[];
 }
 
@@ -48,7 +54,10 @@ export interface LaggardsOptions {
   readonly delivery: Delivery;
   readonly fragments: Fragments;
   readonly waits: DiskWaits;
-  /** The last revision that live delivery has begun on. A watch past it can get live events. */
+  /**
+   * Returns the last revision whose live delivery has begun. A lagging watch whose cursor is past
+   * that revision can switch to live delivery.
+   */
   readonly handedRevision: () => number;
   readonly budgetBytes?: number | undefined;
 }
@@ -109,8 +118,8 @@ export class Laggards {
       if (this.#round === undefined) {
         const opened = this.#open();
         if (opened === 0) return work;
-        // Charge the work to the client's fair share. If it waits for the disk, charge it on
-        // resuming.
+        // Charge the work to the client's fair share. If the stream is waiting for a prefetch, the
+        // client is charged when the stream resumes instead.
         if (this.#prefetched === undefined) this.#turns.charge(opened);
         work += opened;
         continue;
@@ -143,7 +152,7 @@ export class Laggards {
     const response = stream.fragmented;
     if (response !== undefined) {
       if (!stream.hasCapacity || stream.isClosed) return 1;
-      // Requeue first, because the read may throw.
+      // Requeue before reading the store, so that the stream is not lost if the read throws.
       this.enqueue(stream);
       if (mustWait(response.main, response.sub, FRAGMENT_SLICE_CHANGES)) return 1;
       return 1 + this.#fragments.send(response);
@@ -247,7 +256,8 @@ export class Laggards {
       if (watch === undefined) continue;
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
       if (round.large?.covers(watch) === false) continue;
-      // Safe to resume later: the watches already served have moved past this round's revisions.
+      // Stop when the work budget is spent. The next call skips the watches that were already
+      // served, because their cursors have moved past this round's revisions.
       if (work > 1 && work >= workMax) return work;
       work += this.#serveWatch(watch, round);
     }

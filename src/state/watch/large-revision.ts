@@ -37,9 +37,9 @@ export interface LargeRevisionOptions {
   readonly revision: number;
   /** Watches that wait for the revision. The first is never postponed to a later pass. */
   readonly watches: readonly Watch[];
-  /** From this size on, events are sent in fragments to watches that accept fragments. */
+  /** A response with at least this many bytes of events is fragmented, if the watch allows it. */
   readonly fragmentedBytes: number;
-  /** Lowers COLLECTED_BYTES_MAX. */
+  /** A limit on the bytes of encoded events, used if it is lower than COLLECTED_BYTES_MAX. */
   readonly budgetBytes?: number | undefined;
 }
 

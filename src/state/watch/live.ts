@@ -25,7 +25,10 @@ interface Batch {
   /** The changes that each group sees. They are encoded only when the group is served. */
   readonly refs: readonly (readonly ChangeRef[])[];
   readonly shared: EventLists;
-  /** Delivery position. Groups are visited forwards, and the watches of each backwards. */
+  /**
+   * The indexes of the next group and watch to serve. Groups are visited first to last, and the
+   * watches of a group last to first.
+   */
   groupAt: number;
   watchAt: number;
 }
@@ -41,9 +44,12 @@ export class LiveQueue {
   #pendingBytes = 0;
   pendingChanges = 0;
   #batch: Batch | undefined;
-  /** Every synced watch has been sent its events up to here. */
+  /** The revision up to which every synced watch has been sent its events. */
   deliveredRevision: number;
-  /** The last revision whose delivery has begun. A lagging watch past it can get live events. */
+  /**
+   * The last revision whose delivery has begun. A lagging watch whose cursor is past this revision
+   * can switch to live delivery.
+   */
   handedRevision: number;
 
   constructor(
@@ -166,8 +172,8 @@ export class LiveQueue {
       const { synced, shape } = batch.groups[batch.groupAt] as WatchGroup;
       const refs = batch.refs[batch.groupAt] as readonly ChangeRef[];
       const list = batch.shared.of(refs, shape.hasPrevKv);
-      // Iterate backwards, because a removed watch is replaced by the last one. The cursor prevents
-      // duplicates for a watch that is visited twice or was added meanwhile.
+      // Iterate backwards, because removing a watch moves the last watch into its place. A watch
+      // may be visited twice or be added meanwhile, but its cursor prevents duplicate events.
       for (; batch.watchAt >= 0; batch.watchAt -= 1) {
         if (work >= workMax) return work;
         const watch = synced[batch.watchAt];

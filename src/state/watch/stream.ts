@@ -23,13 +23,13 @@ const FILTER_NODELETE = 1;
 export interface StreamHost {
   readonly currentRevision: number;
   readonly compactRevision: number;
-  /** Synced watches have been sent everything up to here. */
+  /** The revision up to which every synced watch has been sent its events. */
   readonly deliveredRevision: number;
   /** The first revision from `lo` on that may concern a watch. */
   nextChange(shape: WatchShape, lo: number): number;
   groupOf(shape: WatchShape): WatchGroup;
   dropGroup(group: WatchGroup): void;
-  /** The stream may have work for `step`: watches to catch up, or a pending progress request. */
+  /** Tells the hub that the stream may have watches to catch up or a progress request to answer. */
   wake(stream: HubStream): void;
   /** Queues the stream for catch-up, after one of its watches fell behind during a step. */
   enqueue(stream: HubStream): void;
@@ -191,7 +191,10 @@ export class HubStream implements WatchStream, WatchOwner {
     return watch;
   }
 
-  /** ID 0 asks the server to assign the next ID that is unused on this stream (WA-04). */
+  /**
+   * Returns the ID for a new watch: `wanted`, or if that is 0, the next ID that is unused on this
+   * stream (WA-04).
+   */
   #idFor(wanted: WatchId): WatchId {
     if (wanted !== 0) return wanted;
     while (this.#watches.has(this.#nextId)) this.#nextId += 1;

@@ -22,7 +22,10 @@ import type { WatchCreateRequest, WatchId } from "#wire";
 export interface WatchSink {
   /** Identifies the stream's client, so that catch-up work is divided fairly among clients. */
   readonly requester?: Requester;
-  /** Checked before sending events. After false, the sink must call `WatchStream.ready()`. */
+  /**
+   * Whether the sink can take more events. After returning false, the sink must call
+   * `WatchStream.ready()` once it has capacity again.
+   */
   hasCapacity(): boolean;
   /** Confirms a new watch: created=true, header.revision=`revision` (the store's current one). */
   created(watchId: WatchId, revision: number): boolean;
@@ -49,7 +52,7 @@ export interface WatchSink {
   ended(): void;
 }
 
-/** Where a stream stands, so that the hub of another member can continue it. */
+/** The state of a watch stream, from which the hub of another member can continue the stream. */
 export interface StreamPosition {
   /** Each open watch with its ID. `startRevision` is the first revision not yet sent to it. */
   readonly watches: readonly WatchCreateRequest[];
@@ -57,7 +60,7 @@ export interface StreamPosition {
   readonly nextId: number;
   /** The highest revision that the client has been told of. */
   readonly sentRevision: number;
-  /** A progress request has not been answered. */
+  /** Whether a progress request is still unanswered. */
   readonly awaitsProgress: boolean;
 }
 
@@ -73,13 +76,16 @@ export interface WatchStream {
   cancel(watchId: WatchId): void;
   /** Calls the sink's `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
   requestProgress(): void;
-  /** The sink has capacity again. */
+  /** Tells the hub that the sink can take events again. */
   ready(): void;
   /** Drops the watches; no sink method is called after it. */
   close(): void;
   /** The stream's position. Must not be called between the fragments of a response. */
   position(): StreamPosition;
-  /** Adds watches that the client already has, without a response. Their IDs must be unused. */
+  /**
+   * Recreates the watches in `position`. Sends no "created" responses, because the client already
+   * has these watches. Their IDs must be unused on this stream.
+   */
   resume(position: StreamPosition): void;
   /** Every watch has been sent all its events below this revision. Infinity without watches. */
   readonly nextRevision: number;
@@ -105,9 +111,12 @@ export type WatchedStore = Pick<
 export interface WatchHubOptions {
   /** Milliseconds between progress notifications, jitter not included (WA-12: 10 minutes). */
   readonly progressIntervalMs: number;
-  /** Responses of watches with fragment=true stay below this (WA-14). */
+  /** The size limit in bytes for each response to a watch with fragment=true (WA-14). */
   readonly fragmentBytesMax: number;
-  /** Lowers the limit of each buffer of events: history, live queue and large revision. */
+  /**
+   * A byte limit for each event buffer (history cache, live queue and large revision), used if it
+   * is lower than that buffer's default.
+   */
   readonly budgetBytes?: number | undefined;
 }
 
@@ -116,7 +125,7 @@ export interface WatchStats {
   readonly watchers: number;
   /** Watchers that are behind: catching up from history, or blocked by a slow client. */
   readonly slowWatchers: number;
-  /** Events handed to sinks since the start, one for each watcher that got it. */
+  /** The number of events sent since the start. An event is counted once per receiving watch. */
   readonly eventsSent: number;
   /** Changes passed to `notify` and not yet delivered to watches. */
   readonly pendingChanges: number;
@@ -149,7 +158,10 @@ export interface WatchHub {
   tick(nowMs: number): void;
   /** Like `tick`, for one stream. Its first interval begins with its first tick. */
   tickStream(stream: WatchStream, nowMs: number): void;
-  /** `progressJitterMs` delays the stream's progress notifications, to spread the load (WA-12). */
+  /**
+   * Opens a watch stream that writes to `sink`. `progressJitterMs` delays its progress
+   * notifications, to spread the load (WA-12).
+   */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
 }

@@ -1,8 +1,8 @@
 /**
- * One watch, and the group of all watches that ask for the same thing.
+ * A watch, and the group of all watches with the same range, filters and prev_kv setting.
  *
- * Watches of a group see the same events in the same bytes, so an event costs a group one encoding
- * and each of its watches one call.
+ * The watches of a group receive identical event bytes, so each event is encoded once per group and
+ * then only passed to each watch.
  */
 import { assert, type Key } from "#base";
 import type { WatchId } from "#wire";
@@ -94,8 +94,9 @@ export class Watch {
   readonly isFragmenting: boolean;
   readonly wantsProgress: boolean;
   /**
-   * The cursor. Invariant: each event of this watch below it has been sent, none at or above it.
-   * It may lag behind the store as long as nothing in between concerns this watch.
+   * The watch's cursor. Invariant: all of the watch's events below this revision have been sent,
+   * and no later event has. The cursor may lag behind the store's revision if no change in between
+   * matches the watch.
    */
   nextRevision: number;
   /** The lowest revision from which the client would resume, given the responses sent so far. */
@@ -105,9 +106,9 @@ export class Watch {
   /** Position in `stream.behind`; -1 while the watch is synced. */
   behindPosition = -1;
   isClosed = false;
-  /** Events were sent since the last progress notification was due. */
+  /** Whether events were sent since the last progress notification was due. */
   wasActive = false;
-  /** A progress notification is due and could not be sent yet. */
+  /** Whether a progress notification is due but could not be sent yet. */
   isProgressDue = false;
 
   constructor(
@@ -125,7 +126,10 @@ export class Watch {
     this.wantsProgress = options.wantsProgress;
   }
 
-  /** Open, but neither synced nor behind: it is new, or moves from one state to the other. */
+  /**
+   * Whether the watch is open but neither synced nor behind, because it is new or is moving between
+   * those two states.
+   */
   get isUnplaced(): boolean {
     return !this.isClosed && this.syncedPosition < 0 && this.behindPosition < 0;
   }

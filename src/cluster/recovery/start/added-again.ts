@@ -32,7 +32,7 @@ export function planNewRegistration(
   const row = report && rowAt(report, self.peerUrls);
   if (report === undefined || row === undefined) return undefined;
   if (row.id === self.id) return undefined;
-  // Only Holdfast can replace a member that has served.
+  // If the listed member has run before, it must be replaced, which an etcd cluster cannot do.
   if (hasServed(row) && !report.isHoldfast) return undefined;
   // etcd reports no lineage. In that case, the membership change alone justifies the rejoin.
   const permit = permitToDiscard(self.lineage, progressOf(report).lineage, "allow");

@@ -21,8 +21,9 @@ export function runsMember(
   // IDs.
   if (known.incarnation !== undefined && there?.incarnation !== undefined)
     return known.incarnation === there.incarnation;
-  // Without incarnations, equal IDs may be a coincidence. Assume so in a single-member cluster,
-  // where a clone has no peers to harm.
+  // Without incarnations to compare, the process may belong to a separate cluster with equal IDs.
+  // Assume that it does if this cluster has a single member, because a clone would have no peers to
+  // harm.
   if (known.members.length < 2) return false;
   return there?.memberId ? true : undefined;
 }

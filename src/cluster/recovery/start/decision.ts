@@ -41,15 +41,15 @@ export interface DiskFacts {
   readonly known: KnownPeers | undefined;
   /** The members that the store or peers.json lists. */
   readonly knownMembers: readonly PeerMember[];
-  /** The incarnation of the data, which peers.json remembers when the store is lost. */
+  /** The incarnation ID of the member's data. It comes from peers.json if the store is lost. */
   readonly own: string | undefined;
   /** The writes in the store. With --force-new-cluster, those in the WAL too. */
   readonly lineage: Lineage;
   /** A rejoin that was begun earlier. The old data has been moved aside. */
   readonly rejoin: Rejoin | undefined;
-  /** --join-incarnation. */
+  /** The incarnation ID given with --join-incarnation. */
   readonly wanted: string | undefined;
-  /** --force-new-cluster, unless it is left over from an earlier use. */
+  /** Whether --force-new-cluster is given, and is not just left over from an earlier use. */
   readonly isForced: boolean;
 }
 
@@ -58,9 +58,12 @@ export interface ReadableFacts extends DiskFacts, EmptyStartFacts {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly wallMs: number;
-  /** The cluster ID of a member that was restored with peers, and has never run. */
+  /** The cluster ID, if the member was restored into a multi-member cluster and has not run yet. */
   readonly restoredAs: bigint | undefined;
-  /** Peers are queried only with `restoredAs`, --force-new-cluster or --join-incarnation. */
+  /**
+   * The peers' reports. Peers are queried only if `restoredAs` is set, or if --force-new-cluster or
+   * --join-incarnation is given.
+   */
   readonly reports: readonly PeerReport[];
 }
 
@@ -133,7 +136,8 @@ export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerRe
 
 /** The value of --join-incarnation, unless the member has that incarnation or is joining it. */
 export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): string | undefined {
-  // A member that awaits replacement polls its peers again: they may have lost their quorum.
+  // A rejoin that still waits for the member to be replaced is not treated as under way. The peers
+  // are then queried again, because they may have lost the quorum that a replacement needs.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
   const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
   return wanted === own || isUnderway ? undefined : wanted;

@@ -26,7 +26,9 @@ export type EmptyStart =
   | JoinMode
   /** The member's cluster is running, and an operator has removed the member from it. */
   | { readonly kind: "removed"; readonly report: PeerReport }
-  /** A restored cluster with another cluster token lists this member, which must not bootstrap. */
+  /**
+   * The member must not bootstrap, because a restored cluster with another cluster token lists it.
+   */
   | { readonly kind: "awaited"; readonly report: PeerReport }
   /** A listed peer runs a recovered or restored cluster, which does not have this member yet. */
   | { readonly kind: "succeeded"; readonly report: PeerReport }
@@ -42,7 +44,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   const isRelevant = (report: PeerReport): boolean => {
     const row = rowAt(report, peerUrls);
     if (bootstrap === undefined || isOwnCluster(report) || row?.id === bootstrap.id) return true;
-    // The peer's IDs differ from those that our flags give, as after a restore with other flags.
+    // The peer's IDs differ from the IDs derived from this member's flags, as after a restore with
+    // other flags. Such a peer is relevant only if it runs Holdfast and lists this member's URL.
     if (row === undefined || !report.isHoldfast) return false;
     // Releases before 0.3 do not report their --initial-cluster-token.
     if (report.tokenIds === undefined) return report.leader !== 0n || awaits(report);

@@ -21,7 +21,10 @@ function ofCluster(reports: readonly PeerReport[], id: bigint | undefined): Peer
   return reports.filter(({ clusterId }) => clusterId === (id ?? clusterId));
 }
 
-/** Permits --force-new-cluster, or says why not. `own` covers the member's store and WAL. */
+/**
+ * Returns a permit for --force-new-cluster, or the reason to refuse it. `own` is the lineage of the
+ * writes in the member's store and WAL.
+ */
 export function permitToForce(
   { clusterId, incarnation }: { clusterId: bigint | undefined; incarnation: string | undefined },
   own: Lineage,

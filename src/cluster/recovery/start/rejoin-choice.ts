@@ -40,7 +40,8 @@ export function clusterToRejoin(
   if (restored !== undefined) return restored;
   const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
   if (report?.isLeader !== true) return undefined;
-  // This member has already joined a restored member, and is only waiting for its data.
+  // Do not leave a restored cluster for a cluster that began empty. This member is only waiting to
+  // receive the restored data.
   if (origin === "restored" && report.origin === "empty") return undefined;
   // A member that is listed under its own ID and has no incarnation ID yet only has to catch up.
   const canCatchUp = incarnation === undefined && !isOtherOrigin(self, report);

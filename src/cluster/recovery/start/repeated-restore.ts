@@ -7,7 +7,7 @@ import type { PeerReport } from "#peer-api";
 import { namesOf } from "../hosts.ts";
 import { hasServed, rowAt } from "./reports.ts";
 
-/** Why a restored member must not begin its first run yet. Undefined if it may. */
+/** Why a restored member must delay its first start, or undefined if it may start now. */
 export function reasonToDelay(
   clusterId: bigint | undefined,
   peerUrls: readonly string[],

@@ -52,8 +52,9 @@ export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[])
 }
 
 /**
- * How a member without data joins as `row`. If that member has served before, its votes and
- * acknowledgements are lost, so it must not continue under that ID: it asks to be replaced.
+ * Returns how a member without data joins the cluster as the listed member `row`. If `row` has
+ * served before, its votes and acknowledgements were lost with the data. The member must then not
+ * continue under that ID, and asks to be replaced.
  */
 export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
   const { clusterId, members, replacing, origin } = report;

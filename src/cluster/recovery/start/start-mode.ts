@@ -17,9 +17,9 @@ export interface JoinMode {
   readonly clusterId: bigint;
   readonly id: bigint;
   readonly members: readonly PeerMember[];
-  /** This member ID has been used before; see `Rejoin.recovery`. */
+  /** Set if the member has served under `id` before and lost its data; see `Rejoin.recovery`. */
   readonly recovery?: "replace" | "accept-loss";
-  /** The member is the learner that the cluster added to replace this id. */
+  /** If the member is a learner that was added to replace another member, the old member's ID. */
   readonly replaces?: bigint;
   /**
    * Whether the cluster began empty or from a backup. Peers with a different origin are refused.

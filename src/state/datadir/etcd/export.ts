@@ -27,7 +27,7 @@ export interface ExportEtcdOptions extends DataPlace {
 }
 
 export interface Exported {
-  /** Y of the cluster version 3.Y, the oldest etcd that opens the directory. */
+  /** The cluster's minor version (Y in 3.Y). An older etcd cannot open the exported directory. */
   readonly minorVersion: number | undefined;
   /** The suffix of the Holdfast files that were set aside. */
   readonly suffix: string;

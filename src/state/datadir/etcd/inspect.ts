@@ -15,7 +15,10 @@ import { decodeSnapFile, decodeV2Store, idsOf, type Membership, snapFileName } f
 export interface EtcdState {
   readonly metadata: WalMetadata;
   readonly storePath: string;
-  /** The last entry applied to the bbolt file. At index 0 only `entries` is used, not the file. */
+  /**
+   * The last entry applied to the bbolt file. If its index is 0, the file is ignored and the state
+   * is built from `entries` alone.
+   */
   readonly point: AppliedPoint;
   /** The membership as of `point`. */
   readonly membership: Membership;
@@ -28,7 +31,7 @@ export interface EtcdState {
   readonly newest: Membership;
   /** Y of the cluster version 3.Y; undefined if it was never decided. */
   readonly minorVersion: number | undefined;
-  /** Keys were written through the v2 API. They may have been deleted since. */
+  /** Whether any key was written through the v2 API, even if it has been deleted since. */
   readonly hasV2Keys: boolean;
 }
 
