@@ -67,7 +67,10 @@ export const STALLED_MS = 60_000;
  */
 export const SAFE_BUMP = 1_000_000_000;
 
-/** How far back every revision can be kept under constant writes, given the limits on files. */
+/**
+ * The longest retention window in which every revision stays restorable under constant writes,
+ * given SNAPSHOTS_MAX and SEGMENTS_KEPT_MAX.
+ */
 export function windowMaxMs(periodMs: number, logPeriodMs: number): number {
   return Math.min(SNAPSHOTS_MAX * periodMs, SEGMENTS_KEPT_MAX * logPeriodMs);
 }

@@ -18,14 +18,17 @@ export interface BackupSource {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
-  /** What the cluster was restored from, nearest first. Undefined if no restore recorded that. */
+  /**
+   * The incarnations that the cluster was restored from, most recent first. Undefined if no restore
+   * recorded them.
+   */
   readonly ancestors?: readonly string[] | undefined;
   /**
-   * Resolves with true once an entry proposed since this start has been applied, which implies that
-   * all entries applied before the restart have been too.
+   * Resolves with true once the member has applied an entry that it proposed after starting. By
+   * then it has also reapplied all entries from before the restart.
    */
   readonly published: Promise<boolean>;
-  /** The member's state differs from the cluster's, so it must not be backed up. */
+  /** Whether the member's state differs from the cluster's. If so, it must not be backed up. */
   readonly isQuarantined: boolean;
   /** The applied index and the revision, read at the same moment. */
   readonly position: { readonly applied: AppliedPoint; readonly revision: number };
@@ -53,7 +56,7 @@ export interface BackupSource {
 export interface BackupSettings extends RetentionPolicy {
   /** The directory or bucket URL in which each member creates its own subdirectory. */
   readonly location: string;
-  /** Of the members that share the location, one uploads and the others stand by. */
+  /** Whether only one of the members that share the location uploads, while the rest stand by. */
   readonly hasOneUploader?: boolean;
   /**
    * If set, `periodMs` applies to a small store, and the period grows with the store
@@ -116,7 +119,7 @@ export interface BackupMetrics {
   snapshotMismatches: number;
   segments: number;
   segmentFailures: number;
-  /** How often the log released entries before they were archived. */
+  /** The number of times that the Raft log dropped entries before they were archived. */
   gaps: number;
   bytesWritten: number;
   /** The newest snapshot in the directory, verified when it was taken; undefined = none. */
@@ -130,9 +133,9 @@ export interface BackupMetrics {
   archivedTimeMs: number;
   /** Why backups fail or stall at present; undefined if they work. */
   problem: string | undefined;
-  /** `problem` was caused by the member's quarantine, which may have ended since the attempt. */
+  /** Whether `problem` was caused by the member's quarantine, which may have ended since. */
   wasQuarantined?: boolean;
-  /** Describes each backup file that is shorter than it was. Empty unless uploading. */
+  /** A message for each truncated backup file. Empty unless this member is uploading. */
   cutFiles: readonly string[];
   /**
    * Why backups are suspended: other members encrypt theirs, and this member does not. Undefined if

@@ -23,7 +23,7 @@ const OUTDATED: DisasterCheck = {
 
 export interface AgentHandlers {
   check(): Promise<DisasterCheck>;
-  /** Resolves with the summary text once the cluster serves. */
+  /** Performs the recovery. Resolves with the summary text once the cluster serves requests. */
   carryOut(plan: DisasterPlan): Promise<string>;
 }
 
@@ -46,8 +46,8 @@ export async function serveAgentSocket(
     // Earlier releases of `holdfast disaster` send no offer ID, so default to the latest offer.
     const [verb, id = offered?.id] = request.split(" ");
     if (verb !== "recover") {
-      // The ID is random so that it cannot match an offer from an earlier socket or process, which
-      // a command that is waiting at its prompt may still confirm.
+      // Use a random ID. A command that is waiting at its prompt may still confirm an offer from an
+      // earlier socket or process, and that ID must not match this offer.
       offered = { id: randomInt(2 ** 47), plan };
       return {
         ...reply,

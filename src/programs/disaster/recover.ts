@@ -74,14 +74,14 @@ const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 export interface RecoverOptions {
   readonly disk: Disk;
-  /** From `permitToBegin`, for the writes of the survivor's whole log. */
+  /** The result of `permitToBegin` for a state that has all writes in the survivor's log. */
   readonly permit: Permit;
   /** The highest revision on other hosts and in backups. The new cluster starts above it. */
   readonly revisionSeen?: number;
   readonly replaces?: DisasterPlan["replaces"];
   /**
-   * The data is a copy of a cluster that runs elsewhere, which the new cluster must not replace.
-   * Undefined in an offline recovery; an agent then determines this at its next start.
+   * Whether the data is a copy of a cluster that runs elsewhere, which the new cluster must not
+   * replace. Undefined in an offline recovery; an agent then determines this at its next start.
    */
   readonly isCopy?: boolean;
   /** In a fleet: the zones of the hosts that respond, the recovered one first. */
@@ -102,7 +102,7 @@ export async function recoverByConsent(
   return { recovered, text: recoveredText(recovered, isForked) };
 }
 
-/** Whether it was recovered, and has not been started since. */
+/** Whether the survivor has been recovered, and has not been started since. */
 export function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
   if (!isIntact(survivor) || survivor.store.mark === undefined) return false;
   return survivor.log.lastIndex === survivor.store.applied.index;
@@ -143,7 +143,10 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
   await moveMemberAside(place, move, options.permit, survivor.storedWrites.logged);
 }
 
-/** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
+/**
+ * If the WAL directory is inside `<data>/member`, and therefore moves with it, returns its relative
+ * path. Otherwise returns undefined.
+ */
 function innerPath({ directory, walDirectory }: SurvivorPaths): string | undefined {
   const path =
     walDirectory === undefined ? ".." : relative(pathsOf(directory).member, walDirectory);

@@ -16,7 +16,7 @@ export interface RejoinFacts {
   readonly own: MemberRecord;
   /** All previous members, sorted by ID. The recovered one is recognized by its peer URLs. */
   readonly former: readonly MemberRecord[];
-  /** The IDs of those that were replicas. */
+  /** The IDs of the previous members that were replicas. */
   readonly replicas: readonly bigint[];
 }
 

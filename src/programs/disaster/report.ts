@@ -160,7 +160,8 @@ function missingLines({
 }
 
 /**
- * The summary printed after a recovery. `isForked`: a discarded side lacks writes that were kept.
+ * The summary printed after a recovery. `isForked` means that a discarded timeline lacks some of
+ * the recovered writes; the suggested `diff` command then omits --since.
  */
 export function recoveredText(survivor: IntactSurvivor, isForked = false): string {
   const { directory, log, store } = survivor;

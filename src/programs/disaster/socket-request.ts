@@ -42,7 +42,7 @@ export function openOnRequest(
     socket = undefined;
   };
   const schedule = (): void => void (last = last.then(update).catch(onError));
-  // A member that was killed leaves these behind.
+  // Remove any request file and socket that a killed member left behind.
   for (const path of [socketRequest, agentSocket]) rmSync(path, { force: true });
   const watcher = watch(directory, { persistent: false }, (_, name) => {
     if (name === null || name === entryName("socketRequest")) schedule();

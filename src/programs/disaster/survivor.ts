@@ -68,7 +68,7 @@ export interface RepairFacts {
   readonly committed: number;
   /** Why this member was quarantined; undefined if it was not. */
   readonly quarantine: string | undefined;
-  /** The store was being rebuilt from the other members. */
+  /** Whether the store was being rebuilt from the other members. */
   readonly isRejoining: boolean;
 }
 
@@ -77,11 +77,11 @@ export interface StoreFacts {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** As `etcdctl endpoint hashkv` at `revision`. */
+  /** The hash that `etcdctl endpoint hashkv` would report at `revision`. */
   readonly hash: number;
   readonly sizeBytes: number;
   readonly incarnation: string | undefined;
-  /** A CORRUPT alarm is active that does not single out a member. */
+  /** Whether a CORRUPT alarm is active that does not identify a specific member. */
   readonly isCorruptAlarmed: boolean;
   /** The marker of an earlier recovery, if nothing has been applied since. */
   readonly mark: RecoveryMark | undefined;
@@ -90,13 +90,13 @@ export interface StoreFacts {
 export interface Survivor extends SurvivorPaths {
   /** Why the directory is unusable, one sentence each; empty if it is intact. */
   readonly faults: readonly string[];
-  /** Another process holds the directory lock, so nothing was read. */
+  /** Whether another process holds the directory lock. If so, nothing was read. */
   readonly isLocked: boolean;
-  /** A recovery was interrupted here and only needs to be finished. */
+  /** Whether an interrupted recovery in this directory only needs to be finished. */
   readonly isUnfinished: boolean;
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
-  /** Which writes it has. Unknown if its store or WAL cannot be read. */
+  /** Which writes the member has. Unknown if its store or WAL cannot be read. */
   readonly storedWrites: StoredWrites;
   readonly repair: RepairFacts;
   /** The cluster's members as this one last knew them, sorted by ID. */
@@ -105,7 +105,7 @@ export interface Survivor extends SurvivorPaths {
   readonly replicas: readonly bigint[];
   /** For a replica: when it was last up to date, by its host's clock. */
   readonly currentAtMs: number | undefined;
-  /** It joined as a learner and has never caught up, so it may lack any part of the data. */
+  /** Whether the member joined as a learner and never caught up. If so, it may lack any data. */
   readonly isIncomplete: boolean;
   /** The IDs of members marked as corrupt, as far as this one knows. */
   readonly divergent: readonly bigint[];
@@ -189,7 +189,7 @@ class Inspection {
   /** The IDs of removed members, in hex. */
   readonly #removed = new Set<string>();
   readonly #divergent = new Set<bigint>();
-  /** The feature record, which has what each member has announced. */
+  /** The stored record of the features that each member has announced. */
   #features: string | undefined;
   #currentAtMs: number | undefined;
   #store: StoreFacts | undefined;
@@ -244,7 +244,7 @@ class Inspection {
         .map(({ id }) => id)
         .filter((id) => announced[formatId(id)]?.isReplica === true),
       currentAtMs: own?.isLearner === true ? this.#currentAtMs : undefined,
-      // A member publishes its name only after it has caught up.
+      // A learner without a name is incomplete: it publishes its name only after it has caught up.
       isIncomplete:
         own === undefined ? !this.#removed.has(formatId(self)) : own.isLearner && own.name === "",
     };

@@ -253,7 +253,8 @@ function warningsOf(
   const warnings: string[] = [];
   for (const { directory, log, isIncomplete, storedWrites } of survivors) {
     if (["behind", "forked"].includes(standing(storedWrites, chosen.storedWrites))) continue;
-    // Only a survivor that is damaged, incomplete or marked as corrupt can be ahead.
+    // Warn about a survivor whose log is ahead of the chosen log. It can only have been passed over
+    // because it is damaged, incomplete or marked as corrupt.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;
     const unusable = isIncomplete ? "it has never caught up" : "damaged";

@@ -27,7 +27,8 @@ export async function recoverThroughAgent(
   if (check.refusal !== undefined) throw new Error(check.refusal);
   if (!(await confirm(directory, check, dialog, UNCHANGED))) return false;
   if (check.offer?.isContested !== true) return true;
-  // The other side has now stopped. Writes that it accepted after the prompt need a second consent.
+  // Check again, now that the other side of the fork has stopped. If it accepted more writes after
+  // the prompt, the operator must agree to discard those too.
   const rest = await askAgent(directory, "check");
   if (rest === undefined) {
     throw new Error(

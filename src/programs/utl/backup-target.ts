@@ -25,7 +25,10 @@ export const BACKUP_FLAGS: readonly FlagSpec[] = [
   ...TARGET_FLAGS,
 ];
 
-/** Throws for an invalid URL, and for a file. `advice` says what to do with a snapshot file. */
+/**
+ * Throws if `location` is an invalid URL or a file. `advice` is added to the error, to say what to
+ * do with a snapshot file.
+ */
 export async function checkBackupLocation(
   location: string,
   advice = "to check a snapshot, use `snapshot status`",

@@ -69,7 +69,7 @@ export const backupVerify: UtlCommand = {
   },
 };
 
-/** Does what `snapshot restore` does, which ends with opening the store and indexing its keys. */
+/** Restores into `scratch` like `snapshot restore`, including opening and indexing the store. */
 async function restoreInto(
   scratch: string,
   location: BackupLocation,

@@ -62,7 +62,7 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "defrag",
-    // Up to 0.4.0 this abbreviation was unambiguous, so scripts may use it.
+    // Keep `d` for existing scripts: up to 0.4.0 it was an unambiguous abbreviation of `defrag`.
     aliases: ["d"],
     summary: "Defragments the store of a stopped member",
     load: async () => (await import("./defrag-command.ts")).defrag,
@@ -139,7 +139,7 @@ function explainingFileErrors(entry: UtlEntry): UtlEntry {
   return { ...entry, load };
 }
 
-/** A missing file is reported in Go's words, as etcdutl does. */
+/** Rethrows an error with a clearer message. A missing file gets Go's wording, as in etcdutl. */
 async function rethrowExplained(error: NodeJS.ErrnoException): Promise<never> {
   const { code, syscall, path } = error;
   if (code === "ENOENT" && syscall !== "mkdir" && path !== undefined) {

@@ -31,7 +31,7 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
   }
   await refuseNonFile(path);
   await closing(hostDisk.open(path, "read"), async (file) => {
-    // Opened first, so that a file that is not a snapshot is reported as such.
+    // Open the file before verifying its checksum, to give a clearer error if it is not a snapshot.
     await BboltFile.open(file);
     await verifySnapshotFile(file, systemDigests.sha256());
     const isBefore36 = MINOR_VERSION_DEFAULT < 6;

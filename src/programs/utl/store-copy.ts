@@ -9,7 +9,10 @@ import { hostDisk } from "#host";
 import { withScratch } from "./scratch.ts";
 import { copyStoreFile } from "./store-file.ts";
 
-/** Covers LMDB's two meta pages at any page size. Every commit rewrites one of them. */
+/**
+ * How much of the file's start is read to detect a commit. It covers LMDB's two meta pages at any
+ * page size, and every commit rewrites one of them.
+ */
 const HEAD_BYTES = 128 * 1024;
 const ATTEMPTS_MAX = 10;
 const BLOCK_BYTES = 1024 * 1024;

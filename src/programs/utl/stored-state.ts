@@ -39,7 +39,7 @@ export interface StoredState {
   writes(isWanted: (key: string) => boolean): AsyncIterable<Write>;
 }
 
-/** The state is valid until the returned promise settles. */
+/** A callback that may use `state` until the promise that it returns has settled. */
 type UseState<T> = (state: StoredState) => Promise<T>;
 
 interface Archived {
@@ -76,7 +76,10 @@ export function withSnapshotState<T>(
   );
 }
 
-/** False if the file has no checksum. Throws SnapshotCorrupt for a wrong one. */
+/**
+ * Verifies a snapshot's checksum. Returns false if the file has none, and throws SnapshotCorrupt if
+ * it is wrong.
+ */
 export async function hasValidChecksum(path: string): Promise<boolean> {
   const file = await hostDisk.open(path, "read");
   return (await closing(file, () => verifySnapshotFile(file, systemDigests.sha256()))).hasChecksum;
@@ -118,7 +121,10 @@ export class Backups {
     }));
   }
 
-  /** The last state that was archived at or before the target's time. Warns if it is much older. */
+  /**
+   * Finds the last state that was archived at or before the target time. Prints a warning if that
+   * state is much older than the target.
+   */
   async resolve(target: RestoreTarget): Promise<Archived> {
     const { snapshot, segments, shortfall } = await locatePlan(this.#location, target);
     if (shortfall !== undefined) this.#access.io.stderr(`Warning: ${shortfall}\n`);

@@ -81,7 +81,10 @@ export function changedValue(
   return marshal(encodeLeaseRecord, { ...lease, remainingTtlSeconds: 0 });
 }
 
-/** The revision that a row shows the store to have reached, or 0. Only `meta` needs `value`. */
+/**
+ * The revision of a record in table `key`, or of a compaction row in table `meta`; 0 for any other
+ * row. `value` is needed only for `meta`.
+ */
 export function revisionIn(table: Table, key: Buffer, value: Buffer = NOTHING): number {
   const isCompaction = table === "meta" && key.latin1Slice().endsWith("CompactRev");
   const bytes = table === "key" ? key : isCompaction ? value : NOTHING;

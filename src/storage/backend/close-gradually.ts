@@ -6,7 +6,7 @@
 import { close, fstat, ftruncate } from "node:fs";
 import { promisify } from "node:util";
 
-/** Freeing this much takes the disk 2 to 3 ms. */
+/** Bytes to truncate per step. Freeing this much takes the disk 2 to 3 ms. */
 const STEP_BYTES = 4 * 1024 * 1024;
 
 /**

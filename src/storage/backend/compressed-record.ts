@@ -68,7 +68,10 @@ export class Decompressor {
   readonly #dictionaries: (Zstd | undefined)[] = [];
   #scratch: Buffer | undefined;
 
-  /** `readDictionary` reads a row of table `local`. It may overwrite the row being read. */
+  /**
+   * `readDictionary` reads a row of table `local`. It is allowed to overwrite the buffer of the row
+   * that is being decompressed.
+   */
   constructor(readDictionary: (key: Buffer) => Buffer | undefined) {
     this.#readDictionary = readDictionary;
   }

@@ -19,7 +19,7 @@ import { openZstd, type Zstd } from "./zstd.ts";
 const FIRST_DICTIONARY = Buffer.of(0);
 const DICTIONARY_BYTES = 112 * 1024;
 const VALUE_BYTES_MIN = 64;
-/** A value is stored uncompressed unless it shrinks to this share. */
+/** A value is stored compressed only if it shrinks to at most this fraction of its size. */
 const SIZE_SHARE_MAX = 7 / 8;
 /**
  * Bytes written between attempts to build a dictionary. The amount grows fourfold each time, so a
@@ -49,7 +49,7 @@ export class Compressor {
   #seenBytes = 0;
   #nextSampleAt = 0;
 
-  /** Continues with the store's newest dictionary, or writes the first. */
+  /** Loads the store's newest dictionary, or writes dictionary 0 if the store has none. */
   constructor(table: DictionaryTable) {
     this.#table = table;
     while (table.get(dictionaryKey(this.#id + 1)) !== undefined) this.#id += 1;

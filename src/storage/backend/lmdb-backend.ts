@@ -40,13 +40,19 @@ import {
 } from "./types.ts";
 
 export interface LmdbBackendOptions extends PrefetchSettings {
-  /** Created when missing; its parent must exist. Owned by this backend alone. */
+  /**
+   * The store's directory, which only this backend may use. It is created if missing, but its
+   * parent must exist.
+   */
   readonly directory: string;
   /** Skips validating the file's pages, because this process has just done so. */
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
-  /** The memory budget for uncommitted writes. A far larger batch makes LMDB free its buffers. */
+  /**
+   * The memory budget for uncommitted writes. After a batch that far exceeds it, LMDB's buffers are
+   * freed.
+   */
   readonly overlayBytes?: number | undefined;
   /**
    * For a store that is discarded after a crash: commits do not wait for the disk, and the store is
@@ -55,7 +61,10 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly isDraft?: boolean;
 }
 
-/** Ordinary batches end near the overlay's budget. Only a large delete goes this far beyond it. */
+/**
+ * A batch is oversized if it exceeds `overlayBytes` by this factor. Only a large delete does;
+ * ordinary batches end near that budget.
+ */
 const OVERSIZED_FACTOR = 1.5;
 
 export async function openLmdbBackend(options: LmdbBackendOptions): Promise<Backend> {

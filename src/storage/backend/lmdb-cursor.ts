@@ -83,7 +83,10 @@ export class CheckedCursor {
   }
 }
 
-/** Without these properties, lmdb-js would leave out the lowest keys. */
+/**
+ * Range options for a whole table. Unless both are explicitly undefined, lmdb-js skips the lowest
+ * keys.
+ */
 const UNBOUNDED: object = { start: undefined, end: undefined };
 
 /** The table's highest or lowest key, or undefined if it is empty. */

@@ -111,7 +111,7 @@ function inMemory(file: OpenFile, content: SnapshotContent): Source {
     plan: () => planned,
     async *read(offset) {
       await built;
-      // A copy, which the reader owns.
+      // Yield a copy, because the caller takes ownership of each chunk.
       const bytes = Buffer.concat(chunks).subarray(offset);
       if (bytes.length > 0) yield bytes;
     },

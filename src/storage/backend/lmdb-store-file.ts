@@ -13,8 +13,9 @@ import { readHead } from "./page-file.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
 
 /**
- * Opens the raw store file as `view` sees it, and takes ownership of the view. The view must be of
- * the latest transaction: the caller must prevent commits from opening it until this call returns.
+ * Opens the raw store file as `view` sees it, and takes ownership of the view. The view must show
+ * the latest transaction, so the caller must not allow a commit between opening the view and the
+ * return of this call.
  */
 export function openStoreFile(path: string, view: ReadView): StoreFile {
   let descriptor = -1;

@@ -40,7 +40,7 @@ const JOIN = 0;
  * failed, the code is MDB_BAD_TXN.
  */
 const ABORT = putOperation("local", Buffer.alloc(0), Buffer.alloc(4));
-/** What LMDB adds to the text of its next error after a failed system call. */
+/** Matches the detail that LMDB appends to its next error message after a page write fails. */
 const FAILED_WRITE = /Attempting to write page[^,]*/;
 
 /** The parts of lmdb-js that its types omit. */
@@ -139,7 +139,7 @@ class Slice {
     this.#floats[this.#end / 8 + 1] = next.address;
   }
 
-  /** Lets the thread go on with the slice that this one points to. */
+  /** Lets the writer thread continue with the next slice, by enabling the jump to it. */
   release(): void {
     assert(this.#floats[this.#end / 8 + 1] !== 0, "lmdb: a jump must have a target");
     Atomics.store(this.#words, this.#end / 4, JUMP);
@@ -154,7 +154,7 @@ const running = new Map<Environment, Transaction>();
 const abortAll = (): void => running.forEach((transaction) => transaction.abort());
 
 class Transaction {
-  /** The thread has been given every operation. */
+  /** Whether all operations have been handed to the writer thread. */
   isComplete = false;
   readonly #environment: Environment;
   readonly #env: Native["env"];
@@ -223,7 +223,7 @@ class Transaction {
     return slice.add(END_BLOCK);
   }
 
-  /** Waits until the thread has done its slice, and gives it the next. */
+  /** Waits until the writer thread has finished the current slice, then gives it the next slice. */
   async #goOn(nextSlice: () => Slice): Promise<boolean> {
     const [, current] = this.#slices;
     for (let ms = 1; this.#state === "writing" && !current.isDone; ms *= 1.2) {

@@ -1,4 +1,7 @@
-/** A store file that the main thread reads. Once replaced, it closes with its last reader. */
+/**
+ * A store file that the main thread reads. After the file is replaced, it stays open until its last
+ * reader has finished.
+ */
 import { closeSync, fstatSync, openSync, read, statSync } from "node:fs";
 // The global `performance` is a getter that costs as much as reading the clock, so import it.
 import { performance } from "node:perf_hooks";
@@ -33,7 +36,7 @@ export class OpenFile {
   /** Whether the file may hold compressed rows (format 2). */
   readonly isCompressed: boolean;
   readonly #mode: OpenMode;
-  /** Open read views, including those of snapshot threads. */
+  /** The number of open read views, including the views of snapshot threads. */
   #readers = 0;
   #isRetired = false;
 

@@ -18,7 +18,7 @@ export interface Operation {
   readonly isDelete: boolean;
   readonly isAppended: boolean;
   readonly keyAt: number;
-  /** The value and its checksum reach from here to `end`. */
+  /** The offset of the value. The value and its checksum extend from here to `end`. */
   readonly valueAt: number;
   readonly end: number;
 }

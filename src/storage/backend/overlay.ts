@@ -18,7 +18,7 @@ const OFFSET_MASK = SEGMENT_BYTES - 1;
 
 /** One batch's operations on one table, excluding appended rows. */
 export class TableBatch {
-  /** Key to the location of its last operation. */
+  /** Maps each key to the location of the last operation on it. */
   readonly locations = new Map<string, number>();
   readonly #keys: string[] = [];
   #isSorted = true;

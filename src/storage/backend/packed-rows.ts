@@ -5,7 +5,7 @@ import { verifiedValue } from "./lmdb-rows.ts";
 import { PageScan } from "./page-scan.ts";
 import type { TableRoot } from "./page-tree.ts";
 
-/** The main thread handles a slice in one step. */
+/** The size limits of a slice, which the main thread processes without yielding. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };
 /**
  * The most table scans that are kept open between slices. Beyond that, a scan must seek to its

@@ -17,10 +17,13 @@ const RWF_NOWAIT = 8;
 const { ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 const UNSUPPORTED: ReadonlySet<number> = new Set([ENOSYS, EOPNOTSUPP, EPERM]);
 const POSIX_FADV_WILLNEED = 3;
-/** One fadvise call loads at most the device's read-ahead size, which can be this small. */
+/**
+ * The most bytes to request per fadvise call. A call loads at most the device's read-ahead size,
+ * which can be this small.
+ */
 const ADVICE_BYTES_MAX = 128 * 1024;
 export const READ_BYTES_MAX = 2 * 1024 * 1024;
-/** Reads are joined up to this size, which stays in the processor's cache. */
+/** Adjacent reads are merged up to this size, which fits in the CPU cache. */
 export const JOINED_BYTES_MAX = 256 * 1024;
 /** Reads are joined across gaps of this many pages, since leaves lie between overflow pages. */
 const GAP_PAGES_MAX = 2;
@@ -81,7 +84,7 @@ export function unlessDamaged(read: () => void): void {
 
 /** Reads pages and counts page cache misses. Each read overwrites the previous one's result. */
 export class CachedFile implements PageFile {
-  /** Reads so far that were not in the page cache. */
+  /** The number of reads so far that missed the page cache. */
   misses = 0;
   readonly pageBytes: number;
   /** Unbounded, because the file grows while it is read. */

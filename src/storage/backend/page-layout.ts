@@ -161,7 +161,10 @@ export function checkPageHeader(bytes: Buffer, page: number, kind: number, newes
   if (flags !== kind) fail(`page ${page} has type ${flags}, expected ${kind}`);
 }
 
-/** All nodes of a branch or leaf page whose header has been checked. They must exactly fill it. */
+/**
+ * Reads all nodes of a branch or leaf page whose header has been checked. Throws DamagedPages
+ * unless the nodes exactly fill the used part of the page.
+ */
 export function readNodes(memory: Buffer, page: number): PageNode[] {
   const count = nodeCount(memory, page);
   if (count < 2 && isBranch(memory)) fail(`branch page ${page} has ${count} children`);
@@ -188,7 +191,7 @@ export function readNode(memory: Buffer, page: number, index: number): PageNode 
   const keyEnd = keyAt + keyBytes;
   if (isBranch(memory)) {
     if (keyEnd > memory.length) fail(`page ${page}: node ${index} ends at ${keyEnd}`);
-    // The child's page number takes the place of the size and the flags.
+    // In a branch node, the size and flags fields together hold the child's page number.
     const child = size + flags * 0x1_0000_0000;
     return { memory, keyAt, keyEnd, flags: 0, size: 0, page: child, bytes: memory.length };
   }
@@ -202,7 +205,10 @@ export function readNode(memory: Buffer, page: number, index: number): PageNode 
   return { memory, keyAt, keyEnd, flags, size, page: first, bytes: PAGE_HEADER_BYTES + size };
 }
 
-/** The index of the child that covers `key`, or of the last row up to `key`, or else 0. */
+/**
+ * Binary search in a page. Returns the index of the child that covers `key` (in a branch), or of
+ * the last row at or before `key` (in a leaf). Returns 0 if there is none.
+ */
 export function searchPage(memory: Buffer, page: number, key: Buffer): number {
   // The first child has no key of its own and covers everything below the second key.
   let low = 1;
@@ -241,7 +247,10 @@ export function keyOf({ memory, keyAt, keyEnd }: PageKey): Buffer {
   return memory.subarray(keyAt, keyEnd);
 }
 
-/** A view of a row's value: in its leaf, or for a big row in `run`, its overflow pages. */
+/**
+ * Returns a row's value without copying it: from `run` if the row has overflow pages, and otherwise
+ * from the leaf.
+ */
 export function valueOf({ memory, keyEnd, size, bytes }: PageNode, run?: Buffer): Buffer {
   return run?.subarray(PAGE_HEADER_BYTES, bytes) ?? memory.subarray(keyEnd, keyEnd + size);
 }

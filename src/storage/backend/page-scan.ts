@@ -23,9 +23,11 @@ export interface PageScanOptions {
   readonly root: TableRoot;
   /** The first key wanted. */
   readonly lo?: Buffer;
-  /** Few or no calls of `stored` will follow, so overflow pages are not read ahead. */
+  /**
+   * Set if the caller will rarely or never call `stored`. Overflow pages are then not read ahead.
+   */
   readonly skipsValues?: boolean;
-  /** The caller will stop soon, so read one leaf at a time and request no kernel read-ahead. */
+  /** Set if the caller needs only a few rows. Leaves are then read singly, without read-ahead. */
   readonly isShort?: boolean;
 }
 
@@ -39,7 +41,9 @@ export class PageScan {
   readonly #file: PageFile;
   readonly #rows: Iterator<PageNode, undefined>;
   readonly #windowPages: number;
-  /** Holds the branch and leaf pages that were read last, at least those of two windows. */
+  /**
+   * A ring buffer of the latest branch and leaf pages. It holds at least two read-ahead windows.
+   */
   readonly #ring: Buffer;
   #pagesRead = 0;
   #current: PageNode[] = [];

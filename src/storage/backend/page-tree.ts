@@ -28,7 +28,7 @@ export interface TableRoot extends Pick<Meta, "transaction" | "lastPage" | "page
 export interface WalkOptions {
   /** One flag per page, set once a tree or the free list claims it. Only for full walks. */
   readonly taken?: Uint8Array | undefined;
-  /** The rows are the records of other trees. */
+  /** Whether each row describes another tree, as in LMDB's main table. */
   readonly holdsTrees?: boolean;
 }
 
@@ -240,7 +240,7 @@ export function currentMeta(file: PageFile): Meta {
   }) as [Meta, Meta];
   const meta = layout.newerMeta(first, second);
   const page = meta === first ? 0 : 1;
-  // LMDB picks a transaction's meta page by the lowest bit of its ID, so the two must match.
+  // LMDB writes even transaction IDs to meta page 0, and odd IDs to meta page 1.
   if (meta.transaction % 2 !== page) {
     fail(`unexpected transaction ${meta.transaction} in meta page ${page}`);
   }

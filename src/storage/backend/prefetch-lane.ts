@@ -10,12 +10,15 @@ import type {
   PrefetchThreadOptions,
 } from "./prefetch-thread.ts";
 
-/** One request may fill this share of the lane's memory. */
+/** The largest fraction of the shared ring buffer that one request may fill. */
 const REQUEST_SHARE = 1 / 4;
 /** Waiting requests for rows are joined up to this many keys. */
 const JOINED_KEYS_MAX = 128;
 const RECORDS_MAX = 16_384;
-/** A thread that has been idle for one or two of these periods ends, and frees its memory. */
+/**
+ * The interval of the idle check. A thread exits and frees its memory after it has been idle for
+ * one to two intervals.
+ */
 const IDLE_MS = 60_000;
 const HEAP_MB = 64;
 

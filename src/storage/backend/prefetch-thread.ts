@@ -48,7 +48,9 @@ export interface PrefetchReply {
 const options = workerData as PrefetchThreadOptions;
 const memory = Buffer.from(options.memory);
 const pages = new RecordPages(options.descriptor, options.pageBytes, true);
-/** A second reader, because a dictionary is read while the first one's buffer is in use. */
+/**
+ * A separate reader for dictionaries, which are read while the record reader's buffer is in use.
+ */
 const dictionaryPages = new RecordPages(options.descriptor, options.pageBytes, true);
 const decompressor = options.isCompressed ? new Decompressor(readDictionary) : undefined;
 const packer = new RowPacker(options.descriptor, decompressor);
@@ -79,7 +81,8 @@ function readRows(texts: readonly string[], start: number, end: number): number[
       at += value.length;
       found.push(positions.get(key) as number, value.length);
     } catch (error) {
-      // The page may have been reused. If it is corrupt, the main thread's own read reports it.
+      // Skip a row that looks corrupt, since a commit may have reused its page. The main thread
+      // then reads the row itself, and reports any real corruption.
       if (!isStoreDamage(error)) throw error;
     }
   });

@@ -13,12 +13,17 @@ import { RecordPages } from "./record-pages.ts";
 import { keyAfter } from "./scan.ts";
 import type { PackedRows } from "./types.ts";
 
-/** A larger store starts cold, and its scans are always prefetched. */
+/**
+ * A store larger than this is assumed to be uncached at first, and its scans are always prefetched.
+ */
 const LARGE_BYTES = 64 * 1024 * 1024;
 const WARM_AFTER_HITS = 10_000;
 /** A read that takes less time than this cannot have waited for the disk. */
 const SLOW_READ_MS = 0.05;
-/** Up to this many rows are first looked for in the page cache, which saves a thread switch. */
+/**
+ * For a request of up to this many rows, the main thread checks the page cache first. A hit saves
+ * the round trip to a prefetch thread.
+ */
 const FEW_ROWS = 8;
 /**
  * Requests for up to this many rows have a thread of their own, and never wait behind a large range
@@ -87,7 +92,7 @@ export class Prefetcher {
       isBorrowed && size <= SCRATCH_BYTES
         ? (this.#scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)).subarray(0, size)
         : Buffer.allocUnsafe(size);
-    // From shared memory, `set` copies bytewise, while `fill` uses memcpy.
+    // Copy with `fill`, which uses memcpy. `set` copies from shared memory byte by byte.
     return copy.fill(shared);
   }
 

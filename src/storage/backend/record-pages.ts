@@ -12,7 +12,7 @@ import { type PageNode, type Run, valueOf } from "./page-layout.ts";
 import { findTable, TreeWalk } from "./page-tree.ts";
 import type { Table } from "./types.ts";
 
-/** The rows on each side of its range that a scan reads to check it (lmdb-rows.ts). */
+/** How many rows a scan reads on each side of its range, to detect corruption (lmdb-rows.ts). */
 const NEIGHBOR_ROWS = 2;
 /** A scan that misses the cache reads at least this much, since it will probably continue. */
 const READ_AHEAD_BYTES = 8 * 1024 * 1024;
@@ -29,7 +29,7 @@ export class RecordPages {
     this.file = new CachedFile(descriptor, pageBytes, mayWait);
   }
 
-  /** Call after a commit, to see its rows. */
+  /** Drops the cached tree roots. Call it after a commit, so that reads see the new rows. */
   refresh(): void {
     this.#walks.clear();
   }

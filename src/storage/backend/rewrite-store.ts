@@ -1,7 +1,9 @@
 /**
  * Defragments a store: verifies all its rows and writes them into a new file. Records are
- * compressed with new dictionaries or not at all, whatever they were before. LMDB's own copy is
- * slower: it writes each large value by itself with O_DIRECT, and leaves the new file uncached.
+ * decompressed, and compressed again with new dictionaries if compression is on.
+ *
+ * LMDB's built-in copy is slower: it writes each large value separately with O_DIRECT, and leaves
+ * the new file uncached.
  */
 import { closeSync, fdatasync, openSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -32,8 +34,8 @@ import { checkedValue, withChecksum } from "./record-checksum.ts";
 import { type Row, type Table, TABLE_NAMES } from "./types.ts";
 
 /**
- * Each transaction of the copy is synced while the next is written. One large sync would stall the
- * WAL's writes.
+ * Bytes copied per transaction. Each transaction is synced while the next is written, because one
+ * large sync would stall the WAL's writes.
  */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 /** The copy fails if it would leave less free space than this, because the WAL may need it. */
@@ -79,7 +81,7 @@ export async function rewriteStore(options: RewriteOptions): Promise<void> {
       await writeTable(table, rows, { target, targetPath, descriptor: to, sync });
     }
     if (!hasCommitRecord(source)) copy.root.transactionSync(() => writeCommitRecord(copy));
-    // The source's commit record was copied too, so its row counts reveal any missing row.
+    // Check for missing rows, using the row counts in the commit record copied from the source.
     copy.root.resetReadTxn();
     verifyEnvironment(target);
     await sync.finished();
@@ -133,9 +135,9 @@ function* rowsIn(source: Environment, table: Table): StoredRows {
 async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<void> {
   const { target, targetPath, descriptor, sync } = copy;
   const into = target.tables.get(table) as BinaryDatabase;
-  // Rows cannot be appended to `local`, which already holds the new dictionaries.
+  // Do not use LMDB's append mode for `local`, which already holds the new dictionaries.
   const options = table === "local" ? {} : APPEND;
-  // Even the first row is taken in a transaction, because compressing it may write a dictionary.
+  // Fetch rows only inside a write transaction, because compressing a row may write a dictionary.
   const writeSome = (): boolean => {
     requireMapSpace(target, descriptor, TRANSACTION_BYTES);
     let bytes = 0;

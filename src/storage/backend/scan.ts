@@ -24,7 +24,7 @@ export function keyAfter(key: Buffer): Buffer {
   return Buffer.concat([key, ZERO]);
 }
 
-/** The rows with lo <= key < hi. It blocks the event loop, so it is for opening a store. */
+/** Yields the rows with lo <= key < hi. Blocks the event loop, so use it only to open a store. */
 export function* scanAll(source: RowSource, table: Table, lo = FIRST_KEY, hi?: Buffer) {
   for (let from = lo; ; ) {
     const rows = source.scan(table, from, hi, SLICE_ROWS, SLICE_BYTES);

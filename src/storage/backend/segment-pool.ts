@@ -1,4 +1,7 @@
-/** Reuses the buffers of batches. They live so long that only a major GC would free them. */
+/**
+ * A pool of buffers for write batches. Without reuse, the buffers would pile up, because they live
+ * so long that only a major GC frees them.
+ */
 export const SEGMENT_BYTES = 1024 * 1024;
 /** The most free segments to keep, which is enough for an ordinary batch. */
 const FREE_MAX = 10;

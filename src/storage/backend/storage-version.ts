@@ -1,6 +1,6 @@
 /**
- * The row `storageVersion` that etcd 3.6 and later keep in bucket `meta`. It follows the cluster
- * version, so a snapshot derives it instead of the store keeping it.
+ * The row `storageVersion` that etcd 3.6 and later keep in bucket `meta`. Holdfast derives the row
+ * from the cluster version when it writes a snapshot, instead of storing it.
  */
 import type { Row } from "./types.ts";
 

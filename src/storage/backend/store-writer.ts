@@ -30,9 +30,11 @@ export interface StoreWriterOptions extends Preparation {
 
 type Activity = "committing" | "verifying" | "holding" | "defragmenting" | "reopening" | "closing";
 
-/** A file up to this size is checked in less time than a thread needs to start. */
+/** A file up to this size is checked on the main thread, which is faster than starting a worker. */
 const SMALL_BYTES = 8 * 1024 * 1024;
-/** The main thread verifies this much in a few milliseconds, even if the rows are tiny. */
+/**
+ * The largest slice to verify on the main thread. It takes a few milliseconds, even with tiny rows.
+ */
 const SMALL_SLICE_BYTES = 64 * 1024;
 /** How many segments are compressed at a time. This covers an ordinary batch, and bounds memory. */
 const COMPRESSED_PARTS = 10;
@@ -47,7 +49,8 @@ const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
 export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
   const { prefetch: _, ...preparation } = options;
   try {
-    // Make the rename that gave the file its path durable, or a power loss could undo later writes.
+    // An already checked file has just been renamed into place. Sync its directory, or a power loss
+    // could undo the rename and lose later writes.
     if (options.check === undefined) await syncPath(dirname(options.path));
     await prepare(preparation);
     return new StoreWriter(options);

@@ -53,7 +53,7 @@ export const CLUSTER_LINEAGE_HEAD = Buffer.from("lineage-head");
 /** The file name of a new store. */
 export const STORE_FILE_NAME = "data-000001.mdb";
 
-/** Longest key. Names that clients choose are checked against it before they come here. */
+/** The maximum key length. Callers must check client-supplied names against it. */
 export const KEY_BYTES_MAX = 1978;
 
 /**
@@ -72,7 +72,7 @@ export interface Row {
   readonly value: Buffer;
 }
 
-/** Verified rows side by side: key, value, key, value. */
+/** Verified rows, concatenated in one buffer: key, value, key, value, and so on. */
 export interface PackedRows {
   readonly bytes: Buffer;
   /** Where each key and each value ends in `bytes`. Never empty. */
@@ -160,7 +160,7 @@ export type Compression = "none" | "active" | "inactive";
 
 export interface Backend {
   readonly compression: Compression;
-  /** Reads of table `key` have lately needed the disk, so call `prefetch` before them. */
+  /** Whether recent reads of table `key` missed the page cache. If so, call `prefetch` first. */
   readonly isCold: boolean;
   /**
    * Reads rows of table `key` on another thread, so that `get` and `sizeOf` need not wait for the
@@ -168,7 +168,10 @@ export interface Backend {
    * be overwritten.
    */
   prefetch(keys: readonly Buffer[]): Wait;
-  /** Like `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
+  /**
+   * Like `prefetch`, but for a scan of table `key` on the backend or on a ReadView. Call it even if
+   * `isCold` is false.
+   */
   prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait;
   /**
    * Returns the key's value, or undefined if it is absent. Throws CorruptRecord on a bad checksum.
@@ -176,7 +179,7 @@ export interface Backend {
    * backend, which saves a copy.
    */
   get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined;
-  /** Bytes of the value, which is neither copied nor checked; undefined when absent. */
+  /** The value's size in bytes, without copying or verifying it. Undefined if the key is absent. */
   sizeOf(table: Table, key: Buffer): number | undefined;
   /**
    * Returns rows with lo <= key < hi (undefined = no upper bound) in key order: at most `limit`
@@ -193,7 +196,7 @@ export interface Backend {
   readonly applied: AppliedPoint;
   /** The position up to which writes are on disk. Earlier WAL entries may be released. */
   readonly durable: AppliedPoint;
-  /** Puts and deletes since the last `commit` call. */
+  /** The number of puts and deletes since the last `commit` call. */
   readonly pendingOperations: number;
   /** The size of the puts and deletes since the last `commit` call, including keys and values. */
   readonly pendingBytes: number;
@@ -260,7 +263,7 @@ export const COMMIT_INTERVAL: CommitInterval = { intervalMs: 5_000, operations: 
 /** Also commit at this size, since large values fill memory before the operation limit. */
 export const COMMIT_BYTES = 8 * 1024 * 1024;
 
-/** Whether the driver should call `commit` now, `sinceLastMs` after it did so last. */
+/** Whether the caller should commit now. `sinceLastMs` is the time since its last commit. */
 export function shouldCommit(
   backend: Backend,
   sinceLastMs: number,
@@ -273,8 +276,8 @@ export function shouldCommit(
 }
 
 export interface PrefetchSettings {
-  /** Lowers the memory for the prefetched records of large reads. */
+  /** If set, lowers the size of the buffer that holds prefetched records for large reads. */
   readonly prefetchBytes?: number | undefined;
-  /** Is told when a prefetch thread fails. By default, a failure emits a process warning. */
+  /** Notified when a prefetch thread fails. By default, a failure emits a process warning. */
   readonly threads?: ThreadMonitor | undefined;
 }

@@ -12,15 +12,23 @@ import { unlessCode } from "#base";
 import type { PageCheck } from "./page-check.ts";
 
 const NAME = "in-use";
-/** Size limits for checking every page of the file, after zero and after one unclean exit. */
+/**
+ * The largest file whose pages are all checked at startup, indexed by the number of consecutive
+ * unclean exits (0 or 1).
+ */
 const WHOLE_BYTES_MAX = [64 * 1024 * 1024, 1024 * 1024 * 1024] as const;
-/** Starts further apart than this are not a crash loop, so a large store is not fully checked. */
+/**
+ * If two startups are further apart than this, they do not count as a crash loop, and so do not
+ * trigger a full check of a large store.
+ */
 const CRASH_LOOP_MS = 10 * 60_000;
 
 export interface UseMark {
   /** Consecutive unclean exits before this open. */
   readonly ends: number;
-  /** The directory's inode: another store may have taken its path by the time this one closes. */
+  /**
+   * The directory's inode, used on close to detect that another store has replaced the directory.
+   */
   readonly inode: number;
 }
 

@@ -1,8 +1,9 @@
 /**
  * Compresses and decompresses single values with a dictionary.
  *
- * `node:zlib` loads the dictionary again for each value, which costs several times the work itself.
- * So the zstd library in Node.js is called directly where it is exported. The frames are the same.
+ * Calls the zstd library inside Node.js directly if its symbols are exported, and otherwise uses
+ * `node:zlib`. Both produce the same frames, but `node:zlib` reloads the dictionary for each value,
+ * which costs several times as much as the compression.
  */
 import { createRequire } from "node:module";
 import type * as Zlib from "node:zlib";

@@ -55,9 +55,12 @@ export interface S3Request {
   readonly body?: Uint8Array;
   /** The IAM action that the request needs, for the error when access is denied. */
   readonly permission: string;
-  /** Part of a long transfer, which is costly to repeat: it gets twice the attempts. */
+  /**
+   * Whether the request is part of a long transfer. Restarting a transfer is costly, so such a
+   * request gets twice as many attempts.
+   */
   readonly isLongTransfer?: boolean;
-  /** The service may take minutes to answer, so the stall timeout is extended. */
+  /** Whether the service may take minutes to respond. If so, the stall timeout is extended. */
   readonly isSlow?: boolean;
   /** Called whenever the network has taken more of the body. */
   readonly onProgress?: (() => void) | undefined;
@@ -109,7 +112,7 @@ export class S3Client {
     return (await this.#send(request, {}, true)).response;
   }
 
-  /** Waits before the next attempt, or throws if there should be none. */
+  /** Waits before retrying a failed request, or throws if the request must not be retried. */
   async backOff(request: S3Request, error: unknown, attempt: number): Promise<void> {
     const { settings, timing, log } = this.#parts;
     const { method, key, signal } = request;
@@ -119,7 +122,7 @@ export class S3Client {
     if (attempt >= attemptsMax) throw afterAttempts(error, attempt);
     log?.debug("retrying an S3 request", { method, key, attempt, error: error.message });
     const delayMs = retryDelayMs(error, attempt, timing.backoffMs, Math.random());
-    // Keeps the process alive, so that a command does not exit between two attempts.
+    // Use a timer that keeps the process alive, so that a command does not exit between attempts.
     await sleep(holdingTimers, delayMs, signal);
     signal.throwIfAborted();
   }

@@ -101,7 +101,8 @@ function credentialsOf(source: string, reply: Reply, field: (name: string) => st
   const accessKeyId = field("AccessKeyId");
   const secretAccessKey = field("SecretAccessKey");
   if (accessKeyId === "" || secretAccessKey === "") {
-    // Instance metadata reports a role that it cannot assume with status 200 and a `Code`.
+    // Include `Code` in the error: if instance metadata cannot assume the role, it responds with
+    // status 200 and gives the reason in that field.
     const code = /^[\w.]{1,64}$/.test(field("Code")) ? ` (${field("Code")})` : "";
     const problem = `the response of ${source} holds no credentials${code}`;
     const message = `${problem}; check its address and its role`;
@@ -211,7 +212,7 @@ export async function fromInstanceMetadata(access: ServiceAccess, base: URL): Pr
     headers: { "x-aws-ec2-metadata-token-ttl-seconds": "60" },
   }).catch((error: unknown) => {
     if (!isTransient(error)) throw error;
-    // With a hop limit of 1, the response to this request does not reach a container's network.
+    // Suggest a likely cause: with a hop limit of 1, the response cannot reach a container.
     const hint = "in a container, set the instance's HttpPutResponseHopLimit to 2";
     throw new Failure(`${error.message}; ${hint}`, error.traits);
   });

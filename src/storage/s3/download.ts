@@ -20,7 +20,7 @@ export async function* download(
         ...(position > 0 ? { range: `bytes=${position}-` } : {}),
         ...(etag === undefined ? {} : { "if-match": etag }),
       },
-      // Without the right to list, AWS reports a missing object as denied access.
+      // Mention s3:ListBucket too: without it, AWS reports a missing object as "access denied".
       permission: "s3:GetObject and s3:ListBucket",
       isLongTransfer: etag !== undefined,
       signal,
@@ -49,7 +49,10 @@ export async function* download(
   }
 }
 
-/** The object's size. Undefined for a chunked response, whose framing reveals a truncation. */
+/**
+ * Checks the response's ETag and range, and returns the object's size. Returns undefined for a
+ * chunked response, where HTTP framing detects truncation without a size.
+ */
 function checkedSize(
   { status, headers }: HttpResponse,
   position: number,

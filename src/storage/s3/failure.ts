@@ -3,7 +3,7 @@
 export interface FailureTraits {
   /** "ENOENT", "EACCES" or "ECANCELED". The default is "EIO". */
   readonly code?: string;
-  /** The same request may succeed later. */
+  /** Whether the same request may succeed if it is retried. */
   readonly isTransient?: boolean;
   readonly isThrottled?: boolean;
   readonly retryAfterMs?: number;
@@ -77,7 +77,7 @@ export interface ServiceError {
 export interface RequestContext {
   /** The IAM action that the request needs, such as "s3:PutObject". */
   readonly permission: string;
-  /** The request is for the bucket, not for an object. */
+  /** Whether the request is for the bucket itself instead of an object. */
   readonly isListing: boolean;
   readonly credentialSource: string;
   readonly origin: string;

@@ -103,7 +103,7 @@ export async function listUploads(
       }
       for (const entry of childrenOf(root, "Upload")) {
         const [key, uploadId] = [textOf(entry, "Key"), textOf(entry, "UploadId")];
-        // Without an ID, the request to abort the upload would delete the object.
+        // Reject an empty upload ID: an abort request without an ID would delete the object itself.
         if (uploadId === "") throw invalidResponse("a listing has an upload without an ID");
         const isInside = key.startsWith(prefix) && !key.includes("/", prefix.length);
         if (isInside) uploads.set(uploadId, { key, uploadId });

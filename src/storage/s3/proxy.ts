@@ -5,7 +5,7 @@ import { bypassesProxy } from "#host/outbound";
 import { Failure } from "./failure.ts";
 import { type Env, variable } from "./settings.ts";
 
-// Importing node:https would load all of fetch.
+// Avoid `import`, which would also load Node.js's whole fetch implementation.
 const https = process.getBuiltinModule("node:https");
 
 /** The timeout for connecting, opening the tunnel and the TLS handshake, in total. */
@@ -54,7 +54,8 @@ export class TunnelAgent extends https.Agent {
       this.#opening.delete(socket);
     };
     this.#opening.add(socket);
-    // The request gets the error through `done`, or from the TLS socket inside the tunnel.
+    // On an error, only clean up here. The request receives the error through `done`, or from the
+    // TLS socket inside the tunnel.
     socket.on("error", settle).on("close", settle);
     return socket;
   }

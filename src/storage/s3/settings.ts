@@ -69,7 +69,7 @@ export interface Settings {
   /** The custom S3 endpoint, or undefined to use AWS. */
   readonly s3Endpoint: URL | undefined;
   readonly stsEndpoint: URL;
-  /** AWS is reached at its FIPS endpoints. */
+  /** Whether to use AWS's FIPS endpoints. */
   readonly usesFips: boolean;
   /** Headers that ask the service to encrypt a new object. */
   readonly encryptionHeaders: Readonly<Record<string, string>>;
@@ -166,14 +166,15 @@ function awsEndpoint(service: "s3" | "sts", region: string, usesFips: boolean): 
       `S3 has no FIPS endpoint in ${region}; unset AWS_USE_FIPS_ENDPOINT (use_fips_endpoint)`,
     );
   }
-  // In GovCloud, the ordinary endpoint of STS is the FIPS one.
+  // Omit "-fips" for STS in GovCloud, whose regular endpoint is already a FIPS endpoint.
   const hasSuffix = usesFips && !(service === "sts" && region.startsWith("us-gov-"));
   return new URL(`https://${service}${hasSuffix ? "-fips" : ""}.${region}.${domain}`);
 }
 
 /**
- * The URL of a bucket's root, ending with "/". AWS gets the bucket in the host name, unless its
- * wildcard certificate would not match. Other services get it in the path, which needs no DNS.
+ * The URL of a bucket's root, ending with "/". For AWS, the bucket name goes in the host name,
+ * unless AWS's wildcard certificate would not match that host. For other services it goes in the
+ * path, which needs no DNS record per bucket.
  */
 export function bucketUrl(settings: Settings, bucket: string, region: string): URL {
   const { s3Endpoint, usesFips, addressingStyle } = settings;

@@ -54,7 +54,7 @@ function progressTo(call: ServedCall): () => void {
   return () => {
     if (performance.now() < nextMs) return;
     nextMs = performance.now() + PROGRESS_PERIOD_MS;
-    // This fails only if the call is over, and then nobody waits for progress.
+    // Ignore errors: sending fails only after the call has ended, when progress no longer matters.
     call.send("progress").catch(() => undefined);
   };
 }

@@ -62,7 +62,7 @@ class S3Store implements ObjectStore {
     return this.#run("list", directory, async (client, signal) => {
       const prefix = this.#prefix(directory);
       const { objects, directories } = await listObjects(client, prefix, signal, after);
-      // Web consoles create a folder as an empty object that is named like its prefix.
+      // Omit empty names. Web consoles create a folder as an empty object whose key is the prefix.
       return {
         objects: objects.filter(({ name }) => name !== ""),
         directories: directories.filter((name) => name !== ""),

@@ -11,7 +11,7 @@ import { sendQueueBytes } from "./send-queue.ts";
 import type { Env } from "./settings.ts";
 import { unlessAborted } from "./waiting.ts";
 
-// Importing node:http would load all of fetch.
+// Avoid `import`, which would also load Node.js's whole fetch implementation.
 const http = process.getBuiltinModule("node:http");
 const https = process.getBuiltinModule("node:https");
 
@@ -121,7 +121,8 @@ class Exchange {
   constructor(call: ClientRequest, request: HttpRequest) {
     this.#call = call;
     this.#request = request;
-    // Once there is a response, its stream reports the errors that matter.
+    // Ignore request errors once a response has arrived. The response stream reports later
+    // failures.
     call.on("error", (error) => this.#hasResponse || this.#failed.abort(error));
     request.signal.addEventListener("abort", this.#cancel);
   }

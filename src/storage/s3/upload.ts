@@ -93,7 +93,9 @@ export class Upload {
     return this.#uploadId === undefined ? undefined : { key: this.#key, uploadId: this.#uploadId };
   }
 
-  /** Starts sending a full buffer that is not the last, and returns a free one. */
+  /**
+   * Starts uploading a full buffer as a part (never the last part), and returns an empty buffer.
+   */
   async #exchange(full: Buffer): Promise<Buffer> {
     if (this.#parts + 1 === PARTS_MAX) {
       const limit = humanBytes(PARTS_MAX * this.#partBytes);

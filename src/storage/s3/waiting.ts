@@ -1,4 +1,4 @@
-/** Waits that end when an operation is cancelled, and the delays between retries. */
+/** Helpers for cancelable waits, and for computing the delay between retries. */
 import { backoffMs } from "#io";
 import { Failure } from "./failure.ts";
 

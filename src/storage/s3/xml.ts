@@ -9,7 +9,7 @@ export type Element = XmlElement;
  */
 export function rootOf(body: Buffer): Element | undefined {
   try {
-    // A slow request is kept alive with white space, which may precede the XML declaration.
+    // Trim leading whitespace, which the service sends to keep a slow request alive.
     return parseXml(body.toString("utf8").trimStart()).root ?? undefined;
   } catch (error) {
     if (error instanceof XmlError) return undefined;

@@ -46,7 +46,7 @@ export class BboltFile {
     return opened;
   }
 
-  /** In byte order. */
+  /** The names of the buckets, in byte order. */
   get bucketNames(): string[] {
     return [...this.#buckets.keys()];
   }

@@ -19,7 +19,7 @@ export type PageType = "meta" | "leaf" | "branch" | "freelist" | "unknown";
 /** Page statistics of one bucket. */
 export interface BucketPages {
   readonly name: string;
-  /** The bucket's only page is stored inside its row in the root bucket. */
+  /** Whether the bucket's only page is stored inside the bucket's row in the root bucket. */
   isInline: boolean;
   branchPages: number;
   branchOverflow: number;
@@ -104,7 +104,10 @@ export class BboltPages {
     return Array.from({ length: total }, (_, at) => getU64(bytes, from + at * 8));
   }
 
-  /** Returns a test for free pages: those in the freelist or, without one, unreachable ones. */
+  /**
+   * Returns a function that tells whether a page is free. A page is free if it is in the freelist
+   * or, in a file without a freelist, if it is unreachable.
+   */
   async freePages(): Promise<(id: number) => boolean> {
     const listed = await this.#listed();
     if (listed !== undefined) {

@@ -30,7 +30,10 @@ export interface BboltPlan {
   readonly rowCount: number;
 }
 
-/** Counts pages. Buckets come in the byte order of their names, rows in that of their keys. */
+/**
+ * Counts the pages that a file will need. Add buckets sorted by name and rows sorted by key, both
+ * in byte order.
+ */
 export class BboltPlanner {
   #pageCount = FIRST_FREE_PAGE;
   readonly #take = (pages: number): number => {
@@ -88,7 +91,9 @@ export class BboltWriter {
     this.#bucket = this.#newTree();
   }
 
-  /** Copies the row. Throws when it does not come after the one before. */
+  /**
+   * Copies a row into the current bucket. Throws unless its key is greater than the previous key.
+   */
   row(key: Buffer, value: Uint8Array, valueBytes = value.length): void {
     (this.#bucket as TreeBuilder).add(key, value, valueBytes);
   }
@@ -102,7 +107,9 @@ export class BboltWriter {
     return this.#out.takeFull();
   }
 
-  /** The rest of the file. Throws when the rows were not those that were planned. */
+  /**
+   * Completes the file and returns the remaining chunks. Throws if the rows differ from the plan.
+   */
   finish(): Buffer[] {
     this.#endBucket();
     this.#leafFlags = LEAF_FLAG_BUCKET;

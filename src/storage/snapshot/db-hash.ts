@@ -37,7 +37,7 @@ export class DbHash {
     this.#crc = crc32c(crc32c(this.#crc, key), value);
   }
 
-  /** An unsigned 32-bit number. */
+  /** The checksum so far, as an unsigned 32-bit number. */
   get value(): number {
     return this.#crc;
   }

@@ -1,4 +1,7 @@
-/** Recognizes files that are mistaken for a snapshot, so that they are not called corrupt. */
+/**
+ * Recognizes file formats that users mistake for a snapshot, so that the error can name the format
+ * instead of reporting corruption.
+ */
 import type { ReadableFile } from "#io";
 import { SnapshotCorrupt } from "./errors.ts";
 
@@ -6,9 +9,9 @@ export interface OtherFormat {
   /** The words that follow "the file is" in the error message. */
   readonly description: string;
   readonly advice: string;
-  /** Set for a compressed stream. */
+  /** The name of the compression format, such as "gzip", if the file is compressed. */
   readonly compression?: string;
-  /** Set for the store file of a member. */
+  /** Whether the file is a member's store file. */
   readonly isStore?: boolean;
 }
 
@@ -25,7 +28,7 @@ const archive = (name: string): OtherFormat => ({
   advice: "extract it, and use the snapshot or the backup directory in it",
 });
 
-/** Offset, signature in hex, format. A bbolt file has other bytes in all these places. */
+/** Each entry is an offset, the signature there in hex, and the format. No bbolt file matches. */
 const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
   [0, "1f8b08", compressed("gzip", "gunzip")],
   [0, "28b52ffd", compressed("zstd", "zstd -d")],

@@ -46,7 +46,7 @@ const CHUNKS_MAX = 16;
 export class PageSource {
   readonly #file: ReadableFile;
   readonly #chunks = new Map<number, Buffer>();
-  /** Reuses evicted chunks, so a page is valid only until further pages are read. */
+  /** Whether evicted chunks are reused. If so, a page is valid only until more pages are read. */
   readonly #reusesBuffers: boolean;
   #freeBuffer: Buffer | undefined;
   readonly meta: Meta;

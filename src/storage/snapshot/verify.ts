@@ -8,7 +8,7 @@ import { refuseOtherFormat } from "./other-formats.ts";
 import type { StreamHash } from "./types.ts";
 
 export const CHECKSUM_BYTES = 32;
-/** A file of whole pages is a multiple of this size. A trailing checksum leaves a remainder. */
+/** Used to detect a trailing checksum: without one, a bbolt file's size is a multiple of this. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 

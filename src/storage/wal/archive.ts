@@ -25,7 +25,7 @@ import {
 import type { LogPoint } from "./reader.ts";
 import { SegmentReader } from "./segment-reader.ts";
 
-/** Tag of field 100, bytes. */
+/** The protobuf tag of the note in the metadata: field 100, length-delimited. */
 const NOTE_TAG = 100 * 8 + 2;
 
 /** The header of an archived segment. */

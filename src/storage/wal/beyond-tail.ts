@@ -20,7 +20,10 @@ const ZEROS = Buffer.alloc(WINDOW_BYTES);
 /** The most bytes searched past the end: about four segments' worth. */
 const SEARCH_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Returns the offset of a record, at or after `offset`, that follows the end of a batch. */
+/**
+ * Searches from `offset` on for a hard state record that is followed by another record, which
+ * proves that a later batch was written. Returns the second record's offset, or undefined.
+ */
 export async function findLaterBatch(
   file: ReadableFile,
   offset: number,

@@ -27,7 +27,10 @@ import { SegmentReader } from "./segment-reader.ts";
 export interface EtcdLog {
   readonly metadata: WalMetadata;
   readonly hardState: HardState;
-  /** Oldest first. Snapshots beyond the commit index were never installed and are omitted. */
+  /**
+   * The snapshot records, oldest first. Omits records beyond the commit index, whose snapshots were
+   * never installed.
+   */
   readonly snapshots: readonly WalSnapshot[];
   /** The wanted entries, ascending, without those that a later leader replaced. */
   readonly entries: readonly Entry[];
@@ -73,7 +76,10 @@ export async function* etcdEntries(
   }
 }
 
-/** Yields a segment's reader each time it has more records, all of which the caller must take. */
+/**
+ * Yields a segment's reader each time it has loaded more records. The caller must consume them all
+ * before continuing.
+ */
 async function* windowsOf(disk: Disk, directory: string): AsyncGenerator<SegmentReader> {
   const segments = await listSegments(disk, directory);
   let crc: number | undefined;

@@ -28,7 +28,10 @@ export interface CreateWalOptions extends WalOptions {
   };
 }
 
-/** A new WAL under a temporary name: a directory, or one segment if the directory exists. */
+/**
+ * A new WAL under a temporary name, to be renamed from `from` to `to`. If the WAL directory already
+ * exists, only the segment file is renamed; otherwise a whole directory is.
+ */
 interface Draft {
   readonly file: string;
   readonly from: string;

@@ -31,7 +31,7 @@ export interface WalMetadata {
   readonly clusterId: bigint;
 }
 
-/** walpb.Snapshot: the store held everything up to here when this was written. */
+/** walpb.Snapshot: records that the store contained all entries up to `index`. */
 export interface WalSnapshot {
   readonly index: number;
   readonly term: number;
@@ -131,7 +131,7 @@ export function readSnapshot(bytes: Buffer, lo: number, hi: number): WalSnapshot
   return isRead && isCount(index) && isCount(term) ? { index, term, confState } : undefined;
 }
 
-/** Calls `take` for each field; false when it refuses one or the bytes are malformed. */
+/** Calls `take` for each field. Returns false if `take` does, or if the bytes are malformed. */
 function readFields(reader: ByteReader, take: (tag: number, from: ByteReader) => boolean): boolean {
   try {
     while (reader.pos < reader.end) {

@@ -74,7 +74,10 @@ export class SegmentReader {
     this.crc = options.crc;
   }
 
-  /** Holds the data of the current record. Never written to again: views of it may be kept. */
+  /**
+   * The read buffer that holds the current record. It is never overwritten, so callers may keep
+   * views of it.
+   */
   get window(): Buffer {
     return this.#window;
   }

@@ -43,7 +43,7 @@ export class TermRuns {
     this.#last = index;
   }
 
-  /** Drops `index` and what follows. The base stays. */
+  /** Drops the entries from `index` on. `index` must be above `baseIndex`. */
   truncate(index: number): void {
     assert(index > this.baseIndex, "term runs: truncation must stay above the base index");
     if (index > this.#last) return;
@@ -73,7 +73,7 @@ export class TermRuns {
     return this.#terms[lo];
   }
 
-  /** Makes `index` the base: what is before it is forgotten. */
+  /** Advances `baseIndex` to `index`, dropping the terms of earlier entries. */
   forget(index: number): void {
     if (index <= this.baseIndex) return;
     assert(index <= this.#last, "term runs: the new base must be in the log");

@@ -32,7 +32,7 @@ import { Preallocator } from "./preallocator.ts";
 
 export interface WalOptions {
   readonly clock: Clock;
-  /** Size at which a segment is cut. */
+  /** The size at which a segment is full and a new segment is started. */
   readonly segmentBytes?: number;
   /** How far ahead of the tail zeros are written; 0 turns it off. */
   readonly preallocateBytes?: number;
@@ -119,9 +119,11 @@ export class Wal {
   #crc: number;
   #lastIndex: number;
   #hardState: HardState;
-  /** `#hardState` is newer than what was encoded. */
+  /** Whether `#hardState` has changed since it was last encoded into a batch. */
   #isStateWaiting = false;
-  /** A caller is waiting for `#hardState`, so it must be written even without other records. */
+  /**
+   * Whether a caller is waiting for `#hardState`. If so, it is written even without other records.
+   */
   #isStateDue = false;
   #snapshotIndex: number;
   #releasedIndex = 0;
@@ -455,7 +457,7 @@ export class Wal {
       await file.close();
       await this.#disk.remove(file.path);
     } catch {
-      // A leftover file is removed when the WAL is next opened.
+      // Ignore the error: a leftover file is removed when the WAL is next opened.
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Checks age recipients and reads identity files. No error quotes its input, or passes on the
- * library's message, since either may hold a secret key.
+ * Checks age recipients and reads identity files. Errors never include the input or the age
+ * library's message, since either may contain a secret key.
  */
 import { codeOf } from "#base";
 import type { Disk } from "#io";
@@ -47,7 +47,7 @@ export async function readIdentities(disk: Disk, paths: readonly string[]): Prom
     const count = identities.length;
     for (const [at, line] of (await readText(disk, path)).split(/\r\n?|\n/).entries()) {
       const text = line.replace(/(^|\s)#.*/, "").trim();
-      // `age-keygen > FILE 2>&1` adds this line.
+      // Skip the "Public key" line, which `age-keygen > FILE 2>&1` adds to the file.
       if (text === "" || text.startsWith("Public key: age1")) continue;
       if (!accepts(() => new Decrypter().addIdentity(text))) {
         throw new BackupRefused(`identity file ${path}, line ${at + 1}: ${problemOf(text)}`);
@@ -83,7 +83,7 @@ async function readText(disk: Disk, path: string): Promise<string> {
       `cannot read identity file ${path} (${codeOf(error)}); check its path and permissions`,
     );
   });
-  // PowerShell's `>` writes UTF-16.
+  // Detect the encoding from the byte order mark, because PowerShell's `>` writes UTF-16.
   const mark = bytes.toString("hex", 0, 2);
   const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
   return new TextDecoder(encoding).decode(bytes);

@@ -10,7 +10,7 @@ import { errorText, freeBuffer } from "#base";
 import { withChecksum } from "./snapshot-file.ts";
 
 export interface EncodeOptions {
-  /** Appends the content's SHA-256 before compressing it. Snapshots need this checksum. */
+  /** Whether to append the content's SHA-256 before compressing. Snapshots need this checksum. */
   readonly addsChecksum: boolean;
   readonly isCompressed: boolean;
   /** age recipients. Without any, the file is not encrypted. */
@@ -50,10 +50,13 @@ export class Undecodable extends Error {
 }
 
 const OUTPUT_BYTES = 256 * 1024;
-/** On Kubernetes objects, level 1 is twice as fast as the default, for a tenth more bytes. */
+/**
+ * The zstd options. On Kubernetes objects, level 1 is twice as fast as the default level, and its
+ * output is only 10% larger.
+ */
 const COMPRESSION = {
   chunkSize: OUTPUT_BYTES,
-  // Compression goes on while its output is being encrypted.
+  // Buffer two chunks, so that compression can continue while a chunk is being encrypted.
   highWaterMark: 2 * OUTPUT_BYTES,
   params: { [zlib.constants.ZSTD_c_compressionLevel]: 1, [zlib.constants.ZSTD_c_checksumFlag]: 1 },
 };

@@ -61,7 +61,7 @@ export class FileSnapshotReader implements SnapshotReader {
 }
 
 export interface SnapshotMeta extends AppliedPoint {
-  /** -1 = never compacted. */
+  /** The revision at which the store was last compacted, or -1 if it never was. */
   readonly compactRevision: number;
 }
 

@@ -1,4 +1,7 @@
-/** A stream as a read-only file, of which one chunk is in memory. Read it in ascending order. */
+/**
+ * Presents a stream as a read-only file, keeping one chunk in memory. Read at ascending offsets,
+ * because seeking backward restarts the stream.
+ */
 import type { ReadableFile } from "#io";
 
 export class StreamedFile implements ReadableFile {

@@ -52,8 +52,8 @@ export interface Chain {
 /** The state to restore. Without a revision or a time, the latest one available. */
 export interface RestoreTarget {
   /**
-   * The cluster incarnation to restore; required if the location holds unrelated ones. With `.<n>`,
-   * one of its timelines; required if it has several.
+   * The cluster incarnation to restore. Required if the location holds unrelated incarnations. If
+   * the incarnation has several timelines, a suffix `.<n>` must select one.
    */
   readonly incarnation?: string;
   readonly revision?: number;

@@ -28,7 +28,10 @@ export class DirectoryStore implements ObjectStore {
     return this.disk.exists(this.describe(name));
   }
 
-  /** Undefined if the file is missing, or belongs to a member that runs as another user. */
+  /**
+   * The file's size in bytes. Undefined if the file is missing, or is unreadable because its member
+   * runs as another user.
+   */
   async sizeOf(name: string): Promise<number | undefined> {
     const opening = this.disk.open(this.describe(name), "read");
     return closing(opening, (file) => file.size()).catch(ignoring("ENOENT", "EACCES"));
@@ -123,7 +126,8 @@ export class DirectoryStore implements ObjectStore {
       await disk.rename(part, path);
       await disk.syncDirectory(parentOf(path));
     } catch (error) {
-      // Report the first error. If the file stays, the next write or start removes it.
+      // Ignore a failed cleanup, so that the original error is reported. The next write or startup
+      // removes the leftover file.
       await disk.remove(part).catch(() => undefined);
       throw error;
     }

@@ -56,8 +56,8 @@ function lastIndexIn(chain: Chain): number {
 }
 
 /**
- * The lineage at the end of `chains`, which are of one timeline. Undefined if it is not recorded,
- * or if the caller may only list and write the location.
+ * Reads the lineage of the newest state in `chains`, which must belong to one timeline. Undefined
+ * if no lineage is recorded, or if the caller has no permission to read files in the location.
  */
 export async function readLineage(
   store: ObjectStore,

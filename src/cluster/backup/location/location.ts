@@ -32,9 +32,11 @@ const TOOL_FLAGS: FlagNames = { identity: "--identity", instanceMetadata: "--ins
 export interface LocationOptions extends LocationAccess {
   readonly disk: Disk;
   readonly logger?: Logger;
-  /** If given, failed threads are restarted, and a bucket's client runs on a thread. */
+  /** If given, failed worker threads are restarted, and the S3 client runs on a worker thread. */
   readonly threads?: ThreadMonitor;
-  /** For new files. The default, "auto", is zstd in a bucket and none in a directory. */
+  /**
+   * How new files are compressed. The default, "auto", is zstd in a bucket and none in a directory.
+   */
   readonly compression?: "auto" | "zstd" | "none";
   /** The age recipients of new files. */
   readonly recipients?: readonly string[];

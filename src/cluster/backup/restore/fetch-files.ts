@@ -5,7 +5,10 @@ import type { SegmentFile } from "../location/chain.ts";
 import type { BackupLocation } from "../location/location.ts";
 import { MemoryFile } from "../format/memory-file.ts";
 
-/** WAL files fetched at once. Most are small, so a restore would otherwise wait on latency. */
+/**
+ * How many WAL files are fetched in parallel. Most are small, so request latency would otherwise
+ * dominate a restore.
+ */
 const FETCHES_AHEAD = 16;
 /** A WAL file that is larger than this goes to the scratch directory. */
 const IN_MEMORY_BYTES_MAX = 1024 * 1024;

@@ -163,7 +163,10 @@ function missingFrom(
   return { lost };
 }
 
-/** The timeline with the oldest snapshot, if the target is before all of them. */
+/**
+ * If the restore target is earlier than every snapshot, returns the timeline that has the oldest
+ * snapshot. Otherwise returns undefined.
+ */
 function startsFirst<T extends { readonly chain: Chain }>(
   timelines: readonly T[],
   { revision = Infinity, timeMs = Infinity }: RestoreTarget,

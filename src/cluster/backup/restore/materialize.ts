@@ -51,7 +51,10 @@ export interface Replayed {
 }
 
 export interface Materialized extends Replayed {
-  /** A snapshot file with checksum: the original one, or one in the scratch directory. */
+  /**
+   * The path of the resulting snapshot file, which has a checksum. It is either the backup itself
+   * or a file in the scratch directory.
+   */
   readonly path: string;
 }
 
@@ -123,7 +126,7 @@ export async function replaySegments(
   return await new Rebuild(options, new DigestingBackend(backend)).run();
 }
 
-/** Checks the snapshot's SHA-256, and that it is the one that its name describes. */
+/** Checks the snapshot's SHA-256, and that its content matches its file name. */
 async function checkIntact(
   { disk, digests, plan }: MaterializeOptions,
   path: string,
@@ -260,7 +263,10 @@ class Rebuild {
     }
   }
 
-  /** Checks the state digest that `entry` carries, if any. It refers to an earlier index. */
+  /**
+   * If `entry` carries a state digest, compares it with the rebuilt state. The digest describes the
+   * state at an index before the entry.
+   */
   #checkDigest(file: ReadableFile, entry: Entry): void {
     const { chain, applied } = this.#backend;
     const { index, data } = entry;

@@ -16,7 +16,8 @@ export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): 
   const later = [...chain.snapshots, ...chain.segments]
     .filter((file) => endOf(file) >= endOf(reached))
     .sort((a, b) => a.timeMs - b.timeMs);
-  // An idle cluster's snapshots show for how long the state stayed the same.
+  // Find the latest backup with the same revision. An idle cluster keeps taking snapshots, which
+  // prove that the state was still current at that time.
   const unchanged = later.findLast(({ revision }) => revision === reached.revision) ?? reached;
   if (timeMs - unchanged.timeMs <= EXPECTED_MS) return undefined;
   const state =

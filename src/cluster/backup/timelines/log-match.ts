@@ -8,7 +8,7 @@ import { plainNameOf } from "../format/names.ts";
 import { fingerprintOf } from "../format/segment-note.ts";
 import type { BackupSource } from "../types.ts";
 
-/** How many written files, and how many compared ones, are remembered. The oldest are forgotten. */
+/** The maximum size of `#written` and of `#matching`. Above it, the oldest paths are dropped. */
 const REMEMBERED_MAX = 4_096;
 
 export class LogMatcher {
@@ -24,7 +24,7 @@ export class LogMatcher {
    * member wrote it.
    */
   #writtenAfter: number;
-  /** The paths of the files that were found to match. */
+  /** The paths of the WAL files whose last entry was found in the member's log. */
   readonly #matching = new Set<string>();
 
   /** `startIndex` is at least what this data directory had applied before the process started. */

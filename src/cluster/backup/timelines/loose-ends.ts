@@ -16,15 +16,17 @@ import type { BackupLocation } from "../location/location.ts";
 import { StreamedFile } from "../format/streamed-file.ts";
 
 /**
- * The most files that `looseEndsOf` returns, since checking each may cost a download. Older ones
- * date from earlier changes of the uploading member, and were checked before.
+ * The most files that `looseEndsOf` returns, since checking each may cost a download. Older files
+ * were left when the uploading member changed earlier, and have been checked before.
  */
 const LOOSE_ENDS_MAX = 8;
 
 /**
- * The WAL files after which a writer stopped: no file in the same directory continues them, or
- * another one ends at the same entry. Newest first. Every writer leaves such a file, so if they all
- * belong to one log, so do the other files.
+ * Returns the WAL files after which a writer stopped, newest first. A file qualifies if no file in
+ * its directory continues it, or if a second file there ends at the same entry.
+ *
+ * Every writer leaves such a file. If these files all belong to one Raft log, the remaining files
+ * do too.
  */
 export async function looseEndsOf(
   store: ObjectStore,
@@ -46,8 +48,8 @@ export async function looseEndsOf(
 }
 
 /**
- * Entry `index` of an archived WAL file. Undefined if the file is gone, or cannot be read or
- * decoded, which a restore reports if it needs the file.
+ * Reads entry `index` from an archived WAL file. Returns undefined if the file is missing,
+ * unreadable or undecodable; a restore that needs the file reports that error itself.
  */
 export async function archivedEntry(
   location: BackupLocation,
@@ -76,9 +78,9 @@ export function isSameEntry(a: Entry, b: Entry): boolean {
 }
 
 /**
- * Throws BackupRefused if the files of one timeline hold two logs where `plan` needs one. This
- * happens only if two writers stopped before either noticed the other, or with backups from an
- * earlier release.
+ * Throws BackupRefused if the timeline has files from two different Raft logs in the range that
+ * `plan` restores. This happens only if two writers stopped before either noticed the other, or
+ * with backups from an earlier release.
  */
 export async function refuseMixedLogs(
   location: BackupLocation,

@@ -1,6 +1,7 @@
 /**
- * Infers from revisions and times whether one incarnation succeeds another. Only backups whose
- * lineages cannot be compared need that: those of releases up to 0.5.0, and of etcd's data. Pure.
+ * Infers from revisions and times whether one incarnation succeeds another. This is the fallback
+ * for backups without comparable lineages: backups written by releases up to 0.5.0, and backups of
+ * etcd's data. Pure.
  */
 import { SAFE_BUMP } from "../limits.ts";
 

@@ -37,7 +37,8 @@ export class OtherTimelines {
   /** The member's directory, and where the backups of its timeline begin. */
   #own = { directory: "", firstMs: 0, firstRevision: 0 };
   /**
-   * The newest file names in each other directory. A full listing is needed only if they change.
+   * The newest file names in each directory of the other timelines. A full listing is needed only
+   * when these names change.
    */
   #tails = new Map<string, { readonly after: string; readonly names: string }>();
   #timelines: readonly BackupTimeline[] = [];
@@ -91,7 +92,8 @@ export class OtherTimelines {
     const [timeline, own] = [timelineOf(directory), timelineOf(this.#own.directory)];
     if (memberIdOf(directory) === undefined || timeline === own) return false;
     const { incarnation, clusterId } = this.#parts.source;
-    // Backups under the cluster ID are this cluster's own, from before it had an incarnation.
+    // Exclude backups named after the cluster ID. This cluster wrote them before it had an
+    // incarnation.
     return (
       incarnation === undefined || readTimelineName(timeline).incarnation !== formatId(clusterId)
     );
@@ -132,7 +134,7 @@ export class OtherTimelines {
     return listing ?? { objects: [], directories: [] };
   }
 
-  /** The running cluster, as its backups will show it. */
+  /** Describes the running cluster as a BackupTimeline, for comparison with other timelines. */
   #self(): BackupTimeline {
     const { source, clock, relations } = this.#parts;
     const { directory, ...first } = this.#own;

@@ -39,7 +39,8 @@ export function ambiguityBetween(
   other: BackupTimeline,
 ): Ambiguity | undefined {
   const found = coverageOfBackup(successor.lineage, other.lineage);
-  // A clone holds all writes of its idle original, so only an operator can choose between them.
+  // Two timelines of one incarnation are ambiguous unless an operator discarded `other`. Comparing
+  // writes is not enough, since a clone has all the writes of an idle original.
   if (successor.incarnation === other.incarnation)
     return found === "discarded" ? undefined : "sameIncarnation";
   if (found === "discarded" && wasChosenLater(successor.lineage, other.lineage)) return undefined;

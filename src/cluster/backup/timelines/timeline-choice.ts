@@ -59,7 +59,9 @@ export function choose(
 export function timelineAtStart(found: readonly FoundTimeline[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
-  // If a copy of the cluster exists, a timeline that cannot be compared may belong to a copy too.
+  // A forked timeline shows that a copy of the cluster exists, and a timeline that cannot be
+  // compared may then belong to the copy. In that case, accept only timelines whose writes this
+  // member is known to have.
   const hasCopy = found.some(({ match }) => match === "forked");
   const possible = found.filter(({ match }) => !hasCopy || match === "held");
   return possible.sort((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? highest(found) + 1;

@@ -67,8 +67,8 @@ export function joinChains(chains: readonly Chain[]): Chain {
 }
 
 /**
- * Plans a restore from the chains of one timeline. It stays within the first directory that has the
- * whole state, if there is one. Throws BackupRefused.
+ * Plans a restore from the chains of one timeline. Uses the first directory that can restore the
+ * target state by itself, and otherwise combines the directories. Throws BackupRefused.
  */
 export function planTimeline(chains: readonly Chain[], target: RestoreTarget): RestorePlan {
   const joined = joinChains(chains);
@@ -86,7 +86,7 @@ export function planTimeline(chains: readonly Chain[], target: RestoreTarget): R
         return { ...own, newestRevision: newestRevisionOf(joined) };
       }
     } catch (error) {
-      // Another directory, or all together, may have what this one lacks.
+      // Ignore a refusal: another directory, or all of them combined, may have the missing files.
       if (!(error instanceof BackupRefused)) throw error;
     }
   }

@@ -1,11 +1,14 @@
 /** When the service polls the log to archive it, and how the last poll ended. Pure. */
 import { RETRY_MS, STALLED_MS } from "../limits.ts";
 
-/** Times are monotonic. `error` is why the last poll failed, until one succeeds. */
+/**
+ * The state of WAL archiving. Times are monotonic. `error` says why the last poll failed, and is
+ * cleared when a poll succeeds.
+ */
 export type ArchiveState = { readonly error: string | undefined } & (
   | { readonly kind: "waiting"; readonly untilMs: number }
   | { readonly kind: "collecting"; readonly sinceMs: number }
-  /** Shutdown waits for the open file. */
+  /** The member is shutting down, and waits for the open WAL file to be completed. */
   | { readonly kind: "closing" }
   /** Shutdown has stopped waiting, so a file in progress must not be completed. */
   | { readonly kind: "closed" }
@@ -41,7 +44,7 @@ export function nextArchiveState(
   }
 }
 
-/** Describes a poll that hangs. */
+/** Returns a message if the current poll has run for longer than STALLED_MS. */
 export function stallOf(state: ArchiveState, nowMs: number): string | undefined {
   if (state.kind !== "collecting" || nowMs - state.sinceMs <= STALLED_MS) return undefined;
   return `archiving the WAL takes over ${STALLED_MS / 1000} s`;

@@ -39,7 +39,10 @@ import { LogMarks } from "./log-marks.ts";
 import type { BackupMetrics, BackupParts } from "../types.ts";
 import { UploadRole } from "./upload-role.ts";
 
-/** While a member's flags are unknown, the location is listed this often for encrypted files. */
+/**
+ * How often to look for encrypted files in the location, while it is unknown whether another member
+ * encrypts its backups.
+ */
 const RELIST_MS = 60_000;
 
 /**
@@ -96,9 +99,9 @@ export class BackupService {
   readonly #encryption: EncryptionMemory;
   /** The last result of `#othersEncrypt`. */
   #listed: { readonly atMs: number; readonly isEncrypted: boolean } | undefined;
-  /** Changed only by `#archiveEvent`. */
+  /** The state of WAL archiving. Only `#archiveEvent` changes it. */
   #archive = ARCHIVE_START;
-  /** Changed only by `#snapshotEvent`. */
+  /** The state of snapshot scheduling. Only `#snapshotEvent` changes it. */
   #snapshots = SNAPSHOT_START;
   #snapshotTimer: Timer | undefined;
   /** The promises of the latest log poll and the latest snapshot. They may have settled already. */
@@ -291,8 +294,9 @@ export class BackupService {
   }
 
   /**
-   * Writes marker files whenever the relations change. After a recovery without an agent, the fleet
-   * learns only later whether it is a copy.
+   * Writes marker files whenever `relations` returns a new value. The value can change because,
+   * after a recovery without an agent, the fleet learns only later whether it is a copy of another
+   * cluster.
    */
   async #markRelations(place: Place): Promise<void> {
     const { location, relations } = this.#parts;
@@ -318,7 +322,7 @@ export class BackupService {
     const { clock, location, settings, logger } = this.#parts;
     const chain = listed ?? (await own.read(directory)).chain;
     await this.#makeDirectory(directory);
-    // A killed process may have left a partial snapshot, and the next one may be hours away.
+    // Remove any partial snapshot of a killed process now: the next snapshot may be hours away.
     const onRemoved = (path: string): void => logger.info("removed an incomplete backup", { path });
     await location.store.removeUnfinished(directory, onRemoved).catch((error: unknown) => {
       logger.warn("cannot remove incomplete backups; they keep using space", {
@@ -385,7 +389,7 @@ export class BackupService {
     return this.#place;
   }
 
-  /** Warns once if this member's files would be the first plain ones after encrypted ones. */
+  /** Warns once if the newest backup is encrypted but this member will write unencrypted files. */
   #checkEncryption(chains: readonly Chain[]): void {
     const { location, logger, settings } = this.#parts;
     if (location.encoding.isEncrypted || this.#hasWarnedOfPlain || !endsEncrypted(chains)) return;
@@ -444,7 +448,7 @@ export class BackupService {
     }
   }
 
-  /** Never rejects. */
+  /** Prunes expired files and takes one snapshot. Never rejects. */
   async #snapshot(place: Place): Promise<void> {
     const { settings, logger, location } = this.#parts;
     try {

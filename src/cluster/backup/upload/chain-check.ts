@@ -38,8 +38,9 @@ export class ChainCheck {
   }
 
   /**
-   * Runs the check if it is due, and resolves with the whole chain if it is damaged. No WAL file
-   * may be in progress. Rejects if the location cannot be listed, and with DirectoryLeft.
+   * Runs the check if it is due, and resolves with the whole chain if the chain is damaged. Must
+   * not be called while a WAL file is being written. Rejects if the location cannot be listed, or
+   * with DirectoryLeft if the member must switch directories.
    */
   async run(own: OwnDirectory, directory: string): Promise<Chain | undefined> {
     const { clock, logger } = this.#parts;
@@ -52,7 +53,8 @@ export class ChainCheck {
     let chain = isFull
       ? await this.#listAll(own, directory)
       : (await own.read(directory, { after: listedAfter(lastSnapshot.timeMs) })).chain;
-    // Names sort by the uploader's clock, so a listing of only the recent files may miss some.
+    // Confirm the damage with a full listing. Names sort by the uploader's clock, so a listing of
+    // only the recent names may miss files.
     if (!isFull && damageOf(chain, archivedIndex) !== undefined) {
       ({ chain } = await own.read(directory));
     }
@@ -70,7 +72,9 @@ export class ChainCheck {
     return damage === undefined ? undefined : chain;
   }
 
-  /** Begins a pass over all files, and forgets those that are gone. */
+  /**
+   * Lists all files to begin a new round of size checks, and forgets files that no longer exist.
+   */
   async #listAll(own: OwnDirectory, directory: string): Promise<Chain> {
     const gone = new Set(this.#cut.keys());
     await forEachInSlices(this.#parts.location.store, (await this.#sizes.all()).keys(), (path) =>

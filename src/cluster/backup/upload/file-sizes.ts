@@ -1,9 +1,9 @@
 /**
- * The size that each backup file had when this member wrote it, or else when it first saw it. A
- * compressed or encrypted file cannot be read back, but one that has shrunk is damaged.
+ * Records the size of each backup file when this member wrote or first listed it. The member cannot
+ * verify the content of a compressed or encrypted file, but can detect that the file has shrunk.
  *
- * The sizes outlast a restart in a file of the data directory, with a line `<bytes> <path>` each.
- * Losing that file loses no backup, so its errors are only logged.
+ * The sizes are saved in the data directory, one line `<bytes> <path>` per backup file. Errors on
+ * this sizes file are only logged, because no backup depends on it.
  */
 import { closing, errorText, ignoring } from "#base";
 import { writeWhole } from "#datadir";

@@ -30,8 +30,8 @@ import type { BackupMetrics, BackupSource } from "../types.ts";
  */
 const BACKLOG_MS = 5_000;
 /**
- * When archiving a backlog, one file covers a time span of up to this many upload durations.
- * Archiving thus advances faster than new entries arrive.
+ * When archiving a backlog, one file may cover a time span this many times as long as an upload
+ * takes. This lets archiving catch up with new entries.
  */
 const CATCH_UP_FACTOR = 4;
 
@@ -153,7 +153,8 @@ export class LogArchiver {
     assert(open.first - 1 === this.#archived?.index, "a WAL file must continue the archive");
     assert(index >= open.first, "the archive must only advance");
     const { encoding } = location;
-    // Release 0.2.0 reads only plain files in a directory, and ignores names with a fingerprint.
+    // Add a fingerprint to the name, except for a plain file in a directory. Release 0.2.0 can read
+    // such files, but would ignore a name with a fingerprint.
     const isReadInPlace = location.local !== undefined && isPlain(encoding);
     const mark = !isReadInPlace && { fingerprint: await this.#fingerprintAt(last) };
     const range = { first: open.first, last: index };
@@ -183,7 +184,10 @@ export class LogArchiver {
     this.#setArchived(last, timeMs);
   }
 
-  /** Archives overdue entries under the times at which they were applied. False if more remain. */
+  /**
+   * Archives overdue entries, in files dated by when the entries were applied. Returns false if it
+   * ran out of time before the backlog was cleared.
+   */
   async #archiveBacklog(): Promise<boolean> {
     const { clock, logMarks } = this.#options;
     const startMs = clock.monotonicMs();
@@ -192,7 +196,7 @@ export class LogArchiver {
       const end = logMarks.overdueAfter(index, startMs, CATCH_UP_FACTOR * this.#usualWriteMs);
       if (end === undefined) break;
       if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
-      // A file that was open when the delay began still ends at the same entry.
+      // If a file is already open, complete it at its original end instead of at `end`.
       this.#open ??= this.#begin(this.#archived, end);
       await this.#fill(this.#open);
       await this.finish();
@@ -301,7 +305,10 @@ export class LogArchiver {
     return { writer, first: index + 1, chunks: [], bufferedBytes: 0, end };
   }
 
-  /** Whether the next poll would store the oldest waiting entry later than the period allows. */
+  /**
+   * Whether the open file must be completed now: either its buffer is full, or waiting for the next
+   * poll would leave its oldest entry unarchived for longer than the log period.
+   */
   get #isDue(): boolean {
     const open = this.#open;
     if (open === undefined) return false;

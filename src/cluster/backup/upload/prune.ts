@@ -38,9 +38,11 @@ export class Pruner {
   }
 
   /**
-   * Resolves with the files that remain in the member's chain, or with undefined while pruning is
-   * paused. `directory` is the member's own. Rejects if listing fails or the location is closed,
-   * and with DirectoryLeft, before it removes anything, if a copy of the cluster wrote some files.
+   * Removes expired files. `directory` is this member's backup directory. Resolves with the files
+   * that remain in the member's chain, or with undefined while pruning is paused.
+   *
+   * Rejects if listing fails or the location is closed. If a copy of the cluster wrote some of the
+   * files, rejects with DirectoryLeft before removing anything.
    */
   async prune(
     owner: Pick<OwnDirectory, "read">,
@@ -85,10 +87,12 @@ export class Pruner {
   }
 
   /**
-   * Removes oldest first, and a snapshot before the WAL that follows it, so that what remains can
-   * always be restored. After several failures in a row it skips ever more files. A location that
-   * forbids deletion then gets few requests, and protected files do not prevent the removal of
-   * later ones.
+   * Removes the files, oldest first and each snapshot before the WAL that follows it, so that what
+   * remains can always be restored.
+   *
+   * After several failures in a row, it skips a growing number of files between attempts. This
+   * limits the requests to a location that forbids deletion, yet still gets past a run of protected
+   * files.
    */
   async #remove(backups: BackupFile[], lineages: LineageFile[]): Promise<Set<BackupFile>> {
     const { location, logger } = this.#parts;

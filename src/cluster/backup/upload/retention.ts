@@ -34,7 +34,7 @@ export interface RetentionTier {
 export interface RetentionPolicy {
   /** How far back every revision can be restored. Infinity: nothing is ever removed. */
   readonly retentionMs: number;
-  /** Single snapshots that are kept for longer. */
+  /** Rules for keeping individual snapshots beyond `retentionMs`. */
   readonly retentionTiers?: readonly RetentionTier[];
   /** The interval between snapshots. */
   readonly periodMs: number;
@@ -49,11 +49,12 @@ export interface Now {
 }
 
 /**
- * Returns the expired files of `chains`, which must be of one timeline: a restore may combine them.
+ * Returns the expired files of `chains`. The chains must belong to one timeline, since a restore
+ * may combine their files.
  *
- * It keeps the newest snapshot that is at least `retentionMs` old and everything after it, unless
- * that exceeds the limits on the files of one directory, and the snapshots that the tiers select.
- * The snapshot with the highest index and the WAL after it are always kept.
+ * The newest snapshot that is at least `retentionMs` old is kept with all later files, as far as
+ * the limits on files per directory allow. Snapshots selected by a retention tier are kept too. The
+ * snapshot with the highest index and the WAL after it are always kept.
  */
 export function expiredFiles(
   chains: readonly Files[],
@@ -79,8 +80,9 @@ export function expiredFiles(
 }
 
 /**
- * The age of each snapshot. `counted` limits the time step from the snapshot at index `at` to the
- * next snapshot, or to now. No snapshot is older than one before it.
+ * Returns each snapshot's age in milliseconds, as the sum of the time steps since it was taken.
+ * `counted` returns how much to count of the step from snapshot `at` to the next snapshot, or to
+ * now. A snapshot's age never exceeds that of an earlier snapshot.
  */
 function agesOf(
   snapshots: readonly SnapshotFile[],
@@ -113,8 +115,8 @@ function windowStart(
   const ages = agesOf(snapshots, wallMs, (stepMs, at) =>
     Math.max(0, Math.min(periodMs, limitMs(at), stepMs)),
   );
-  // Files must also expire while no snapshot succeeds, as on a full disk. So a snapshot is old too
-  // if both the monotonic clock and the wall clock say so.
+  // A snapshot is also old if `retentionMs` has passed on both the monotonic and the wall clock.
+  // This lets files expire while no new snapshot succeeds, as on a full disk.
   const isOld = (snapshot: SnapshotFile, at: number): boolean =>
     (ages[at] as number) >= retentionMs ||
     Math.min(knownMs(snapshot), wallMs - snapshot.timeMs) >= retentionMs;
@@ -166,6 +168,6 @@ function intervalOf(every: RetentionTier["every"], timeMs: number): number {
     const date = new Date(timeMs);
     return date.getUTCFullYear() * 12 + date.getUTCMonth();
   }
-  // 1 January 1970 was a Thursday.
+  // Shift by three days so that weeks start on Monday: January 1, 1970 was a Thursday.
   return Math.floor((timeMs + 3 * DAY_MS) / TIER_INTERVAL_MS[every]);
 }

@@ -17,8 +17,9 @@ export function snapshotPeriodMs(settings: Settings, storeBytes: number): number
 }
 
 /**
- * The time until the next snapshot, or until it is time to ask again; 0 if one is due. A snapshot
- * comes early once a restore would replay more WAL than the store holds.
+ * Returns 0 if a snapshot is due, and otherwise how long to wait before taking one or calling this
+ * again. Once the WAL since the last snapshot is larger than the store, the base `periodMs` applies
+ * instead of the longer period for a large store.
  */
 export function snapshotDelayMs(
   settings: Settings,

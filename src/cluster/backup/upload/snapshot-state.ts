@@ -11,14 +11,14 @@ import type { BackupSettings } from "../types.ts";
 type Phase =
   | { readonly kind: "standingBy" | "closed" }
   /**
-   * The period depends on the store's size, so decide at `atMs`, when the last snapshot is `ageMs`
-   * old.
+   * The next snapshot is not scheduled yet, because the period depends on the store's size. It is
+   * reconsidered at `atMs`, when the last snapshot will be `ageMs` old.
    */
   | { readonly kind: "undecided"; readonly atMs: number; readonly ageMs: number }
   | { readonly kind: "scheduled"; readonly atMs: number; readonly hasGap: boolean }
   | { readonly kind: "running"; readonly hasGap: boolean };
 
-/** Times are monotonic. */
+/** The state of snapshot scheduling. Times are on the monotonic clock. */
 export interface SnapshotState {
   readonly phase: Phase;
   /** When the last upload started. */

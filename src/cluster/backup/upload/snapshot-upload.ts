@@ -31,7 +31,7 @@ export interface Uploaded {
   readonly file: SnapshotFileName;
   /** The stored size. */
   readonly bytes: number;
-  /** It was read back and compared with the running store. */
+  /** Whether the file was read back and compared with the running store. */
   readonly isVerified: boolean;
 }
 

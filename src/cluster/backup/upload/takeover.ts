@@ -25,20 +25,20 @@ export interface DirectoryEnd {
 
 /** What a listing of the location showed of this cluster's backups. */
 export interface LocationView {
-  /** By member ID, including former members. */
+  /** Where each member's backups end, by member ID. Includes former members. */
   readonly ends: ReadonlyMap<bigint, DirectoryEnd>;
   /** The snapshot with the highest index, and the time since it was started. */
   readonly snapshot: { readonly name: string; readonly ageMs: number } | undefined;
 }
 
 export interface TakeoverFacts {
-  /** Monotonic. */
+  /** The current time on the monotonic clock. */
   readonly nowMs: number;
   readonly appliedIndex: number;
   /** The IDs of the current members. */
   readonly members: readonly bigint[];
   readonly isSnapshotting: boolean;
-  /** Whether the member's log reaches back to this applied index. */
+  /** Whether the member's log still contains the applied entry at `index`. */
   readonly hasEntry: (index: number) => boolean;
 }
 
@@ -46,7 +46,7 @@ export class Takeover {
   readonly #id: bigint;
   readonly #settings: Pick<BackupSettings, "periodMs" | "logPeriodMs">;
   readonly #graceMs: number;
-  /** When each applied index was first seen, oldest first. Older ones than needed are dropped. */
+  /** When each recent applied index was first seen, oldest first. */
   readonly #applied: { readonly index: number; readonly atMs: number }[] = [];
   #view: LocationView | undefined;
   #listedMs = 0;

@@ -40,15 +40,17 @@ export class UploadRole {
     return this.#takeover.isUploading;
   }
 
-  /** Call it at every tick, even while backups fail. */
+  /** Checks whether a listing is due. Call it at every tick, even while backups fail. */
   tick(): void {
     this.#isListDue = this.#takeover.tick(this.#situation());
   }
 
   /**
-   * Updates `isUploading` if that is due, or if backups have just failed: another member may have
-   * taken over. `directory` is the member's own. Resolves with the whole chain if it was listed.
-   * Rejects if a member that stands by cannot list the location, and with DirectoryLeft.
+   * Updates `isUploading` when a listing is due, or when backups have just failed, since another
+   * member may have taken over. `directory` is this member's backup directory.
+   *
+   * Resolves with the whole chain if a full listing was made. Rejects if a standby member cannot
+   * list the location, or with DirectoryLeft if the member must switch directories.
    */
   async update(
     own: OwnDirectory,
@@ -61,7 +63,8 @@ export class UploadRole {
     const isFirst = !this.#hasListed;
     let found = isFirst ? undefined : await this.#listRecent(directory);
     let whole: Chain | undefined;
-    // Names sort by the uploader's clock, so a listing of only the recent files may miss some.
+    // List all files before taking over. Names sort by the uploader's clock, so a listing of only
+    // the recent names may miss files.
     if (
       found === undefined ||
       this.#takeover.wouldTakeOver(this.#viewOf(found), this.#situation())
@@ -70,7 +73,8 @@ export class UploadRole {
       whole = joinChains(found.map(({ chain }) => chain));
       this.#snapshot = undefined;
     }
-    // A copy of the cluster must not be mistaken for a member that keeps the backups up to date.
+    // Check the files against this member's log first, so that a copy of the cluster is not
+    // mistaken for the uploading member.
     await own.compare(directory, found);
     this.#takeover.decide(this.#viewOf(found), this.#situation());
     this.#hasListed = true;

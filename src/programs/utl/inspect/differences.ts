@@ -10,7 +10,7 @@ import { bytesOfItem, joinPairs, type Pair, type UndoRange, type Spool } from "#
 import { decodeKeyValue, type KeyValue } from "#wire";
 import { pairsOf } from "./local-state.ts";
 
-/** Who changed a key: only the old side, only the new side, or both. */
+/** Which side changed a key: only the old side ("lost"), only the new side ("later"), or both. */
 export type ChangedSide = "lost" | "later" | "both";
 
 /** A key whose value or lease differs. `old` or `now` is undefined if that side lacks the key. */
@@ -55,7 +55,7 @@ export async function compare(
 
 /** Decides which side changed the key after `since`, the last revision that both sides share. */
 export function verdictOf({ old, now }: Difference, since: number): ChangedSide {
-  // A missing key counts as changed if the other side shows that it existed at `since`.
+  // If one side lacks a key that existed at `since`, that side changed the key by deleting it.
   const isChanged = (own: Pair | undefined, other: Pair | undefined): boolean =>
     own === undefined ? (other?.createRevision ?? 0) <= since : own.modRevision > since;
   const [isOldChanged, isNewChanged] = [isChanged(old, now), isChanged(now, old)];

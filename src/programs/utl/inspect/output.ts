@@ -5,7 +5,7 @@ import { idText } from "#feature";
 import type { Pair } from "#undo";
 import type { LocalState } from "./local-state.ts";
 
-/** Text shows this much of a value. JSON has all of it. */
+/** Text output truncates values to this many bytes. JSON output never truncates. */
 const VALUE_BYTES_MAX = 200;
 const BAD_FORMAT_EXIT = 3;
 

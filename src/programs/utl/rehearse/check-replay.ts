@@ -18,7 +18,7 @@ import { type Barrier, WalScan } from "./wal-scan.ts";
 import type { Workshop } from "./workshop.ts";
 
 export interface ReplayCheck {
-  /** The entries whose results were compared. */
+  /** The number of entries whose results were compared. */
   readonly entries: number;
   readonly differences: readonly string[];
   readonly notCompared: readonly string[];

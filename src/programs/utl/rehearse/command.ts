@@ -19,7 +19,10 @@ import { copySource, findSource, type Source } from "./source.ts";
 import { type Conflict, type Trial, tryDirectory, trySnapshot } from "./trial.ts";
 import { Workshop } from "./workshop.ts";
 
-/** Exit code 1 is for failures without a verdict. Other commands already use 2 to 7. */
+/**
+ * Exit codes for the negative verdicts. 1 means a failure without a verdict, and other commands use
+ * 2 to 7.
+ */
 const EXIT_CODES = { blocked: 8, differs: 9 } as const;
 /** The estimated size of the new store, as a multiple of the size of etcd's files. */
 const STORE_FACTOR = 1.5;
@@ -94,7 +97,7 @@ async function sourceOf(path: string, options: TriedOptions): Promise<Source> {
     return await findSource(path, await walDirectoryOf(path, options));
   } catch (error) {
     const { code, path: denied = path } = error as NodeJS.ErrnoException;
-    // The usual advice, to change the owner, would lock etcd out of its files.
+    // Do not give the usual advice to change the files' owner, which would lock etcd out.
     if (code === "EACCES") {
       throw new CliError(`cannot read ${denied}: permission denied; run as etcd's user or as root`);
     }

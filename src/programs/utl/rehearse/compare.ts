@@ -13,7 +13,7 @@ const RAISED_TTL_SECONDS_MAX = 75;
 
 export interface Difference {
   readonly text: string;
-  /** Set if the history of the keys differs, from this revision on. */
+  /** The first revision at which the key history differs, if it does. */
   readonly revision?: number;
 }
 
@@ -76,8 +76,8 @@ export function authRules(withPasswords: boolean): Rules {
 }
 
 /**
- * Compares the keys with their history, HashKV, and the tables that have a rule. With `isCopy`, the
- * store must have even the records that etcd's compaction has yet to delete.
+ * Compares the two stores' keys and history, their HashKV, and each table that has a RowRule. With
+ * `isCopy`, Holdfast's store must also contain the compacted records that etcd has not deleted yet.
  */
 export async function compare(
   etcd: EtcdStore,

@@ -15,7 +15,9 @@ export type SmallTable = (typeof SMALL_TABLES)[number];
 export interface EtcdStore {
   readonly db: BboltFile;
   readonly revision: number;
-  /** -1 if the store was never compacted. Compacted records may still be in the file. */
+  /**
+   * The compaction revision, or -1 if there is none. Compacted records may still be in the file.
+   */
   readonly compactRevision: number;
   readonly hash: number;
   readonly rows: Readonly<Record<SmallTable, readonly BucketRow[]>>;
@@ -31,7 +33,7 @@ export function alarmsIn(rows: Iterable<BucketRow>): string[] {
   return (["NOSPACE", "CORRUPT"] as const).filter((name) => types.includes(AlarmType[name]));
 }
 
-/** Throws SnapshotCorrupt, or HistoryIncomplete. */
+/** Reads etcd's store from its bbolt file. Throws SnapshotCorrupt or HistoryIncomplete. */
 export async function readEtcdStore(db: BboltFile): Promise<EtcdStore> {
   const rows = {} as Record<SmallTable, BucketRow[]>;
   for (const table of SMALL_TABLES) {

@@ -26,7 +26,10 @@ import { isStoreFile } from "../restore-input.ts";
  * during the copy changes a timestamp.
  */
 const TICK_MS = 20;
-/** Covers bbolt's two meta pages at any page size. Each commit rewrites one of them. */
+/**
+ * How much of a file's start is read to detect a commit. It covers bbolt's two meta pages at any
+ * page size, and each commit rewrites one of them.
+ */
 const HEAD_BYTES = 128 * 1024;
 const CHUNK_BYTES = 1024 * 1024;
 

@@ -22,7 +22,7 @@ import { compare, IMPORTED, type Rules, sameBytes } from "./compare.ts";
 import { alarmsIn, type EtcdStore, readEtcdStore } from "./etcd-store.ts";
 import type { Workshop } from "./workshop.ts";
 
-/** Why a member would refuse data of this version, if it would. */
+/** Returns why a member would refuse to migrate this data, or undefined if it would accept it. */
 export type Conflict = (data: Pick<EtcdState, "minorVersion" | "hasV2Keys">) => string | undefined;
 
 /** The store that a member would start with. */
@@ -37,7 +37,7 @@ export interface Migrated {
 export interface Trial extends ReplayCheck {
   readonly etcd: EtcdStore;
   readonly minorVersion: number | undefined;
-  /** Undefined for a snapshot. */
+  /** The state read from etcd's data directory. Undefined if the source is a snapshot. */
   readonly state: EtcdState | undefined;
   /** Whether the source is a snapshot file without a checksum, such as a copy of `db`. */
   readonly lacksChecksum: boolean;
@@ -74,7 +74,7 @@ export async function tryDirectory(
     if (refusals.length > 0 || conflict({ minorVersion, hasV2Keys: false }) !== undefined) {
       return { ...found, ...NOT_IMPORTED, blockers };
     }
-    // The import sets etcd's files aside, so the replay comes first.
+    // Run the replay check before the import, which moves etcd's files aside.
     const replayed =
       point.index === 0
         ? { entries: 0, differences: [], notCompared: [] }
@@ -237,7 +237,7 @@ function longNames({ rows }: EtcdStore): string[] {
   ];
 }
 
-/** Adds up the time of the steps that a real migration takes too. */
+/** Measures the total time of those rehearsal steps that a real migration also performs. */
 class Stopwatch {
   ms = 0;
   readonly #shop: Workshop;

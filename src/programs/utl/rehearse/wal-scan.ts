@@ -19,7 +19,10 @@ import {
   type RequestOp,
 } from "#wire";
 
-/** Only this many entries before the end of etcd's store are candidates for a rebuilt state. */
+/**
+ * A replay from a rebuilt state begins at most this many entries before the last entry that etcd's
+ * store has applied.
+ */
 const RECENT_ENTRIES = 500_000;
 /** The limit on tracked puts. When it is reached, all earlier puts are forgotten. */
 const PUTS_MAX = 2_000_000;
@@ -36,7 +39,7 @@ export interface Barrier {
 }
 
 export interface WalScanOptions {
-  /** The last entry that etcd's store says it holds. */
+  /** The applied index that is recorded in etcd's store. */
   readonly storedIndex: number;
   readonly compactRevision: number;
   readonly isAuthEnabled: boolean;
@@ -71,7 +74,10 @@ export class WalScan {
    * Maps a put's fingerprint to the index of the entry that wrote it, or to 0 if that is ambiguous.
    */
   readonly #puts = new Map<number, number>();
-  /** Keys that a put with `ignore_value` may have given a value that is not in its entry. */
+  /**
+   * Keys written by a put with `ignore_value`. Such a put's entry does not contain the value, so
+   * these keys' records cannot be matched to entries by value.
+   */
   readonly #keptValues = new Set<string>();
   readonly #permissions = new Map<string, number>();
   #lastIndex = 0;
@@ -85,7 +91,9 @@ export class WalScan {
     this.#hasAuth = options.isAuthEnabled;
   }
 
-  /** The only entry that can have written this value to this key, if there is exactly one. */
+  /**
+   * The index of the entry that wrote this value to this key. Undefined if unknown or ambiguous.
+   */
   writerOf(key: string, value: Buffer): number | undefined {
     return this.#keptValues.has(key)
       ? undefined
