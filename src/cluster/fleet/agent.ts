@@ -77,11 +77,14 @@ export class Agent {
   readonly #observer: Observer;
   readonly #warnings: HostWarnings;
   #ticket: string;
-  /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
+  /**
+   * Whether this host has member data. Starts as true, so that peers do not treat the host as empty
+   * before its disk has been read.
+   */
   #hasData = true;
   #stored: StoredMember | undefined;
   #orphanedWal: string | undefined;
-  /** The writes of the stopped member. Undefined until they have been read. */
+  /** Which writes the stopped member has on disk. Undefined until its files have been read. */
   #storedWrites: StoredWrites | undefined;
   #isRemoved = false;
   #isOpening = false;
@@ -127,7 +130,8 @@ export class Agent {
       for (const url of this.#memory.state.peerUrls) this.#neighbors.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
-      // A host that remembers no peers polls again, to reach those that the first reports named.
+      // A host with no data or no saved peers polls a second time, to reach the hosts that it has
+      // just learned of from the first poll.
       if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
       // Keep polling while a large store opens, because the fencing decision needs fresh reports.
       const polling = timers.every(settings.electionTimeoutMs / 2, () => void this.#poll());
@@ -211,7 +215,8 @@ export class Agent {
     const [self, ...others] = this.hosts();
     if (others.some((other) => other.omitsLineage === true && !areInStep(self, other)))
       await this.#poll();
-    // Catch up first, or a follower could mistake its cluster's latest backup for another timeline.
+    // Apply all committed entries first. Otherwise the cluster's latest backup could have writes
+    // that this follower lacks, and would appear to belong to another timeline.
     const caughtUp = self.member?.leader && this.#running?.local.barrier();
     await waitAtMost(timers, settings.electionTimeoutMs, Promise.allSettled([caughtUp]));
     return this.hosts();
@@ -260,7 +265,10 @@ export class Agent {
     throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
   }
 
-  /** Carries out a plan of `holdfast disaster` on a cluster that has a leader. */
+  /**
+   * Has the leader commit the operator's choice, made with `holdfast disaster`, to keep this
+   * cluster's timeline.
+   */
   async keep(plan: DisasterPlan): Promise<void> {
     const overview = this.overview();
     const choice = choiceOf(overview.hosts[0], plan);
@@ -359,8 +367,8 @@ export class Agent {
       await this.#readDirectory();
     await this.#memory.remember(this.hosts());
     const original = await this.#memory.findOriginal(this.hosts());
-    // The host that this one seemed to be a copy of was not found this time. It may have just
-    // become reachable through --join, so poll for its report before deciding.
+    // An earlier search suggested that this host is a copy, but this search found no original. The
+    // original may have just become reachable through --join, so poll again before deciding.
     if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
     await this.#memory.apply({ kind: "searched", original });
     let step: HostStep;

@@ -20,7 +20,7 @@ export function plain(status: number, line: string): HttpResponse {
   return respond(status, "text/plain; charset=utf-8", `${line}\n`);
 }
 
-/** Answers the paths below /fleet/, and passes the others on. */
+/** Handles requests for paths below /fleet/, and passes all other requests to `next`. */
 export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler): HttpHandler {
   return async (request) => {
     const { path, method } = request;

@@ -13,7 +13,10 @@ export function duplicatesAmong<Host extends Identified>(hosts: readonly Host[])
   return groups.filter((group) => group.length > 1);
 }
 
-/** The warning about hosts with one id. It gives their URLs, as clones often share a name too. */
+/**
+ * The warning about hosts that share an ID. It lists their URLs, since clones often share a name
+ * too.
+ */
 export function duplicateText(group: readonly Identified[]): string {
   const hosts = group.map(({ name, peerUrls }) => `${name} (${peerUrls[0]})`).sort();
   return (

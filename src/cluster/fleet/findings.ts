@@ -3,7 +3,10 @@ import { diagnose, type Finding } from "#runbook";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
-/** `conflicts` are the texts about cloned hosts and hosts of other clusters. */
+/**
+ * Builds the fleet's health findings. `conflicts` holds the warnings about cloned hosts and about
+ * hosts of other clusters.
+ */
 export function fleetFindings(
   {
     plan: { rule, text },

@@ -7,7 +7,10 @@ import type { ObserverInput } from "./observer.ts";
 /** Logs each problem once, and again if it comes back. */
 export class HostWarnings {
   readonly #logger: Logger;
-  /** Delay before a warning: a host that has moved is reported at both addresses for this long. */
+  /**
+   * How long a problem must last before it is logged. A host that has moved appears at both its
+   * addresses for this long, and must not be reported as a clone.
+   */
   readonly #delayMs: number;
   #problems = new Map<string, { readonly sinceMs: number; isLogged: boolean }>();
 
@@ -34,7 +37,10 @@ export class HostWarnings {
   }
 }
 
-/** A warning for each host of another cluster, unless `holdfast disaster` replaced either. */
+/**
+ * Returns a warning for each host that belongs to another cluster. Skips a host if `holdfast
+ * disaster` has replaced its cluster with ours, or ours with its cluster.
+ */
 function foreignTexts(hosts: ObserverInput["hosts"]): string[] {
   const [{ cluster: own }] = hosts;
   if (own === undefined) return [];

@@ -20,7 +20,10 @@ import { hasSameUrls, type HostReport, hostRunning, type MemberReport } from "./
 export class LocalMember {
   readonly id: string;
   readonly #member: ManagedMember;
-  /** By member id: its listed and actual peer URLs when Raft traffic was last redirected. */
+  /**
+   * For each redirected member, by ID: its peer URLs in the member list and in its agent's report,
+   * as JSON. Used to avoid repeating the same redirect.
+   */
   readonly #redirected = new Map<string, string>();
   #isPublished = false;
   #parsed: { row: string | undefined; record: FleetRecord } | undefined;
@@ -131,7 +134,8 @@ export class LocalMember {
       const { member, peerUrls } = host;
       if (member === undefined || member.id === this.id) continue;
       const row = rows.find(({ id }) => id === member.id);
-      // Skip unlisted members, except while joining: the URLs given at the join may be out of date.
+      // Skip a member that is not in the member list, unless the local member is still joining. The
+      // peer URLs that it received on joining may be out of date.
       if (row === undefined && this.#isPublished) continue;
       if (host !== hostRunning(row ?? { id: member.id, peerUrls: [] }, own)) continue;
       const isMoved = !hasSameUrls(peerUrls, row?.peerUrls ?? []);

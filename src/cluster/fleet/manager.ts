@@ -99,7 +99,8 @@ export class Manager {
       await this.#record(next, view);
       if (next.action === undefined) continue;
       if (next.action.kind === "remove") await local.prepareRemoval(next.action.id);
-      // Plan again: a membership change that timed out may have committed with this record write.
+      // Plan again, and act only if the plan is unchanged. An earlier membership change that timed
+      // out may have been committed along with the fleet record.
       const after = this.#viewIn(term);
       const again = after && plan(after, initialSize);
       if (JSON.stringify(again) !== JSON.stringify(next)) continue;

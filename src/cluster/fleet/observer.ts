@@ -71,8 +71,8 @@ export class Observer {
     this.#samples = this.#samples.slice(-SAMPLES_MAX);
     const view = input.local && this.view(input);
     if (view?.leader === undefined) return;
-    // Skip the update while hung disks leave no quorum. Members that share a storage system hang
-    // together, and each needs time to recover afterward.
+    // Do not update downtimes while so many voters have hung disks that no quorum remains. Members
+    // that share a storage system hang together, and each needs time to recover afterward.
     const voters = votersOf(view);
     if (voters.filter(({ isHung }) => !isHung).length < quorumSize(voters.length)) return;
     const isFresh = nowMs - this.#hadLeaderAtMs > LEADERLESS_TIMEOUTS * electionTimeoutMs;
@@ -109,8 +109,8 @@ export class Observer {
   }
 
   /**
-   * Builds the view of the fleet from this host's member. Without one, uses the leader's report, or
-   * else that of any member that responds.
+   * Builds the view of the fleet from this host's member. A host without a member uses the leader's
+   * report, or else the report of any member that responds.
    */
   view({ local, hosts }: ObserverInput): FleetView | undefined {
     const [self] = hosts;

@@ -66,7 +66,10 @@ export class Overview {
       .flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
   }
 
-  /** The peer URL of the leader's agent. Undefined if this host leads or none responds. */
+  /**
+   * The peer URL of the leader's agent. Undefined if this host is the leader, or if no leader
+   * responds.
+   */
   leaderUrl(): string | undefined {
     const { hosts } = this.input;
     const [self] = hosts;

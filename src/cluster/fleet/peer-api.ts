@@ -25,7 +25,7 @@ const BODY_BYTES_MAX = 512 * 1024;
 const COMMAND_TIMEOUT_MS = 5_000;
 const REFUSED = 422;
 
-/** Answers the paths below /fleet/, and passes the others on. */
+/** Handles requests for paths below /fleet/, and passes all other requests to `next`. */
 export function peerRoutes(agent: Agent, next: HttpStreamHandler): HttpStreamHandler {
   return async (request, response) => {
     if (!request.path.startsWith("/fleet/")) return next(request, response);
@@ -94,7 +94,8 @@ export function httpTransport(
   };
   return {
     report: (url, withLineage) => reportAt(url, withLineage ? { [WITH_LINEAGE]: "true" } : {}),
-    // Send the target's own URL as the caller's URL, so that no release of the agent learns ours.
+    // Put the target's URL in the caller header, so that the target does not learn this host's URL,
+    // whichever release it runs.
     peek: (url) => reportAt(url, { [FROM]: url }),
     status: async (url, asksLeader) => {
       const headers = asksLeader ? { [ASK_LEADER]: "true" } : {};

@@ -23,7 +23,10 @@ export interface AgentSettings {
   readonly walDirectory: string | undefined;
   /** The wanted number of voters (--size), or 0 if it was not given. */
   readonly size: number;
-  /** An orchestrator sets the number of hosts, so having fewer than `size` is not a problem. */
+  /**
+   * Whether `size` is only an upper limit, because an orchestrator sets the number of hosts. Having
+   * fewer hosts is then not a problem.
+   */
   readonly isSizeLimit?: boolean;
   readonly bootstrapExpect: number;
   readonly deadAfterMs: number;
@@ -90,7 +93,7 @@ export interface MemberHost {
   findBackups(): FoundBackups;
   /** While no member runs: why this host could not run one. Undefined if no problem is known. */
   readonly unfitness?: string | undefined;
-  /** A secret or TLS file has become unusable, so the process would not start again. */
+  /** Whether a restart would fail, because a secret or TLS file has become unusable. */
   readonly cannotRestart?: boolean;
   /** Closes the agent and starts the installed program in its place. */
   restart(): void;
@@ -111,7 +114,10 @@ export interface FleetTransport {
   report(url: string, withLineage: boolean): Promise<HostReport>;
   /** Like `report`, but the agent there does not learn of this host. */
   peek(url: string): Promise<HostReport>;
-  /** With `asksLeader`, a member there returns its leader's status in place of its own. */
+  /**
+   * Fetches the fleet's status. With `asksLeader`, the member at `url` returns the status as its
+   * leader sees it.
+   */
   status(url: string, asksLeader: boolean): Promise<FleetStatus>;
   command(url: string, command: FleetCommand): Promise<string>;
   choose(url: string, choice: Choice): Promise<void>;
@@ -122,7 +128,10 @@ export interface JoinTarget {
   readonly name: string;
   /** The peer URLs that this --join entry resolves to; empty until it has resolved. */
   readonly urls: readonly string[];
-  /** The number of hosts behind `urls`, as a host may have several. Undefined if unknown. */
+  /**
+   * The number of distinct hosts behind `urls`, since a host may have several URLs. Undefined if
+   * unknown.
+   */
   readonly hosts: number | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The fleet's status for the client and metrics URLs, which need no credentials. Hosts that 0.2.0
- * set up have their machine ID as host id, and that is confidential. Pure.
+ * Masks confidential host IDs in the fleet's status, which the client and metrics URLs serve
+ * without credentials. A host set up by release 0.2.0 uses its machine ID as its host ID, and
+ * machine IDs are confidential. Pure.
  */
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostRun } from "./record.ts";
@@ -25,7 +26,7 @@ export function publicStatus(status: FleetStatus, publicId: PublicId): FleetStat
   };
 }
 
-/** Lets a command name a host by the id that `publicStatus` shows. */
+/** Translates a masked host ID in `command`, as shown by `publicStatus`, to the real ID. */
 export function withRealId(
   command: FleetCommand,
   { hosts }: FleetStatus,

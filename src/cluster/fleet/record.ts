@@ -37,7 +37,7 @@ const HOST_RUN = object({
   host: string,
   name: string,
   boot: string,
-  /** Set if another host has the same id. */
+  /** Distinguishes this host from another host with the same ID. Set only in that case. */
   peerUrl: string.optional(),
 });
 
@@ -66,7 +66,9 @@ export const FLEET_RECORD = object({
   size: count,
   /** The zones whose hosts may vote. Empty for all, and missing if never set. Since 0.5.0. */
   voterZones: array(string).optional(),
-  /** The end of the log when the voter zones were cleared (voter-zones.ts in #apply). */
+  /**
+   * The last log index at the time the voter zones were cleared. Read by voter-zones.ts in #apply.
+   */
   voterZonesUntil: count.optional(),
   placements: array(PLACEMENT),
   /** The known hosts without a member. Since 0.5.0. */
@@ -92,7 +94,10 @@ export function isRunOn(
   return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
 }
 
-/** The incarnations that a fleet replaces or is a copy of, which its backups record. */
+/**
+ * The cluster incarnations that this fleet replaces or was copied from, for recording in its
+ * backups.
+ */
 export function relationsIn(
   row: string | undefined,
   own = "",
@@ -130,8 +135,8 @@ export function mayGetLeadership(record: FleetRecord, id: string): boolean {
 }
 
 /**
- * Parses the stored fleet record. After a snapshot restore it has the old cluster's incarnation ID,
- * and only its size and revision are kept.
+ * Parses the stored fleet record. If the record belongs to another incarnation, as after a snapshot
+ * restore, only its size and revision are kept.
  */
 export function readRecord(row: string | undefined, incarnation: string): FleetRecord {
   const stored = row === undefined ? undefined : parseAs(FLEET_RECORD, row);
@@ -140,7 +145,10 @@ export function readRecord(row: string | undefined, incarnation: string): FleetR
   return { revision, incarnation, size, placements: [], drained: [], predecessors: [], events: [] };
 }
 
-/** The record's next revision. An event that repeats the last, as on a retry, is listed once. */
+/**
+ * Returns the record's next revision, with `changes` and `event` added. An event that repeats the
+ * previous event, as on a retry, is listed only once.
+ */
 export function amend(
   record: FleetRecord,
   changes: Partial<FleetRecord>,

@@ -9,11 +9,11 @@ const MEMBER_REPORT = object({
   ...MEMBER_FIELDS,
   /** Undefined until the cluster version is decided, and in reports of releases up to 0.2.0. */
   clusterVersion: string.optional(),
-  /** Y of the etcd version 3.Y that an imported member keeps. Absent up to 0.4.0. */
+  /** For a member imported from etcd 3.Y, the minor version Y that it keeps. Absent up to 0.4.0. */
   keptMinorVersion: count.optional(),
   /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
-  /** The member has a leader, but has stopped completing client requests. Absent up to 0.5.0. */
+  /** Whether the member has a leader but completes no client requests. Absent up to 0.5.0. */
   isStalled: boolean.optional(),
   /** For how long the disk has been continuously "unwritable" or "slow". Absent up to 0.5.0. */
   diskFault: object({ kind: string, forMs: count }).optional(),
@@ -26,16 +26,20 @@ export type HostBackups = Infer<typeof HOST_BACKUPS>;
 const HOST_BACKUPS = object({
   incarnation: string,
   /**
-   * Earlier incarnations: the backup's recorded ancestors, and its predecessors in the location.
+   * The cluster's earlier incarnations: the ancestors recorded in the backup, and the incarnations
+   * that precede it in the backup location.
    */
   earlier: array(string),
-  /** The name of the directory with that state. Hosts that report the same one share a location. */
+  /**
+   * The name of the directory that holds this backup. Hosts that report the same name share a
+   * backup location.
+   */
   directory: string,
   revision: count,
   index: count,
   /** The end of the backup's lineage. Absent if the writer or the reporter predates 0.6.0. */
   lineage: LINEAGE.optional(),
-  /** The location is shared between hosts, as a bucket is. */
+  /** Whether the backup location is of a kind that hosts share, such as a bucket. */
   isShared: boolean,
   /** Why the state cannot be restored. */
   refusal: string.optional(),
@@ -85,7 +89,7 @@ export const HOST_REPORT = object({
   setAside: array(string),
   /** Why a host without a member could not run one, as its health report says. Since 0.5.0. */
   unfit: string.optional(),
-  /** The process could not start again, because a file that it needs is unusable. Since 0.5.0. */
+  /** Whether a restart would fail, because a required file is unusable. Since 0.5.0. */
   cannotRestart: boolean.optional(),
   /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),

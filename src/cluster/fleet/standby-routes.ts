@@ -15,7 +15,10 @@ export interface ServerVersions {
 
 const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
 
-/** Drops the connection: all clients then try another endpoint, but only some do after a 503. */
+/**
+ * A response that drops the connection. Every client tries another endpoint after a dropped
+ * connection, whereas only some clients do after a 503.
+ */
 const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };
 
 export function standbyRoutes(

@@ -32,7 +32,7 @@ export interface HostStatus {
   readonly lag?: number | undefined;
   /** For a replica: the time since it was last up to date. */
   readonly lagSeconds?: number;
-  /** The IDs of the running voters to which its member has no connection, if there are any. */
+  /** The IDs of the running voters that this host's member has no connection to, if any. */
   readonly cutOffFrom?: readonly string[];
   readonly isDrained: boolean;
   readonly setAside: readonly string[];
@@ -50,7 +50,10 @@ export interface FleetStatus {
   readonly standbys: number;
   /** How many more voters can fail at once before the quorum is lost. */
   readonly failureTolerance: number;
-  /** Empty unless all healthy voters have a zone. Missing without members, and before 0.3.0. */
+  /**
+   * The failure tolerance by zone. Empty unless all healthy voters have a zone. Missing if no
+   * member responds, and before 0.3.0.
+   */
   readonly zones?: readonly ZoneTolerance[];
   readonly hosts: readonly HostStatus[];
   readonly plan: {
@@ -68,7 +71,10 @@ export const NO_LEADER = blocked(
     '"holdfast disaster" on a surviving member',
 );
 
-/** `hosts` holds the reports of all responding hosts, including those of other clusters. */
+/**
+ * Builds the fleet's status. `hosts` holds the reports of all responding hosts, including hosts of
+ * other clusters.
+ */
 export function statusOf(
   view: FleetView,
   plan: FleetPlan,

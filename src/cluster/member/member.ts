@@ -28,7 +28,7 @@ export interface MemberStatus {
   /** The leader's ID, or 0n if none is known. */
   readonly leader: bigint;
   readonly raftTerm: number;
-  /** The member that this one voted for in that term, or 0n. */
+  /** The member that this member voted for in `raftTerm`, or 0n for none. */
   readonly raftVote: bigint;
   readonly raftRole: RaftRole;
   /** The commit index. */
@@ -97,9 +97,11 @@ export interface CoreMember extends MemberInfo, MemberDiagnostics {
   readonly cluster: MemberCluster;
   readonly maintenance: MemberMaintenance;
   /**
-   * Replicates and applies `operation`. Fails with the error of the apply, or because of the quota,
-   * back-pressure or a lost leader. Without `caller` the request is anonymous. With `requester`
-   * it shares batches fairly with other clients; without, it goes ahead of them.
+   * Replicates and applies `operation`. Fails if applying it fails, or because of the quota,
+   * back-pressure or a lost leader.
+   *
+   * A request without `caller` is anonymous. A request with `requester` shares batches fairly with
+   * other clients, and a request without `requester` goes ahead of all clients.
    */
   propose(
     operation: RaftOperation,

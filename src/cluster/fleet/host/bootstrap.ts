@@ -71,8 +71,8 @@ export function decideBootstrap(
   const orphans = [self, ...others].flatMap(({ name, orphanedWal }) =>
     orphanedWal === undefined ? [] : [`${orphanedWal} on ${name}`],
   );
-  // An orphaned WAL blocks the bootstrap, except on a lone host with no backups to restore. There,
-  // the member rebuilds its store from the WAL, or exits.
+  // Do not bootstrap if a host has a WAL without its data directory. The exception is a lone host
+  // with no backups to restore: its member rebuilds the store from the WAL, or exits.
   if (orphans.length > 0 && (isRestore || others.length > 0)) {
     return wait(
       "not creating a cluster, because a WAL is left without its data " +
@@ -172,7 +172,8 @@ function silentAmong(all: readonly HostReport[]): readonly string[] {
 }
 
 /**
- * The bootstrap candidates, one per host id. Those that can restore come first, then lowest ids.
+ * The bootstrap candidates, one per host ID. Hosts that can restore a backup come first, and ties
+ * are sorted by ID.
  */
 function candidatesAmong(all: readonly HostReport[]): HostReport[] {
   const restores = ({ backups }: HostReport): number => Number(backups === "restorable");

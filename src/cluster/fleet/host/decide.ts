@@ -1,4 +1,7 @@
-/** Decides an agent's next step. The verdict of #recovery on the host's data comes first. Pure. */
+/**
+ * Decides an agent's next step. The #recovery module checks the host's data first, and its verdict
+ * takes precedence. Pure.
+ */
 import {
   type ClusterRef,
   copyText,
@@ -37,8 +40,9 @@ export type HostDecision =
 export type HostStep = HostDecision | Exclude<DataVerdict, { kind: "run" }>;
 
 /**
- * Returns the host's next step. That is the verdict on its data, unless the verdict is "run". Then
- * `propose` decides, given the other hosts that have not forked from this one.
+ * Returns the host's next step. The host's data is checked first, and any verdict other than "run"
+ * becomes the step. Otherwise `propose` chooses the step, from the reports of the hosts that have
+ * not forked from this host.
  */
 export function nextStep(
   self: HostReport,
@@ -53,7 +57,9 @@ export function nextStep(
 }
 
 /**
- * `memberUrls` are the peer URLs of the members when this standby's cluster last had a leader.
+ * Decides what this host does next, such as resuming its member, joining a cluster or waiting.
+ *
+ * `memberUrls` are the members' peer URLs from when this standby's cluster last had a leader.
  * `holders` are the hosts last seen with data, tracked while this host has no cluster.
  */
 export function decideHost(

@@ -61,11 +61,14 @@ export class HostMemory {
     return hasAddress([...peerUrls, ...this.listed(), ...this.#neighbors.known()], url);
   }
 
-  /** Looks for this host's cluster at unconfirmed URLs. Finding it suggests that this is a copy. */
+  /**
+   * Looks for this host's cluster at the unconfirmed peer URLs. If the cluster runs there, this
+   * host is probably a copy.
+   */
   async findOriginal([self, ...others]: Hosts): Promise<Original | undefined> {
     const url = proofOf(this.#copy);
-    // A host that was proven to be a copy stays one, even if another copied host failed to find the
-    // original and started its member.
+    // Stored proof that this host is a copy stays valid, even if another copied host has failed to
+    // find the original and has started its member.
     if (url !== undefined) return { url, isProof: true };
     if (!mayBeCopy(self, others)) return undefined;
     return originalAmong(self, await this.#neighbors.peek(this.#copy.unconfirmed));

@@ -22,7 +22,7 @@ export interface NeighborsOptions {
   /** This agent's boot id, to recognize its own report. */
   readonly boot: string;
   readonly peerUrls: readonly string[];
-  /** `fetch` uses TLS even for an http URL, so such URLs may be polled. */
+  /** Whether `fetch` uses TLS even for http:// URLs, which makes such URLs safe to poll. */
   readonly isAlwaysTls?: boolean;
   /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
@@ -45,7 +45,10 @@ export class Neighbors {
   readonly #responders = new Map<string, { readonly boot: string; readonly askedMs: number }>();
   readonly #fetching = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, Error>();
-  /** The errors logged for each URL since it last responded. A dead host causes varying errors. */
+  /**
+   * The errors logged for each URL since it last responded. Several are kept, because requests to a
+   * dead host fail in varying ways.
+   */
   readonly #logged = new Map<string, readonly string[]>();
 
   constructor(options: NeighborsOptions) {
@@ -82,7 +85,10 @@ export class Neighbors {
     await Promise.all(this.#fetching.values());
   }
 
-  /** The reports of the hosts that respond at `urls`, by URL. They do not become neighbors. */
+  /**
+   * Fetches the reports of the hosts at `urls`, keyed by URL, without recording those hosts as
+   * neighbors.
+   */
   async peek(urls: readonly string[]): Promise<Map<string, HostReport>> {
     const { peek, boot, logger } = this.#options;
     const found = new Map<string, HostReport>();
@@ -137,7 +143,10 @@ export class Neighbors {
     return this.#reports.get(key)?.askedMs;
   }
 
-  /** Whether `url` may be polled: not our own URLs, nor a non-TLS URL if all of ours use TLS. */
+  /**
+   * Whether `url` may be polled. False for this host's URLs, and for a non-TLS URL if all of this
+   * host's URLs use TLS.
+   */
   #mayAsk(url: string): boolean {
     const { peerUrls, isAlwaysTls = false } = this.#options;
     const isSecured = isTlsUrl(url) || (isAlwaysTls && url.startsWith("http:"));

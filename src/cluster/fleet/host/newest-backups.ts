@@ -31,7 +31,7 @@ function describe(holders: readonly Holder[]): string {
     .join(", ");
 }
 
-/** The hosts whose backups continue those of every other host. */
+/** The hosts whose newest backup may be restored in place of every other host's newest backup. */
 function ofLatestTimeline(sources: readonly Holder[]): Holder[] {
   return sources.filter(({ newest }) => {
     const earlier = sources.flatMap((one) =>
@@ -103,7 +103,8 @@ export function chooseRestorer(
       refusal: `${best.name} has the newest backups, but cannot restore them: ${cause}`,
     };
   }
-  // If hosts see different backups of one cluster, their locations are separate, even in buckets.
+  // If hosts report different backup directories for the same cluster, they do not share a backup
+  // location, even if each host uses a bucket.
   const areApart =
     directories.size > 1 ||
     holders.some(
@@ -122,13 +123,15 @@ export function chooseRestorer(
 /** Whether `successor` may be restored in place of `other`. */
 function succeeds(successor: HostBackups, other: HostBackups): boolean {
   const isSame = successor.incarnation === other.incarnation;
-  // The same directory: any difference arises only because the hosts listed it at different times.
+  // Both hosts see the same backup directory. Their reports can differ only because they listed it
+  // at different times.
   if (isSame && successor.directory === other.directory) return true;
   const found = coverageOfBackup(successor.lineage, other.lineage);
   if (found === "lacks" || found === "discarded") return found === "discarded";
   if (isSame) return found === "holds" || byState(successor, other) <= 0;
-  // `successor` must also list `other` in `earlier`, unless `other` is empty. Having its writes is
-  // not enough: a copy has its original's writes, but does not replace it.
+  // To replace a non-empty backup of another incarnation, `successor` must list that incarnation in
+  // `earlier`. Having the same writes is not enough: a copied cluster has the original's writes,
+  // but does not replace the original.
   const isEmpty = found === "holds" && other.lineage?.spans.length === 0;
   return isEmpty || successor.earlier.includes(other.incarnation);
 }

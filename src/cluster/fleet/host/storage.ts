@@ -68,7 +68,10 @@ async function readState(disk: Disk, dataDirectory: string): Promise<HostState |
   );
 }
 
-/** Whether this directory's host has the machine ID itself as its default id. */
+/**
+ * Whether the host that used this data directory took its machine ID, unchanged, as its default
+ * host ID.
+ */
 export async function usedMachineId(disk: Disk, dataDirectory: string): Promise<boolean> {
   const state = await readState(disk, dataDirectory);
   return state !== undefined && (state.usesMachineId ?? true);

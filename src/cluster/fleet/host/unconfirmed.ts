@@ -27,9 +27,9 @@ export function splitRemembered(
 }
 
 /**
- * The URLs that are still unconfirmed. Includes the unconfirmed URLs of the cluster's other hosts,
- * because a new host would otherwise trust them from the member list. A URL is dropped once no
- * member list contains it.
+ * Returns the peer URLs that are still unconfirmed. This includes URLs that the cluster's other
+ * hosts report as unconfirmed, which a new host would otherwise trust because they are in the
+ * member list. A URL is dropped once no member list contains it.
  */
 export function stillUnconfirmed(
   self: HostReport,
@@ -56,7 +56,10 @@ export function mayBeCopy(self: HostReport, others: readonly HostReport[]): bool
 
 export interface Original {
   readonly url: string;
-  /** The host at `url` has the same member, which proves that this host is a copy. */
+  /**
+   * Whether the host at `url` has the same member as this host, which proves that this host is a
+   * copy.
+   */
   readonly isProof: boolean;
 }
 
@@ -71,9 +74,9 @@ export function originalAmong(
   const own = [...found].filter(([, { cluster }]) => isSameCluster(cluster, self.cluster));
   const id = self.stored?.memberId;
   const twin = own.find(([, { member, stored }]) => id && (member?.id ?? stored?.memberId) === id);
-  // Members without a leader may be the last hosts of a cluster that is moving, so they are not
-  // treated as an original. The exception is an original found earlier: an election there must not
-  // let this copy start.
+  // Treat a member as the original only if it has a leader: leaderless members may be the last
+  // hosts left behind by a cluster that is moving. Once an original has been found, it needs no
+  // leader, so that an election in the original cluster does not let this copy start.
   const isRunning = ({ member }: HostReport): boolean =>
     member !== undefined && (member.leader !== undefined || self.originalAt !== undefined);
   // A host that has not read its disk yet may turn out to be the original.

@@ -11,7 +11,8 @@ import { type PlanStep, step } from "./step.ts";
 import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
 
 /**
- * The most voters allowed. Every write waits for a majority, so more only slow the cluster down.
+ * The maximum number of voters. Every write waits for a majority, so more voters would only slow
+ * the cluster down.
  */
 export const SIZE_MAX = 9;
 
@@ -78,7 +79,8 @@ function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
     return missingLinks(member.agent, inside) ?? [];
   });
   const ready = inside.length - causes.length + standbys.filter(isInside).length;
-  // Zones that already have a quorum of the voters are safe to choose, even with too few hosts.
+  // Refuse zones that have too few ready hosts, unless a quorum of the voters is already in those
+  // zones.
   const voters = votersOf(view);
   if (ready < record.size && voters.filter(isInside).length < quorumSize(voters.length)) {
     throw new FleetRefusal(
@@ -117,7 +119,8 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
     })),
     ...record.drained.map((id) => ({ id, name: id })),
   ];
-  // Accept a peer URL too. Advice uses it when hosts share a name, as host IDs may be confidential.
+  // A host may also be specified by peer URL. Suggested commands use the URL when hosts share a
+  // name, because host IDs may be confidential.
   const atUrl = [
     ...view.members.map(({ hostId, peerUrls }) => ({ id: hostId, peerUrls })),
     ...missingStandbys(view).map(({ host, peerUrls }) => ({ id: host, peerUrls })),

@@ -157,7 +157,10 @@ function requireQuorum(voters: readonly FleetMemberView[]): FleetPlan | undefine
   );
 }
 
-/** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
+/**
+ * Waits while a member whose disk was rolled back rejoins under a new member ID. If no host runs
+ * the old member any more, clears the old member's alarm.
+ */
 function awaitRepair({ repairing, members, hosts }: FleetView): FleetPlan | undefined {
   const isSuccessor = (one: FleetMemberView): boolean =>
     one.isNew || (one.isLearner && !one.isReplica);
@@ -248,8 +251,8 @@ function mustWait({ record }: FleetView, { staying }: Voters): boolean {
 }
 
 /**
- * How much longer a standby has to respond before a healthy voter is moved to it. A zone that comes
- * and goes would otherwise be given a voter, and lose it, each time.
+ * How much longer a standby must keep responding before a healthy voter is moved to it. Without
+ * this delay, a zone with an unstable connection would repeatedly gain and lose a voter.
  */
 function probationMs(host: HostReport, view: FleetView, { staying }: Voters): number {
   return staying.length < view.record.size ? 0 : view.deadAfterMs - view.standbyMs(host);
@@ -273,8 +276,8 @@ function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   }
   if (!staying.every(isHealthy)) return awaitVoters(view, staying);
   if (staying.length === 0) return undefined;
-  // Skip the host whose learner failed last. The plan does not wait for that host to join, so an
-  // invitation to it would be overwritten by the next one.
+  // Skip the host whose learner failed last. The plan does not wait for that host to join, so its
+  // invitation would be overwritten when the next host is invited.
   const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
   const next = addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
   // Wait for the old site's replicas only if that site is reachable.
@@ -376,7 +379,8 @@ function removeVoter(voter: FleetMemberView, why: string, view: FleetView): Flee
 }
 
 /**
- * The blocked plan that says which voter is awaited. At least one of `voters` must be unhealthy.
+ * Returns a blocked plan that says which voter the fleet is waiting for. At least one of `voters`
+ * must be unhealthy.
  */
 function awaitVoters(view: FleetView, voters: readonly FleetMemberView[]): FleetPlan {
   const down = voters.find(({ isActive }) => !isActive);

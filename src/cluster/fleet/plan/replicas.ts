@@ -53,7 +53,7 @@ export function addReplica(view: FleetView): FleetPlan | undefined {
   return host && invite(host, "replica");
 }
 
-/** Waits for the hosts that respond outside the voter zones, and are about to serve as replicas. */
+/** Blocks the plan while a responding host outside the voter zones is about to become a replica. */
 export function awaitReplicas(view: FleetView): FleetPlan | undefined {
   const { record, members, hosts } = view;
   const isBelowLimit = replicasOf(view).length < REPLICAS_MAX;
@@ -72,8 +72,8 @@ export function awaitReplicas(view: FleetView): FleetPlan | undefined {
 }
 
 /**
- * Waits until the replicas serve clients. Unlike `awaitReplicas`, it includes those whose hosts do
- * not respond, as when copying the store saturates their link.
+ * Blocks the plan until the replicas serve clients. Unlike `awaitReplicas`, it also waits for
+ * replicas whose hosts do not respond, as when copying the store saturates their network link.
  */
 export function awaitServingReplicas(view: FleetView): FleetPlan | undefined {
   const isAwaited = (one: FleetMemberView): boolean =>

@@ -25,7 +25,8 @@ export function awaitRestart(view: FleetView): FleetPlan | undefined {
   const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
   const members = view.members.filter(({ hostId }) => hostId === host);
   const isOverdue = view.restartWaitedMs >= view.deadAfterMs;
-  // Wait for a replica so that its site keeps an endpoint, but not forever: it does not vote.
+  // Wait for replicas to serve, so that their site keeps a client endpoint. Replicas do not vote,
+  // so stop waiting for them once the restart is overdue.
   const isReady = (one: FleetMemberView): boolean =>
     one.isReplica ? isServing(one) || isOverdue : isHealthy(one);
   if (back !== undefined && members.every(isReady)) {

@@ -1,4 +1,6 @@
-/** Records the hosts without a member, so that it is noticed when one vanishes. Pure. */
+/**
+ * Lists the hosts without a member in the fleet record, so that a missing standby is noticed. Pure.
+ */
 import { compareKeys } from "#base";
 import { sharesUrl } from "#recovery";
 import type { RecordedStandby } from "../record.ts";
@@ -12,7 +14,7 @@ function recordOf({ id: host, name, peerUrls, zone }: Host): RecordedStandby {
   return { host, name, peerUrls, ...(zone !== "" && { zone }) };
 }
 
-/** The recorded standbys, and the host of a member that is being removed. */
+/** Returns the recorded standbys plus the host of `member`, which is being removed. */
 export function withHostOf(member: FleetMemberView, { record }: FleetView): RecordedStandby[] {
   const { hostId: id, isLearner, isActive, isOutside } = member;
   const others = (record.standbys ?? []).filter(({ host }) => host !== id);
@@ -21,7 +23,10 @@ export function withHostOf(member: FleetMemberView, { record }: FleetView): Reco
   return [...others, { ...recordOf({ ...member, id }), ...(leavesSeat && { seat: "vacant" }) }];
 }
 
-/** Matches by host ID or by address, because a rebuilt machine has a new ID at the same address. */
+/**
+ * Whether `report` comes from the recorded standby. Either the host ID or the address may match,
+ * because a rebuilt machine has a new ID at the same address.
+ */
 function isAt({ host, peerUrls }: RecordedStandby, report: HostReport): boolean {
   return report.id === host || sharesUrl(report.peerUrls, peerUrls);
 }
@@ -41,9 +46,9 @@ export function missingStandbys(view: FleetView): RecordedStandby[] {
 }
 
 /**
- * The new standbys to record: free hosts that reach every voter and every responding standby. A
- * dead host appears to respond for a while. A new host that was recorded during that time might not
- * be recognized as its replacement.
+ * The new standbys to record: free hosts that reach every voter and every responding standby. This
+ * condition delays recording while a host that has just died still appears to respond. A new host
+ * recorded that early might not be recognized as the dead host's replacement.
  */
 function arrivalsOf(view: FleetView): HostReport[] {
   const missing = missingStandbys(view);
@@ -75,8 +80,8 @@ function afterConvergence(view: FleetView): RecordedStandby[] {
 }
 
 /**
- * The step that brings the record up to date, unless a host may be about to get a member. Each new
- * standby takes the place of one that is missing.
+ * Returns the step that updates the standbys in the fleet record, where each new standby replaces a
+ * missing standby. Returns undefined if nothing changed, or if a host may be about to get a member.
  */
 export function recordStandbys(view: FleetView, plan: FleetPlan): PlanStep | undefined {
   const isAwaitingVoter = plan.state === "blocked" && plan.rule === "dead-after";

@@ -13,7 +13,7 @@ export interface PlanStep {
   readonly text: string;
   readonly changes?: Partial<FleetRecord>;
   readonly action?: Action;
-  /** The step is only bookkeeping, and is not listed among the fleet's events. */
+  /** Set if the step is only bookkeeping, and is not listed among the fleet's events. */
   readonly isQuiet?: true;
 }
 
@@ -44,7 +44,10 @@ export function step(text: string, action?: Action, changes?: Partial<FleetRecor
   return { state: "acting", text, ...(action && { action }), ...(changes && { changes }) };
 }
 
-/** Adds a learner, which only this run of the host's agent may start. */
+/**
+ * The step that adds a learner and invites `host` to run it. The invitation becomes invalid if the
+ * host's agent restarts.
+ */
 export function invite(host: HostReport, role: "learner" | "replica"): PlanStep {
   const { id, name, ticket, peerUrls } = host;
   return step(

@@ -7,10 +7,10 @@ import { type HostReport, hostRunning } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
 export interface ReplicationStatus {
-  /** The member has taken part in Raft within the last election timeout. */
+  /** Whether the member has taken part in Raft within the last election timeout. */
   readonly isActive: boolean;
   readonly isCaughtUp: boolean;
-  /** The member runs, and is inactive because its disk hangs. */
+  /** Whether the member is running, but is treated as inactive because its disk hangs. */
   readonly isHung?: boolean;
   /** How long the member has been inactive while the cluster had a leader. */
   readonly downMs: number;
@@ -23,14 +23,17 @@ export interface FleetMemberView extends MemberRow, ReplicationStatus {
   readonly zone: string;
   /** The report of the agent that currently runs this member. */
   readonly agent: HostReport | undefined;
-  /** The member's host is up but no longer has its data, so the member cannot come back. */
+  /** Whether the member's host is up but has lost its data, so the member cannot come back. */
   readonly isLost: boolean;
   readonly isDrained: boolean;
-  /** A learner that has not published its name yet. False does not imply that it has the store. */
+  /**
+   * Whether this is a learner that has not published its name yet. A learner that has published its
+   * name may still be waiting for its copy of the store.
+   */
   readonly isNew: boolean;
-  /** Its host is outside the voter zones. */
+  /** Whether the member's host is outside the voter zones. */
   readonly isOutside: boolean;
-  /** A permanent learner, which the planner neither promotes nor removes as surplus. */
+  /** Whether this is a permanent learner, which is neither promoted nor removed as surplus. */
   readonly isReplica: boolean;
   /** Why this learner must not be promoted. */
   readonly unfitness: string | undefined;
@@ -53,7 +56,7 @@ export interface FleetObservation {
   readonly repairing: readonly string[];
   /** The members that are not known to support voter zones. */
   readonly outdated: readonly { readonly name: string }[];
-  /** The end of the log. */
+  /** The index of the last entry in the Raft log. */
   readonly lastIndex: number;
   readonly deadAfterMs: number;
   readonly isSizeLimit?: boolean | undefined;
@@ -108,7 +111,7 @@ export function viewOf(observation: FleetObservation): FleetView {
   return { ...observation, hosts, members, free, standbys, outsiders, unfit };
 }
 
-/** The member runs, or used to run, on this host or at its address. */
+/** Whether the member runs, or used to run, on `host` or at that host's address. */
 export function isPlaceOf(
   member: Pick<FleetMemberView, "hostId" | "peerUrls">,
   host: HostReport,
@@ -129,8 +132,9 @@ function memberView(
   const hostId = host?.id ?? placement?.host;
   const zone = host?.zone ?? placement?.zone ?? "";
   const { isActive, isCaughtUp, isHung = false, downMs } = progress(row.id, agent);
-  // An empty host with the member's host ID at another address proves data loss only after
-  // --dead-after. It may be a clone, while the original is only rebooting.
+  // A host without data proves that the member's data is lost if it is at the member's address. If
+  // only the host ID matches, wait for --dead-after: the empty host may be a clone, while the
+  // original is only rebooting.
   const isEmptied = (other: HostReport): boolean =>
     !other.hasData &&
     (sharesUrl(row.peerUrls, other.peerUrls) || (other.id === hostId && downMs >= deadAfterMs)) &&
@@ -154,7 +158,7 @@ function memberView(
   };
 }
 
-/** All users of a host id: members placed on it, and responding hosts without a member. */
+/** Everything that uses host ID `id`: members, and responding hosts without a member. */
 export function hostsWithId(
   id: string,
   { members, hosts }: FleetView,
@@ -191,7 +195,7 @@ export function isHealthy({ isActive, isCaughtUp }: FleetMemberView): boolean {
   return isActive && isCaughtUp;
 }
 
-/** Its host reports that the member serves clients, however far it lags. */
+/** Whether the member's host reports that the member serves clients, even if it lags. */
 export function isServing({ agent }: FleetMemberView): boolean {
   return agent?.member?.isServing === true;
 }

@@ -7,12 +7,12 @@ function countIn(zone: string, voters: readonly FleetMemberView[]): number {
   return voters.filter((voter) => voter.zone === zone).length;
 }
 
-/** Moving a voter from the fullest zone to `zone` would spread them more evenly. */
+/** Whether moving a voter from the fullest zone to `zone` would spread voters more evenly. */
 export function improvesSpread(zone: string, voters: readonly FleetMemberView[]): boolean {
   return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
 }
 
-/** No zone has more voters than this voter's, so removing it leaves the best spread. */
+/** Whether this voter's zone has the most voters, so that removing it leaves the best spread. */
 export function isInFullestZone(
   { zone }: FleetMemberView,
   voters: readonly FleetMemberView[],
@@ -53,8 +53,8 @@ export function bestLearner(
 }
 
 /**
- * The voter to remove: first those that are down, then those that lag, then from the fullest zone,
- * and the leader last.
+ * Picks the voter to remove. Prefers a voter that is down, then a lagging voter, then a voter in
+ * the fullest zone. On a tie, the leader is kept.
  */
 export function surplusVoter(voters: readonly FleetMemberView[]): FleetMemberView | undefined {
   return voters.toSorted(

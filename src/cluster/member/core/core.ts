@@ -53,7 +53,9 @@ interface Base
   readonly appliedLog: AppliedLog;
   readonly scheduler: Scheduler;
   readonly network: PeerNetwork;
-  /** The cluster's incarnation and origin are known even while the store is lost or empty. */
+  /**
+   * The cluster's incarnation ID. Like `origin`, it is known even if the store is lost or empty.
+   */
   readonly incarnation: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
   /** The incarnation that the cluster was recovered or restored from. */

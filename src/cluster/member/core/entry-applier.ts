@@ -177,10 +177,10 @@ export class EntryApplier implements Applier {
     state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
     if (raft.isLeader && entry.term === raft.term) this.#becamePrimary();
-    // An empty entry marks the start of a new term. A proposal sent to an earlier leader is lost if
-    // it is not in the log by now. Only proposals bound to a term are retried, so fail the others
-    // after a grace period. The period is longer if the old leader is alive, since that leader may
-    // still forward them.
+    // An empty entry marks the start of a new term, so a proposal that was sent to an earlier
+    // leader and is not in the log yet is probably lost. Proposals bound to a term are retried;
+    // fail all other proposals after a grace period. The period is longer if the old leader is
+    // alive, since it may still forward proposals.
     const { electionTimeoutMs, heartbeatMs } = settings;
     const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
     timers.after(graceMs, () =>
@@ -188,7 +188,10 @@ export class EntryApplier implements Applier {
     );
   }
 
-  /** All entries of earlier terms are applied, so this leader may expire leases (RA-07, LE-09). */
+  /**
+   * Called once this leader has applied all entries of earlier terms. From then on it may expire
+   * leases (RA-07, LE-09).
+   */
   #becamePrimary(): void {
     const { state, cluster, clock, settings, negotiation } = this.#options;
     const { lessor } = state.current;

@@ -22,7 +22,10 @@ export interface Feature<Service = unknown> {
   readonly stored: StoredFeature | undefined;
   /** Called several times a second. */
   readonly tick: ((nowMs: number) => void) | undefined;
-  /** A snapshot replaced `core.state.current`. No entry has been applied to the new one yet. */
+  /**
+   * Called after a snapshot has replaced `core.state.current`, before any entry is applied to the
+   * new store.
+   */
   readonly storeReplaced: ((previous: LocalStore) => void) | undefined;
   /**
    * Called when the member begins to close. `stopped` resolves once Raft has stopped. The network
@@ -33,13 +36,13 @@ export interface Feature<Service = unknown> {
   /** Called once for each scrape. */
   readonly metrics: (() => MetricSource[]) | undefined;
 
-  /** Raft is about to be ticked. */
+  /** Called at each heartbeat, just before Raft is ticked. */
   readonly heartbeat?: () => void;
-  /** The leader or this member's role changed. */
+  /** Called when the leader or this member's role has changed. */
   readonly leaderChanged?: () => void;
-  /** A follower responded to this leader. */
+  /** Called on the leader when a follower responds. */
   readonly followerAnswered?: (message: Message) => void;
-  /** An entry of a kind that `stored` declares was applied without an error. */
+  /** Called after an entry of a kind declared in `stored` is applied without an error. */
   readonly applied?: (request: RaftRequest) => void;
 }
 
@@ -53,7 +56,7 @@ export interface Ports {
   readonly leaderChoice: LeaderChoice;
   /** Reports a fatal error to the member's owner, or halts the member if its files are gone. */
   readonly files: { failed(error: Error): void };
-  /** Undefined without a memory limit. */
+  /** Enforces the memory limit. Undefined if there is no limit. */
   readonly memory: (MemoryLimit & { tick(): void }) | undefined;
 }
 
@@ -66,7 +69,10 @@ export interface LeasePort {
 }
 
 export interface LeaderChoice {
-  /** The members that this one has no connection to, if the leader needs to know. */
+  /**
+   * The members that this member cannot reach, for reporting to the leader. Undefined unless leader
+   * priorities differ.
+   */
   readonly disconnected: readonly bigint[] | undefined;
   /** The preferred successor, if any, when this member must give up leadership. */
   successor(): bigint | undefined;

@@ -58,7 +58,10 @@ export interface MemberOwner {
   readonly openBackend: SnapshotsOptions["openBackend"];
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
   readonly openNetwork: () => PeerNetwork;
-  /** The member was given a new id after a disk rollback: close it and open it again. */
+  /**
+   * Called when the member has been given a new ID after a disk rollback. The owner must close and
+   * reopen the member.
+   */
   readonly onReplaced: () => void;
   /** The member cannot continue, and the process is expected to exit. Called once. */
   readonly onFatal: (error: Error) => void;

@@ -13,7 +13,10 @@ import { openQuotas } from "./quotas/feature.ts";
 import { openReplica } from "./replica/feature.ts";
 import { openServingReport } from "./serving/feature.ts";
 
-/** Events reach the features in this order. The return type is inferred to give `Services`. */
+/**
+ * Opens all features. Events reach them in the order listed here. The return type is left inferred,
+ * because `Services` is derived from it.
+ */
 export function openFeatures(core: Core) {
   const memory = openMemory(core);
   const leases = openLeases(core);

@@ -88,7 +88,10 @@ async function openWitness(opening: Opening): Promise<BootState["witness"]> {
   return { path, watermarks: watermarks ?? [] };
 }
 
-/** An epoch above any that peers have seen, which makes them drop their older watermarks. */
+/**
+ * Returns a boot epoch with a new base, above any epoch that peers have seen. The new base makes
+ * peers drop their older watermarks for this member.
+ */
 function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
   const later = Math.max(epoch, Math.floor(wallMs / 1_000));
   return { epoch: later, nonce, base: later };

@@ -15,7 +15,7 @@ function flagsOf({ acceptsRollback, joinIncarnation }: Consent): string[] {
   return acceptsRollback ? [ACCEPT, ...join] : join;
 }
 
-/** Returns the flags that have not taken effect before, and logs a warning for the others. */
+/** Returns the flags that have not taken effect before, and warns about flags already used. */
 export async function unusedConsent(options: Options, paths: DataDirectory): Promise<Consent> {
   const { disk, logger } = options;
   let { acceptsRollback, joinIncarnation } = options;

@@ -48,7 +48,7 @@ import { queryPeersUntil } from "./query-peers.ts";
 
 const NO_RESPONSES: EmptyStartFacts = { related: [], bootstrap: undefined };
 
-/** The facts, with the open store and the WAL that they were read from. */
+/** The inputs of `decideStart`, with the open store and the WAL that they were read from. */
 export interface Gathered extends ReadableFacts {
   readonly recovery: Recovery;
   readonly log: RaftLogFound | undefined;

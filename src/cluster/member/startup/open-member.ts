@@ -120,7 +120,7 @@ async function act(
 }
 
 /**
- * Waits until the peers' reports no longer give a reason to delay this start. That must hold for
+ * Delays the start while the peers' reports give a reason to wait. The reason must stay absent for
  * several election timeouts, because a peer that misses one query may still be running.
  */
 async function waitForPeers(facts: Gathered, reason: string): Promise<void> {

@@ -17,7 +17,8 @@ export interface OpenMemberOptions
   readonly walDirectory: string | undefined;
   readonly clientUrls: readonly string[];
   /**
-   * Queries the peers if this member has no data. An agent omits it, having queried them already.
+   * Queries the peers if this member has no data. An agent leaves this unset, because it has
+   * already queried the peers.
    */
   readonly queryForEmptyStart?: (() => Promise<EmptyStartFacts>) | undefined;
   /**
@@ -37,7 +38,7 @@ export interface OpenMemberOptions
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
   /** A directory on another volume, where this member's boot epoch is also recorded. */
   readonly witnessDirectory: string | undefined;
-  /** Start even after a disk rollback, accepting the loss of the rolled-back writes. */
+  /** Whether to start even after a disk rollback, accepting the loss of the rolled-back writes. */
   readonly acceptsRollback: boolean;
 }
 

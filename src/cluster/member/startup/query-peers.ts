@@ -1,4 +1,4 @@
-/** Asks a starting member's peers, and gives them time to start or to elect a leader. */
+/** Queries a starting member's peers, and gives them time to start or to elect a leader. */
 import { sleep } from "#io";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { discover, peerUrlsOf } from "../core/cluster/discovery.ts";

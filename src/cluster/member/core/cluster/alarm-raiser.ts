@@ -20,7 +20,7 @@ export class AlarmRaiser {
    * operator may disarm such an alarm, as in etcd.
    */
   #needsOperator = false;
-  /** A proposal to raise NOSPACE for a full disk failed, but may still be committed. */
+  /** Whether a proposal to raise NOSPACE for a full disk failed, but may still be committed. */
   #mayRaiseLate = false;
 
   constructor(options: AlarmRaiserOptions) {
@@ -85,7 +85,7 @@ export class AlarmRaiser {
     return this.#needsOperator && this.hasNoSpace;
   }
 
-  /** This member's NOSPACE is active. */
+  /** Whether this member's NOSPACE alarm is active. */
   get hasNoSpace(): boolean {
     return this.#noSpaceRow !== undefined;
   }
@@ -129,7 +129,10 @@ export class AlarmRaiser {
     this.#raise({ memberId: id, alarm: AlarmType.CORRUPT });
   }
 
-  /** Raises CORRUPT for a diverged member, or with 0n for the cluster if no majority exists. */
+  /**
+   * Raises CORRUPT for a diverged member. If no state digest has a majority, `memberId` is 0n,
+   * which raises the alarm for the whole cluster.
+   */
   corrupt(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId) || this.#hasCorrupt(memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });

@@ -187,7 +187,7 @@ export class ClusterChanges {
     const machine = this.#options.state.current.machine;
     if (entry.index <= machine.appliedIndex) return this.#applyToRaftOnly(entry);
     if (entry.type !== EntryType.CONF_CHANGE) {
-      // Holdfast never proposes a ConfChangeV2, so one is applied as a no-op.
+      // Apply a ConfChangeV2 as a no-op, since Holdfast never proposes this entry type.
       const change = decodeChange(entry);
       if (change !== undefined) this.#takeEffect({ ...change, changes: [] });
       return machine.advance(entry.index, entry.term);

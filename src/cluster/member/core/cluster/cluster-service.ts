@@ -63,7 +63,7 @@ export class ClusterService implements MemberCluster {
   #ownConfirmation: Promise<boolean> | undefined;
   #isRemovalReported = false;
   #isStopped = false;
-  /** Set while the peer URLs received on joining are newer than those in the log being replayed. */
+  /** Whether the peer URLs received on joining are newer than the URLs in the replayed log. */
   #hasNewerUrls = false;
 
   constructor(options: ClusterServiceOptions) {

@@ -19,7 +19,10 @@ const MONITOR_PERIOD_MS = 4_000;
 const ANSWER_TIMEOUT_MS = 3_000;
 /** A shorter poll timeout until the first cluster version is decided, as writes wait for it. */
 const FIRST_ANSWER_TIMEOUT_MS = 1_000;
-/** The first cluster version is delayed once by this long if a member has not responded. */
+/**
+ * If a member has not responded, the leader waits this long, once, before it chooses the first
+ * cluster version.
+ */
 const FIRST_DECISION_DELAY_MS = 1_000;
 const VERSION = /^(\d{1,5})\.(\d{1,5})(?:\.\d{1,5})?(?:[-+].*)?$/;
 
@@ -201,8 +204,9 @@ export class ClusterVersionMonitor {
   }
 
   /**
-   * A new incarnation ID for a cluster that has none, unless a member is or may be etcd. etcd does
-   * not store the ID, and would propose a second one after its conversion to Holdfast.
+   * Generates an incarnation ID if the cluster has none, unless a member runs or may run etcd. An
+   * etcd member would not store the ID, and would propose a second ID after its conversion to
+   * Holdfast.
    */
   #newIncarnation(
     peers: readonly (PeerVersions | undefined)[],
@@ -237,7 +241,7 @@ export class ClusterVersionMonitor {
     return Promise.all(answers);
   }
 
-  /** A failed proposal needs no handling: the next poll decides again. */
+  /** Proposes `operation`. A failure needs no handling, because the next poll decides again. */
   #propose(operation: RaftOperation): void {
     const settled = () => this.#pollDone();
     this.#options.propose(operation, { done: settled, refused: settled });

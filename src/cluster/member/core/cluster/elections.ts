@@ -51,7 +51,10 @@ export class Elections {
   readonly #prng: Prng;
   #startTicks = 0;
   #isTrying = false;
-  /** Raft's `transferTerm` when the leader was found missing. */
+  /**
+   * Raft's `transferTerm` at the time the leader was found missing. If Raft's value changes, a
+   * leadership transfer has begun, and the early campaigns end.
+   */
   #transferTerm = 0;
 
   constructor(options: ElectionsOptions) {

@@ -47,7 +47,8 @@ export class FeatureFence {
       const isSupported = negotiation.supports(to, name);
       if (isSupported === true) continue;
       if (type === MessageType.SNAP) timers.soon(() => driver.snapshotSent(to, true));
-      // If support is unknown, only hold the message: the member may connect and have the feature.
+      // If it is unknown whether the member supports the feature, hold the message back and do
+      // nothing else. The member may still connect and announce support.
       if (isSupported === undefined) return false;
       if (isUsed) this.#logRefusal(to, fence.message);
       else timers.soon(() => storage.release(lastIndex));

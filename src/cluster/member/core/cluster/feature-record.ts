@@ -75,7 +75,10 @@ export function encodeFeatureRecord(members: Releases, inUse: readonly string[])
   return JSON.stringify({ members: Object.fromEntries(rows), inUse });
 }
 
-/** Ignores fields of an unexpected type, which the leader overwrites. Throws on invalid JSON. */
+/**
+ * Parses the feature record. Ignores fields of an unexpected type, which the leader later
+ * overwrites. Throws on invalid JSON.
+ */
 export function decodeFeatureRecord(text: string): FeatureRecord {
   const { members, inUse } = Object(JSON.parse(text)) as Record<string, unknown>;
   const rows = Object.entries(Object(members) as object).flatMap(([id, row]) => {

@@ -21,7 +21,7 @@ export class Leadership {
   /** The last known leader, kept while there is none. */
   #lastLeader = NONE;
   #electedAtMs = Number.NEGATIVE_INFINITY;
-  /** etcd_server_leader_changes_seen_total. */
+  /** The number of leader changes, exported as etcd_server_leader_changes_seen_total. */
   changes = 0;
   /**
    * Whether the previous leader was still connected when leadership changed. If so, it can forward

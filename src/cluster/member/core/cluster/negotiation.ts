@@ -37,7 +37,7 @@ export interface NegotiationOptions {
   readonly network: Pick<PeerNetwork, "releaseOf" | "connectedSinceMs">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly logger: Logger;
-  /** The cluster uses a feature that this release lacks, so the member must stop. */
+  /** Called if the cluster uses a feature that this release lacks. The member must stop. */
   readonly onUnsupported: (error: Error) => void;
 }
 
@@ -102,7 +102,10 @@ export class Negotiation implements MemberNegotiation {
     return index;
   }
 
-  /** Call it at start, and whenever the stored record may have changed. */
+  /**
+   * Reads the feature record from the store. Call it at startup, and whenever the record may have
+   * changed.
+   */
   reloadRecord(): void {
     const text = this.#options.state.current.machine.stored.features.text;
     if (text === this.#text) return;

@@ -23,7 +23,10 @@ export interface RemovalConfirmationOptions {
   readonly timers: Timers;
 }
 
-/** Whether the removal lowers the quorum, and leaves voters that can survive a failure. */
+/**
+ * Whether a removal that leaves `remaining` voters must be confirmed. True if it lowers the quorum
+ * size, and the remaining voters can survive a failure.
+ */
 export function needsConfirmation(remaining: number): boolean {
   return remaining > 1 && quorumSize(remaining) < quorumSize(remaining + 1);
 }

@@ -7,12 +7,13 @@ export const MEMORY_LIMIT_BYTES_MIN = 256 * MIB;
 const RUNTIME_BYTES = 192 * MIB;
 
 /**
- * All in bytes. A component uses its budget or its own fixed limit, whichever is less. The buffers
- * are seldom full together, so their sum may exceed the limit: memory-guard.ts covers that case.
+ * Memory budgets, in bytes. Each component is bounded by its budget or by its built-in maximum,
+ * whichever is less. The budgets add up to more than `limit`, because the buffers are seldom all
+ * full at once. If total memory use does approach `limit`, memory-guard.ts steps in.
  */
 export interface MemoryBudgets {
   readonly limit: number;
-  /** Measured use at which the member reclaims memory, and then refuses requests. */
+  /** The measured memory use at which the member reclaims memory, and then refuses requests. */
   readonly high: number;
   /**
    * The budget for the key index, leases and v2 keys, which cannot be evicted. An equal amount is
@@ -46,13 +47,13 @@ export interface MemoryBudgets {
    * separate budget of the same size.
    */
   readonly clients: number;
-  /** One connection's unread responses. */
+  /** The budget for responses that the client of one connection has not read yet. */
   readonly unread: number;
-  /** One connection's partly received requests. */
+  /** The budget for partly received requests on one connection. */
   readonly receiving: number;
   /** The flow-control window: how much of a request a client may send before it has to wait. */
   readonly streamWindow: number;
-  /** While all connections together hold less than this, none is closed to free memory. */
+  /** Connections are not closed to free memory while together they hold fewer bytes than this. */
   readonly connectionsKept: number;
 }
 

@@ -19,7 +19,7 @@ export class Lifecycle {
     return this.#isHalted;
   }
 
-  /** New requests are rejected with `server stopped`. */
+  /** Whether the member is closing or has failed. New requests then get `server stopped`. */
   get isStopped(): boolean {
     return this.#isClosing || this.#hasFailed;
   }

@@ -40,12 +40,12 @@ export interface MemberSettings {
   readonly heapLimitBytes?: number;
   /** Lowers the limits of queues and buffers; missing without a memory limit. */
   readonly memory?: MemoryBudgets | undefined;
-  /** Keys that a large request deletes or reads per event-loop iteration; has a default. */
+  /** How many keys a large request deletes or reads per event-loop iteration. */
   readonly applySliceUnits?: number;
   readonly electionTimeoutMs: number;
   /** One Raft tick (RA-01). */
   readonly heartbeatMs: number;
-  /** Once a quorum is connected, the first election need not wait its whole timeout. */
+  /** Whether the first election timeout is shortened once a quorum is connected. */
   readonly electionTickAdvance: boolean;
   readonly preVote: boolean;
   /** Leadership moves to the healthy voter with the highest priority. */

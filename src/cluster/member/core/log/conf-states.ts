@@ -1,7 +1,10 @@
-/** The Raft configuration at the applied index, and the ones shortly before it. */
+/** Tracks the Raft configuration at the applied index, and recent earlier configurations. */
 import type { ConfState } from "#wire";
 
-/** Past configurations kept, since a snapshot being sent may be from a slightly earlier index. */
+/**
+ * How many past configurations are kept. A snapshot that is being sent may be from a slightly
+ * earlier index, and needs the configuration at that index.
+ */
 const CONF_STATES_MAX = 64;
 
 export class ConfStates {

@@ -6,7 +6,10 @@
 import { assert } from "#base";
 
 const BLOCK_BYTES = 1024 * 1024;
-/** Longer data is not copied, because it could leave much of a block unused. */
+/**
+ * The largest entry data that is copied into a block. Larger data could leave much of a block
+ * unused.
+ */
 const DATA_BYTES_MAX = BLOCK_BYTES / 4;
 /** Free blocks kept for reuse: enough for a batch of entries that is applied at once. */
 const FREE_MAX = 4;
@@ -14,7 +17,7 @@ const FREE_MAX = 4;
 interface Block {
   readonly bytes: Buffer;
   usedBytes: number;
-  /** Copies in this block that have not been released. */
+  /** The number of unreleased copies in this block. */
   copies: number;
 }
 

@@ -68,7 +68,10 @@ const REPLICA_SEGMENTS = 5;
 /** A follower that received a snapshot, and for which the log is kept until it catches up. */
 interface Receiver {
   readonly nextCheck: Timer;
-  /** The receiver's match index at the previous check; 0 until it is past the snapshot. */
+  /**
+   * The receiver's match index at the previous check; 0 until that index is past the snapshot's
+   * index.
+   */
   readonly match: number;
 }
 
@@ -93,8 +96,9 @@ export class LogReleaser {
   }
 
   /**
-   * Call it when part of the log is unreadable. Cuts a new segment, and removes the older ones once
-   * the store holds an entry of the new one. Followers that needed them get a snapshot.
+   * Discards an unreadable part of the log. Starts a new WAL segment, and removes the older
+   * segments once the store durably holds an entry of the new segment. Followers that needed the
+   * removed entries get a snapshot.
    */
   async discardUnreadable(): Promise<void> {
     if (this.#unreadableBefore !== undefined) return;

@@ -46,8 +46,8 @@ export class OwnWrites {
   }
 
   /**
-   * Treats every entry in the log as committed from now on. After a fork, no leader will tell this
-   * member which of its last entries were acknowledged.
+   * From now on, reports every entry in the log as a committed write. After a fork, no leader will
+   * tell this member which of its last entries were acknowledged to clients.
    */
   countWholeLog(): void {
     this.#countsWholeLog = true;

@@ -54,8 +54,8 @@ export interface RaftStorageOptions {
   /** Metadata of a snapshot to send; its data is streamed separately. Undefined if none yet. */
   readonly snapshotMetadata: () => Snapshot | undefined;
   /**
-   * The WAL is unreadable below `cachedFrom`. Followers that need those entries get a snapshot, so
-   * the caller only has to log this.
+   * Called when the WAL is unreadable below `cachedFrom`. Followers that need those entries get a
+   * snapshot, so the callback only has to log the error.
    */
   readonly onLoadFailed: (error: Error) => void;
   /** Bytes of entries kept in memory, applied ones included. */
@@ -79,8 +79,9 @@ const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
  */
 const CACHE_ENTRIES_MAX = 2_000;
 /**
- * Small entries are not copied to `DataBlocks` if more than this many are applied at once. At such
- * a rate they fill their shared buffers, and are evicted while still in V8's young generation.
+ * If more than this many entries are applied at once, small entries are not copied to `DataBlocks`.
+ * At such a rate copying saves nothing: the entries fill the buffers that they share, and are
+ * evicted while still in V8's young generation.
  */
 const DENSE_ENTRIES = 32;
 const SMALL_ENTRY_BYTES = 4 * 1024;
@@ -88,9 +89,12 @@ const SMALL_ENTRY_BYTES = 4 * 1024;
 const ENTRY_OVERHEAD_BYTES = 160;
 /** How much is read from the WAL at once: enough for two append messages. */
 const PAGE_BYTES_MAX = 2 * 1024 * 1024;
-/** Cached WAL reads: one per follower that needs entries evicted from memory, plus read-ahead. */
+/** Limit on cached pages of WAL entries. Each lagging follower needs a page, plus read-ahead. */
 const PAGES_MAX = 8;
-/** Queued page reads. Further requests are dropped; Raft asks again at the next heartbeat. */
+/**
+ * Limit on queued page reads. Further requests are dropped, and Raft asks again at the next
+ * heartbeat.
+ */
 const WANTED_MAX = 8;
 /** How many released entries' terms are remembered: more than the retained WAL files can hold. */
 const RELEASED_TERMS_MAX = 10_000_000;
@@ -191,7 +195,7 @@ export class RaftStorage implements Storage {
     return this.#applied;
   }
 
-  /** The first index that is in memory; one past the last when none is. */
+  /** The index of the first entry in memory, or the last index plus one if the cache is empty. */
   get cachedFrom(): number {
     return this.#cachedFrom;
   }
@@ -201,7 +205,10 @@ export class RaftStorage implements Storage {
     return this.#cachedBytes;
   }
 
-  /** The memory limit is exceeded. Only a backlog of unapplied entries can cause this. */
+  /**
+   * Whether the cached entries exceed their memory limit. Only a backlog of unapplied entries can
+   * cause this.
+   */
   get isFull(): boolean {
     return this.#cachedBytes > Math.max(this.#memoryBytesMax, this.#cacheBytesMax);
   }

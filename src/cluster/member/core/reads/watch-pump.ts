@@ -19,7 +19,7 @@ const SHORT_INTERVAL_MS = 1_000;
 
 export interface WatchPumpOptions {
   readonly state: { readonly current: { readonly store: WatchedStore } };
-  /** The member is quarantined: no event is delivered. */
+  /** Whether event delivery is paused, because the member is quarantined. */
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
@@ -41,7 +41,7 @@ export class WatchPump {
    */
   readonly #requester = internalRequester("watch delivery");
   #isScheduled = false;
-  /** The last `step` left work undone. */
+  /** Whether the last `step` left events undelivered. */
   #isBehind = false;
 
   constructor(options: WatchPumpOptions) {

@@ -20,8 +20,9 @@ const RETRY_ELECTION_TIMEOUTS = 2;
 /** Minimum time between transfers, since the members may share one slow disk. */
 const TRANSFER_INTERVAL_MS = 60_000;
 /**
- * How long to keep clearing NOSPACE after space has recovered, counting only time with a leader. A
- * proposal to raise the alarm may have timed out and still be committed.
+ * How long to keep clearing NOSPACE after disk space has recovered, counting only time with a
+ * leader. Clearing it once is not enough: a proposal to raise the alarm may have timed out and
+ * still be committed later.
  */
 const LATE_ALARM_MS = 10_000;
 const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
@@ -184,7 +185,8 @@ export class DiskMonitor {
       });
     }
     if (!replicas.includesSelf) alarms.diskLow(isMemberScoped);
-    // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
+    // Transfer leadership now. The member exits if its disk fills up, which would force an election
+    // if it were still the leader.
     if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();
   }
 

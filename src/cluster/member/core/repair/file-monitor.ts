@@ -88,8 +88,8 @@ export class FileMonitor {
 
   /**
    * Whether the cluster can continue without this member: it is a learner, or a quorum of other
-   * voters is connected and has disk space. An etcd member with a full disk exits instead of
-   * raising an alarm, so the connection check covers it.
+   * voters is connected and has no NOSPACE alarm. An etcd member with a full disk raises no alarm,
+   * but it exits, and so is not counted as connected.
    */
   #isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
@@ -158,7 +158,7 @@ export class FileMonitor {
     });
   }
 
-  /** The disk of the WAL or of the store has less free space than its reserve. */
+  /** Whether the disk of the WAL or of the store has less free space than its reserve. */
   get isDiskLow(): boolean {
     return this.#disk.isLow;
   }

@@ -229,9 +229,11 @@ export class IncarnationMonitor {
   }
 
   /**
-   * If this member was left behind in a newly bootstrapped cluster, the incarnation ID of the other
-   * cluster, which lists it as a member. This applies only if the member has no leader, no
-   * incarnation ID, and just the new cluster's first writes. Other cases are reported as conflicts.
+   * Detects that this member was left behind in a newly bootstrapped cluster, while another cluster
+   * lists it as a member. Returns the incarnation ID of that other cluster.
+   *
+   * This applies only if the member has no leader, no incarnation ID, and just the new cluster's
+   * first writes. All other cases return undefined, and are reported as conflicts.
    */
   get strandedFrom(): string | undefined {
     const { own, origin, raft, state, isBeingReplaced } = this.#options;
@@ -249,7 +251,8 @@ export class IncarnationMonitor {
   #conflictingPeers(): PeerReport[] {
     const { own, state, raft } = this.#options;
     if (own() !== undefined) {
-      // The peers may have been polled before this member applied the same incarnation ID.
+      // Compare the incarnation IDs again: since the peers were queried, this member may have
+      // applied the same ID as they have.
       return this.#foreign.filter(
         (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
       );
@@ -340,7 +343,10 @@ export class IncarnationMonitor {
   }
 }
 
-/** Looks up one side's members (`rows`) by peer URL in the other side's member `list`. */
+/**
+ * Describes how the members of one side of a conflict (`rows`) appear in the other side's member
+ * `list`. Members are matched by peer URL.
+ */
 function listing(
   rows: readonly PeerMember[],
   list: readonly PeerMember[],

@@ -94,7 +94,7 @@ export class Repair {
     });
   }
 
-  /** The member serves no client: it is corrupt, diverged, rolled back or fenced. */
+  /** Whether the member refuses clients because it is corrupt, diverged, rolled back or fenced. */
   get isQuarantined(): boolean {
     return (
       this.#options.stateRepair.isQuarantined ||
@@ -140,7 +140,8 @@ export class Repair {
   permitToInstall(message: Message, index: number): Permit | undefined {
     const { writes, raft } = this.#options;
     const successor = parseTimelineReport(message.timeline)?.lineage;
-    // Committed entries after the snapshot's index stay in the log, so it need not contain them.
+    // If the snapshot is behind the commit index, it only has to contain the applied writes. The
+    // committed entries after its index stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
     // Allow a snapshot without a lineage, as sent by etcd and earlier releases. In that case, rely
     // on Raft's guarantee that the snapshot contains our writes.
@@ -152,7 +153,10 @@ export class Repair {
     return undefined;
   }
 
-  /** Attaches the incarnation and the watermarks that the peer needs; false drops the message. */
+  /**
+   * Attaches the incarnation ID and rollback watermarks to an outgoing message. Returns false if
+   * the message must be dropped.
+   */
   sends(message: Message): boolean {
     return this.#addTimeline(message) && this.detector.sends(message);
   }
@@ -185,7 +189,7 @@ export class Repair {
     this.#rollback.start();
   }
 
-  /** `log.isDurable` says whether all Raft state is on disk. */
+  /** Runs the periodic checks. `log.isDurable` says whether all Raft state is on disk. */
   tick(nowMs: number, log: { readonly isDurable: boolean }): void {
     this.#options.stateRepair.tick(nowMs);
     this.files.tick(nowMs);
@@ -199,7 +203,7 @@ export class Repair {
     this.files.recheckSpaceAlarm();
   }
 
-  /** `stopped` resolves once Raft has stopped. */
+  /** Closes the repair components. `stopped` resolves once Raft has stopped. */
   async close(stopped: Promise<void>): Promise<void> {
     this.#incarnations.close();
     await stopped;

@@ -41,7 +41,8 @@ export async function requestReplacement(
     if (theirs === undefined ? isUncovered : !theirs.hasLeader) continue;
     const permit = permitFor(theirs?.lineage);
     if (permit === undefined) continue;
-    // This peer has our writes, so other peers that lack them may merely be lagging.
+    // This peer has our writes, so do not report a failure as "uncovered". Peers that lack the
+    // writes may merely be lagging.
     blockage = "no-quorum";
     try {
       const members = await network.replace?.(peer, lost);
@@ -59,7 +60,10 @@ export async function requestReplacement(
   return { kind: "refused", blockage, messages };
 }
 
-/** Whether a peer with a leader has the writes `own`, or has recorded that they were discarded. */
+/**
+ * Whether some peer that has a leader either has this member's writes (`own`), or has recorded that
+ * they were discarded.
+ */
 export async function isCoveredByLeader(
   network: Pick<PeerNetwork, "timeline">,
   peers: Iterable<bigint>,

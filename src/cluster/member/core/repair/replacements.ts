@@ -47,7 +47,7 @@ export interface ReplacementsOptions {
 
 export class Replacements {
   readonly #options: ReplacementsOptions;
-  /** Only one replacement runs at a time. */
+  /** Whether a replacement is running. Only one may run at a time. */
   #isBusy = false;
 
   constructor(options: ReplacementsOptions) {
@@ -55,8 +55,8 @@ export class Replacements {
   }
 
   /**
-   * Replaces the member, or forwards the request to the leader. A rolled-back member may be unable
-   * to ask the leader directly, since the leader may have joined after its disk was copied.
+   * Replaces the member, or forwards the request to the leader. A rolled-back member may not know
+   * the leader, which may have joined after the time that the member's disk was rolled back to.
    */
   replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
     const { raft, network, filter, incarnation } = this.#options;
@@ -69,7 +69,10 @@ export class Replacements {
     return forwarded ?? this.replace(lost);
   }
 
-  /** Resolves to all members, the new one first. Safe to retry after a failure at any step. */
+  /**
+   * Replaces `lost` with a new learner. Resolves to the member list, with the new learner first.
+   * Safe to retry after a failure at any step.
+   */
   async replace(lost: LostMember): Promise<readonly PeerMember[]> {
     if (!this.#options.raft.isLeader) throw errors.NotLeader;
     if (this.#isBusy) throw errors.TooManyRequests;

@@ -97,7 +97,10 @@ export class RollbackRecovery {
   #state: RecoveryState = { name: "healthy" };
   #nowMs: number;
   #steppedAtMs = Number.NEGATIVE_INFINITY;
-  /** Steps run one at a time, so that writes of the epoch file never overlap. */
+  /**
+   * Whether a recovery step is running. Steps run one at a time, so that writes of the boot epoch
+   * file never overlap.
+   */
   #isStepping = false;
   #bootRecorded: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -319,7 +322,7 @@ export class RollbackRecovery {
       this.#options.logger.warn("cannot rejoin the cluster yet; retrying", fields);
     }
     this.#isStepping = false;
-    // An event that arrived during the step takes precedence over its result.
+    // Discard the step's result if an event changed the recovery state while the step ran.
     if (next === undefined || this.#state !== from) return;
     this.#enter(next);
     if (next.name === "replaced") this.#options.onReplaced();
@@ -376,9 +379,10 @@ export class RollbackRecovery {
   }
 
   /**
-   * Returns a permit to discard this member's writes in favor of the cluster's (`successor`), if
-   * that is allowed. It is also allowed when the two cannot be compared, because this member is
-   * known to have lost data while the other members have a quorum.
+   * Returns a permit to discard this member's writes (`own`) in favor of the cluster's writes
+   * (`successor`), or undefined if that is not allowed. Lineages that cannot be compared get a
+   * permit too, because this member is known to have lost data while the other members have a
+   * quorum.
    */
   #permit(own: Lineage, successor: Lineage | undefined): Permit | undefined {
     return permitToDiscard(own, successor, "allow", this.#shown);

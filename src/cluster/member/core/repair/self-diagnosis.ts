@@ -51,7 +51,8 @@ export class SelfDiagnosis {
     const blocking = [this.#lostData() ?? this.#fenced(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
-    // Omit the fork finding if the member has left Raft: its own finding describes both timelines.
+    // Omit the fork finding if the member has left Raft, because the finding about leaving Raft
+    // already describes both timelines.
     const fork = blocking.length === 0 ? this.#options.forks.finding() : undefined;
     const others = [fork, this.#waiting()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: false }],

@@ -71,14 +71,14 @@ export interface StateRepairOptions {
 export class StateRepair {
   /** Called on the leader to send its store to the quarantined member `id`. */
   onResync: ((id: bigint) => void) | undefined;
-  /** `needsStore` may have turned false, so applying can resume. */
+  /** Called when `needsStore` may have become false, so that applying entries can resume. */
   onResumed: (() => void) | undefined;
   readonly consistency: Consistency;
   readonly #options: StateRepairOptions;
   #damage: Error | undefined;
   /**
-   * A store that is rebuilt from the WAL replays the log up to this index. Until then, this
-   * member's CORRUPT alarm is ignored, since a later entry may clear it.
+   * The index up to which a store that is rebuilt from the WAL replays the log. Until the replay
+   * reaches it, this member's CORRUPT alarm is ignored, since a later entry may clear the alarm.
    */
   #rebuiltAtIndex: number;
   #wasQuarantined = false;
@@ -132,17 +132,23 @@ export class StateRepair {
     return this.needsStore && !this.hasGivenUp;
   }
 
-  /** The store was replaced too often. The hardware is suspect, and an operator must act. */
+  /**
+   * Whether repairs have stopped because the store was replaced too often in a day. The hardware is
+   * then suspect, and an operator must act.
+   */
   get hasGivenUp(): boolean {
     return this.#options.eventLog.recent("replaced", DAY_MS) >= REPAIRS_PER_DAY_MAX;
   }
 
-  /** The store must be replaced. Nothing is applied to it, unless a snapshot is being installed. */
+  /**
+   * Whether the store must be replaced. No entries are applied to such a store, except while a
+   * snapshot is being installed.
+   */
   get needsStore(): boolean {
     return this.#isFaulty && !this.#isRepaired;
   }
 
-  /** There is no other voter. */
+  /** Whether the cluster has no voter other than this member. */
   get isAlone(): boolean {
     return this.#options.confStates.current.voters.every((id) => id === this.#options.id);
   }

@@ -79,7 +79,7 @@ export class ApplyQueue {
     return this.#batches.length === 0;
   }
 
-  /** An entry is half applied. */
+  /** Whether an entry is partly applied. */
   get isWithinEntry(): boolean {
     return this.#large !== undefined;
   }

@@ -10,7 +10,7 @@ import type { Message } from "#wire";
 export interface CommitNotifierOptions {
   readonly node: RawNode;
   readonly timers: Timers;
-  /** The node has something to send. */
+  /** Wakes the Ready loop when the Raft node has messages to send. */
   readonly wake: () => void;
 }
 
@@ -55,7 +55,7 @@ export class CommitNotifier {
       timers.soon(() => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
-        // More may have been committed since.
+        // Check again, since more entries may have been committed while this callback was waiting.
         this.share();
         if (node.hasReady()) wake();
       });
@@ -64,7 +64,10 @@ export class CommitNotifier {
 
   /* Configuration changes (docs/internals/replication.md) */
 
-  /** A commit index is withheld until it is durable: the caller must sync it and call `durable`. */
+  /**
+   * Whether a commit index is withheld from followers until it is durable. If so, the caller must
+   * sync it to disk and then call `durable`.
+   */
   get isHeld(): boolean {
     return this.#heldFrom !== Number.POSITIVE_INFINITY;
   }

@@ -10,9 +10,11 @@ import type { Proposals } from "./proposals.ts";
 import type { RaftStatus } from "./raft-status.ts";
 
 /**
- * Call it after the store was replaced. Once all committed entries are applied, fails the proposals
- * that were submitted before the call and are still open: they are in the snapshot or were lost.
- * `waitMs` is the time in which a proposal that is still on its way would be applied.
+ * Times out the proposals that were submitted before this call and are still unanswered once all
+ * committed entries are applied. Such proposals are in the snapshot or were lost. Call it after the
+ * store was replaced.
+ *
+ * `waitMs` is the delay before each check, which gives a proposal in transit time to be applied.
  */
 export function answerCovered(
   proposals: Proposals,

@@ -89,7 +89,9 @@ export class Driver {
     };
   }
 
-  /** Schedules the Ready loop, after a change to `proposals`, `reads` or what they wait for. */
+  /**
+   * Schedules the Ready loop. Call it when a proposal or read is queued, or may be able to proceed.
+   */
   wake(): void {
     this.scheduler.wake();
   }

@@ -7,7 +7,8 @@ import { FairQueue, isInternal, laneOf, type Requester } from "#scheduler";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from "../common/limits.ts";
 
 /**
- * The fixed cost of applying an entry, as the number of bytes that cost as much to write and copy.
+ * The fixed cost of applying an entry, expressed in bytes: applying takes about as long as writing
+ * and copying this much data.
  */
 const ENTRY_OVERHEAD_BYTES = 1_024;
 /** Bytes that one flow of the fair queue may add to a batch before the next flow gets its turn. */

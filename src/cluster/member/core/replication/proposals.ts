@@ -59,9 +59,9 @@ interface Forwarded extends Queued {
 }
 
 /**
- * The proposals sent in one MsgProp. Local and forwarded proposals stay in queue order. A client
- * may give up on a write that a follower forwarded, without the leader knowing. Its next write
- * should not overtake the abandoned one.
+ * The proposals sent in one MsgProp. Local and forwarded proposals stay in queue order. This
+ * matters when a client gives up on a write that a follower has forwarded, without the leader
+ * knowing: the client's next write should not overtake the abandoned write.
  */
 export interface ProposalBatch {
   readonly data: Buffer[];
@@ -73,9 +73,9 @@ export interface ProposalBatch {
 }
 
 export class Proposals {
-  /** Proposals that were refused or dropped because too many were waiting. */
+  /** The number of proposals that were refused or dropped because too many were waiting. */
   shed = 0;
-  /** Proposals whose entries were applied. */
+  /** The number of local proposals whose entries were applied. */
   claimed = 0;
   readonly #memberPrefix: number;
   readonly #queuedBytesMax: number;
@@ -123,7 +123,7 @@ export class Proposals {
     return this.#queue.size > 0;
   }
 
-  /** Nothing is queued or submitted. Proposals may still be held. */
+  /** Whether no proposal is queued or submitted. Proposals that wait for `release` are ignored. */
   get isDrained(): boolean {
     return this.#queue.size === 0 && this.#submitted === 0;
   }

@@ -29,7 +29,10 @@ import type { Waiter } from "../common/types.ts";
 
 export interface ProposerOptions {
   readonly id: bigint;
-  /** Wall time at startup. It seeds request ids, so that those of an earlier run do not repeat. */
+  /**
+   * The wall-clock time at startup. It seeds request IDs, so that IDs from before a restart are not
+   * reused.
+   */
   readonly wallMs: number;
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
@@ -62,7 +65,7 @@ export class Proposer {
   /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
   #sequence: number;
   #isPaused = false;
-  /** Proposals that were rejected before Raft saw them, or timed out. */
+  /** The number of proposals that were rejected before reaching Raft, or that timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
   onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
@@ -178,7 +181,10 @@ export class Proposer {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
   }
 
-  /** Whether this member proposed the request before a restart, even if its clock was ahead. */
+  /**
+   * Whether this member proposed the request before its last restart. Works even if the clock,
+   * which seeds request IDs, has been set back since.
+   */
   isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
     const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
     return memberPrefix === this.#memberPrefix && !isOfNow;

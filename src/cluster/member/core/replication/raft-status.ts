@@ -3,7 +3,7 @@ import type { Progress, RawNode, RaftRole } from "#raft";
 
 export class RaftStatus {
   /** The Ready loop sets the next four fields. */
-  /** A configuration change waits for its commit index to be durable before it is applied. */
+  /** Whether a configuration change cannot be applied until its commit index is durable. */
   isChangeWaiting = false;
   /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
@@ -36,7 +36,7 @@ export class RaftStatus {
     return this.role === "leader";
   }
 
-  /** This member has a leader, and has not heard from it for its election timeout. */
+  /** Whether this member has a leader, but has not heard from it for an election timeout. */
   get isLeaderOverdue(): boolean {
     return this.#node.raft.isLeaderOverdue;
   }
@@ -86,12 +86,15 @@ export class RaftStatus {
     return this.#node.raft.log.lastTerm();
   }
 
-  /** This member leads, and the first entry of its term is on its own disk. */
+  /** Whether this member is the leader, and the first entry of its term is on its disk. */
   get isLeaderOnDisk(): boolean {
     return this.isLeader && this.#node.raft.log.term(this.ownMatch) === this.term;
   }
 
-  /** Raft has restored a snapshot and its configuration, but the store is not replaced yet. */
+  /**
+   * Whether Raft has accepted a snapshot and its configuration, while the store has not been
+   * replaced yet.
+   */
   get hasSnapshot(): boolean {
     return this.#node.raft.log.unstable.snapshot !== undefined;
   }

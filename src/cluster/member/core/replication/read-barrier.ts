@@ -41,7 +41,7 @@ export class ReadBarrier {
     driver.wakeFor(driver.reads.size);
   }
 
-  /** This member leads and has applied the first entry of its term (RA-07). */
+  /** Whether this member is the leader and has applied the first entry of its term (RA-07). */
   get isPrimary(): boolean {
     const { raft, state } = this.#options;
     return raft.isLeader && state.current.lessor.isPrimary;

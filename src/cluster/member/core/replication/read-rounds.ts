@@ -23,7 +23,10 @@ import type { Waiter } from "../common/types.ts";
 interface Read {
   readonly waiter: Waiter<void>;
   readonly atMs: number;
-  /** A health probe returns no data, so it need not wait until its read index is applied. */
+  /**
+   * Whether the read is a health probe. A probe returns no data, so it need not wait until its read
+   * index is applied.
+   */
   readonly isProbe: boolean;
   readonly requester: Requester | undefined;
 }
@@ -65,7 +68,7 @@ export class ReadRounds {
   #probedRounds = 0;
   #sequence = 0;
   #size = 0;
-  /** etcd_server_read_indexes_failed_total, etcd_server_slow_read_indexes_total. */
+  /** Counters for etcd_server_read_indexes_failed_total and etcd_server_slow_read_indexes_total. */
   failed = 0;
   slow = 0;
   /**
@@ -82,17 +85,17 @@ export class ReadRounds {
     return this.#waiting.length > 0 || this.#forwarded.length > 0;
   }
 
-  /** Reads of this member that are not answered. */
+  /** The number of unanswered local reads. */
   get size(): number {
     return this.#size;
   }
 
-  /** A round is in flight, or reads wait for one. */
+  /** Whether a ReadIndex round is in flight, or reads are waiting for a round to start. */
   get isBusy(): boolean {
     return this.#rounds.length > 0 || this.isWaiting;
   }
 
-  /** A confirmed round waits for its index to be applied. */
+  /** Whether a confirmed round is waiting for its read index to be applied. */
   get awaitsApply(): boolean {
     return this.#confirmed.length > 0;
   }
@@ -164,7 +167,10 @@ export class ReadRounds {
     return readRequestContext(this.#options.epoch, this.#sequence);
   }
 
-  /** Completes a round and all earlier rounds, whose reads also arrived before it started. */
+  /**
+   * Completes the confirmed round, and all earlier rounds too. That is safe because their reads
+   * also arrived before the confirmed round started.
+   */
   confirmed({ index, context }: ReadState): void {
     const at = this.#rounds.findIndex((round) => round.context.equals(context));
     for (const round of this.#rounds.splice(0, at + 1)) this.#end(round, index);

@@ -67,9 +67,15 @@ export interface ReadyLoopOptions {
   readonly scheduler: Pick<Scheduler, "observe">;
   readonly settings: Pick<MemberSettings, "memory">;
   readonly applier: Applier;
-  /** The store's commits lag too far behind: proposing and applying pause until `storeCaughtUp`. */
+  /**
+   * Whether the store's commits lag too far behind. If so, proposing and applying pause until
+   * `storeCaughtUp` is called.
+   */
   readonly isHeldBack: () => boolean;
-  /** Nothing is applied until `storeCaughtUp`: the state is about to be replaced. */
+  /**
+   * Whether the store is about to be replaced. If so, applying pauses until `storeCaughtUp` is
+   * called.
+   */
   readonly isApplyHeld: () => boolean;
   /** Drops peers' messages while a disk rollback is suspected or proven (integrity/). */
   readonly detector: { takes(message: Message): boolean };
@@ -86,7 +92,10 @@ export class ReadyLoop {
   readonly #storageQueue: StorageQueue;
   readonly #applyQueue: ApplyQueue;
   readonly #commits: CommitNotifier;
-  /** The WAL records a snapshot beyond all queued entries, so all of them are committed. */
+  /**
+   * Whether the WAL records a snapshot beyond all entries in the apply queue, which proves that
+   * those entries are committed.
+   */
   #isSnapshotRecorded = false;
   /** The last term whose leader announced support for term-bound proposals (BOUND_PROP). */
   #bindingTerm = 0;
@@ -127,7 +136,7 @@ export class ReadyLoop {
     driver.scheduler.listener = { work: () => this.#work(), ended: () => this.#checkIdle() };
   }
 
-  /** All Raft state is on disk. */
+  /** Whether all Raft state is on disk. */
   get isDurable(): boolean {
     return this.#storageQueue.isIdle && !this.#driver.node.hasReady();
   }
@@ -213,7 +222,7 @@ export class ReadyLoop {
       else await sleep(this.#options.timers, 1);
     }
     this.#isSnapshotRecorded = false;
-    // A skipped configuration change no longer waits.
+    // Clear the flag, since a configuration change that was waiting may have been skipped.
     this.#status.isChangeWaiting = false;
   }
 
@@ -255,7 +264,8 @@ export class ReadyLoop {
     if (batch === undefined) return;
     const { term } = status;
     if (status.isLeader) this.#options.outbox.addDigest(batch.data);
-    // A batch with relayed proposals is not bound to the term, because nobody would retry them.
+    // A follower does not bind a batch to the term if the batch relays other members' proposals,
+    // because nobody would retry those proposals if they were dropped.
     const isBound = status.isLeader || (this.#bindingTerm === term && !batch.hasForwarded);
     if (node.proposeBatch(batch.data, isBound) !== "ok") return proposals.requeue(batch);
     proposals.submitted(batch, term, isBound);

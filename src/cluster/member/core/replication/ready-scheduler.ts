@@ -22,7 +22,7 @@ export class ReadyScheduler {
   readonly #timers: Timers;
   #isScheduled = false;
   #isHurried = false;
-  /** There was a wake-up since the last `work` began. */
+  /** Whether there has been a wake-up since the last call to `work` began. */
   #hasWork = false;
 
   constructor(timers: Timers) {

@@ -104,7 +104,7 @@ export class Serving implements MemberServing {
   readonly #writes = new Results();
   /** On the leader: the followers that have responded. Cleared each time they make up a quorum. */
   readonly #answered = new Set<bigint>();
-  /** A result has been late, and no linearizable read has completed in time since. */
+  /** Whether a result has been late, with no linearizable read completing in time since. */
   #isLate = false;
   #slowTicks = 0;
   #isProbing = false;
@@ -189,7 +189,10 @@ export class Serving implements MemberServing {
     if (stall !== undefined || isInDoubt || (lacksWrites && !raft.isLeader)) this.#probe();
   }
 
-  /** Call it before the member refuses or awaits its last requests. */
+  /**
+   * Cancels the stall probe, and tells listeners that the member is stopping. Call it before the
+   * member refuses or awaits its last requests.
+   */
   stopping(): void {
     this.withdraw((requester) => requester === PROBE, errors.Stopped);
     this.#announce(false);

@@ -46,7 +46,10 @@ export class StallChecker {
     this.#timeoutTicks = timeoutTicks;
   }
 
-  /** Call it at each heartbeat. Recent slow results raise the limit above `stallThresholdTicks`. */
+  /**
+   * Updates the waits and detects a stall. Call it at each heartbeat. The stall threshold is
+   * `stallThresholdTicks`, or higher after recent slow results.
+   */
   tick(waits: Waits, stallThresholdTicks: number): void {
     if (this.#slowTicksLeft > 0) this.#slowTicksLeft -= 1;
     else this.#slowTicks = 0;

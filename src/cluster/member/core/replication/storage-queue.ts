@@ -57,7 +57,7 @@ export class StorageQueue {
     return this.#durableCommit;
   }
 
-  /** No write is in progress. */
+  /** Whether no write is in progress. */
   get isIdle(): boolean {
     return this.#writes.length === 0 && this.#blocked === undefined;
   }
@@ -76,8 +76,9 @@ export class StorageQueue {
   }
 
   /**
-   * Writes the commit index without waiting for entries; `deliver` is called when it is durable.
-   * During a snapshot install it does nothing, because the write after the install carries it.
+   * Writes the commit index now, instead of with the next entries, and calls `deliver` once it is
+   * durable. Does nothing during a snapshot install, because the write that follows the install
+   * includes the commit index.
    */
   syncCommit(): void {
     const isUnderWay = this.#writtenCommit >= this.#hardState.commit;

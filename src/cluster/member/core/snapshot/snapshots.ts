@@ -69,7 +69,10 @@ export interface SnapshotsOptions extends DamageReporter {
   /** Keeps the log from being released while a snapshot is in flight. */
   readonly releaser: Pick<LogReleaser, "hold" | "unhold">;
   readonly pacer: MaintenancePacer;
-  /** Keeps a corrupt or diverged state from spreading, and says when one needs replacing. */
+  /**
+   * Keeps a corrupt or diverged store from being sent to peers, and says when this member's store
+   * needs replacing.
+   */
   readonly stateRepair: Pick<
     StateRepair,
     "attested" | "isQuarantined" | "reaches" | "report" | "wantsStore"
@@ -80,7 +83,10 @@ export interface SnapshotsOptions extends DamageReporter {
   readonly paths: DataDirectory;
   readonly wal: Pick<Wal, "installSnapshot">;
   readonly storage: Pick<RaftStorage, "installSnapshot" | "isFull">;
-  /** `isChecked` skips verifying the pages, for a store that was just open under another path. */
+  /**
+   * Opens the store in `directory`. `isChecked` skips verifying its pages, for a store that was
+   * just open under another path.
+   */
   readonly openBackend: (
     directory: string,
     how?: { readonly isChecked: boolean },
@@ -98,7 +104,7 @@ export class Snapshots {
   /** The snapshot being sent to each member. The value is undefined while it is being opened. */
   readonly #sending = new Map<bigint, SentSnapshot | undefined>();
   #arrivingCount = 0;
-  /** A received snapshot is being imported, or waits for Raft to install it. */
+  /** Whether a received snapshot is being imported, or is waiting for Raft to install it. */
   #isTaken = false;
   /** The permit to discard the current store in favor of the most recently imported snapshot. */
   #permit: Permit | undefined;
@@ -126,12 +132,12 @@ export class Snapshots {
     return this.#installing !== undefined;
   }
 
-  /** A snapshot is being received or installed. */
+  /** Whether a snapshot is being received or installed. */
   get isArriving(): boolean {
     return this.#arrivingCount > 0 || this.#isTaken;
   }
 
-  /** Reads of a store that was replaced may still be under way. */
+  /** Whether reads of a replaced store may still be running. */
   get isOldStoreRead(): boolean {
     return this.#replaced.size > 0;
   }
@@ -273,7 +279,7 @@ export class Snapshots {
     });
     this.saveSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1000);
     try {
-      // There is only one directory for an incoming store.
+      // Import one snapshot at a time, since there is only one directory for an incoming store.
       if (this.#isTaken) throw new Error("another snapshot is being installed");
       await this.#importAndOffer({ path, format }, message, metadata, loop);
     } finally {
@@ -433,7 +439,10 @@ export class Snapshots {
     });
   }
 
-  /** Await this before closing the store, since snapshots being opened still read from it. */
+  /**
+   * Waits for outgoing snapshots that are being opened. They read from the store, so await this
+   * before closing the store.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.#preparing);

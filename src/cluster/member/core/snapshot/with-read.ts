@@ -1,6 +1,6 @@
 import type { SnapshotSource } from "#peer-api";
 
-/** The same snapshot with another way to read it. Takes ownership of `source`. */
+/** Returns `source` with its `read` method replaced. Takes ownership of `source`. */
 export function withRead(source: SnapshotSource, read: SnapshotSource["read"]): SnapshotSource {
   return {
     ...(source.format === undefined ? {} : { format: source.format }),

@@ -22,7 +22,10 @@ export class AtomicEntryBackend extends DigestingBackend {
     this.#entry ??= Promise.withResolvers<void>();
   }
 
-  /** Starts any deferred commit at once, before the next entry can defer it again. */
+  /**
+   * Allows commits again once an entry is fully applied. A deferred commit starts at once, before
+   * the next entry can defer it again.
+   */
   releaseCommits(): void {
     const commit = this.#commit;
     this.#entry?.resolve();

@@ -13,7 +13,7 @@ type Sized = Pick<Backend, "overlayBytes" | "sizeBytes">;
 
 export class BackendQuota {
   readonly #backend: Sized;
-  /** 0 = no limit. */
+  /** The quota in bytes, or 0 for no limit. */
   readonly limitBytes: number;
   readonly #keptKeyBytes: () => number;
   #usedBytes = 0;

@@ -14,13 +14,13 @@ import { toError } from "#base";
 
 export interface CommitPacerOptions {
   readonly backend: Backend;
-  /** A field that is 0 takes the backend's default. */
+  /** When to commit. A field that is 0 takes the backend's default. */
   readonly interval: CommitInterval;
   readonly timers: Timers;
   readonly clock: Clock;
   /** Changes up to `point` are on stable storage. */
   readonly onDurable: (point: AppliedPoint) => void;
-  /** A failed commit: the store is dead, the member must stop. */
+  /** Called when a commit fails. The store is then unusable, and the member must stop. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -38,7 +38,7 @@ export class CommitPacer {
   readonly #timer: Timer;
   #running: Promise<void> | undefined;
   #isClosed = false;
-  /** etcd_disk_backend_commit_duration_seconds. */
+  /** Commit durations, exported as etcd_disk_backend_commit_duration_seconds. */
   readonly commitSeconds = this.#commits.diskSeconds;
 
   constructor(options: CommitPacerOptions) {

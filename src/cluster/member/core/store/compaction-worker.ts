@@ -48,7 +48,10 @@ export class CompactionWorker {
   readonly #options: CompactionWorkerOptions;
   /** Set while a compaction runs. */
   #task: PacedTask | undefined;
-  /** A compaction arrived before the previous one had finished, so the rate limit is ignored. */
+  /**
+   * Whether a compaction arrived before the previous compaction had finished. If so, the rate limit
+   * is ignored.
+   */
   #isBehind = false;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];

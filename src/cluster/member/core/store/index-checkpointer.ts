@@ -14,7 +14,7 @@ export interface IndexCheckpointerOptions {
   readonly logger: Logger;
 }
 
-/** A step shorter than this causes no pause, and its time is added to the next step's. */
+/** A throttled checkpoint pauses only after at least this much work. Shorter steps add up. */
 const WORK_MS_MIN = 1;
 
 /**

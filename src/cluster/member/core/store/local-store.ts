@@ -52,9 +52,9 @@ const STATE_SHARE_FOR_LEASES = 0.85;
 
 /**
  * The fraction of removable deleted keys that counts toward the memory budget. These are the keys
- * in KeptTombstones that one more compaction would remove. At 1, the first write after an operator
- * cleared NOSPACE would raise it again. At 0, the index could grow to twice its budget, and the
- * member would refuse writes without an alarm.
+ * in KeptTombstones that one more compaction would remove. If all of them counted, the first write
+ * after an operator cleared NOSPACE would raise the alarm again. If none counted, the key index
+ * could grow to twice its budget, and the member would refuse writes without an alarm.
  */
 const REMOVABLE_KEYS_SHARE = 2 / 3;
 
@@ -111,7 +111,7 @@ export class LocalStore {
   #earlyFailure: Error | undefined;
   #defragmenting: Promise<void> | undefined;
   #isReplacementStore: boolean;
-  /** One client's HashKV has already been allowed to delay the current compaction. */
+  /** Whether a client's HashKV has already been allowed to delay the current compaction. */
   #hasLetHash = false;
 
   /** Opens the store in `inner`, and takes ownership of it. */
@@ -210,8 +210,9 @@ export class LocalStore {
   }
 
   /**
-   * This store replaced a corrupt or diverged one, whose alarm may not be cleared yet. Persisted,
-   * so that a restart in between does not replace a healthy store again.
+   * Whether this store replaced a corrupt or diverged store, whose alarm may still be active. The
+   * flag is persisted, so that a restart before the alarm is cleared does not replace the healthy
+   * store again.
    */
   get isReplacementStore(): boolean {
     return this.#isReplacementStore;

@@ -14,7 +14,7 @@ export interface StateReplacement {
   readonly previous: LocalStore;
   /** The Raft configuration that belongs to the new state. */
   readonly confState: ConfState;
-  /** The member was quarantined, so the data in `previous` may have been wrong. */
+  /** Whether the member was quarantined, so that the data in `previous` may have been wrong. */
   readonly isRepair: boolean;
 }
 

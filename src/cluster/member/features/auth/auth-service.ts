@@ -51,7 +51,10 @@ export interface MemberAuth {
   logOutdated(caller: Caller, remoteAddress: string): void;
   /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
   prepare(token: string, requester?: Requester): Promise<void> | undefined;
-  /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */
+  /**
+   * Checks the password and resolves to a new token. A queued password check is skipped if
+   * `isAbandoned` returns true.
+   */
   login(
     name: string,
     password: string,
@@ -99,7 +102,7 @@ export class AuthService implements MemberAuth {
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
-  /** The entry that last disabled authentication, and so revoked all tokens. */
+  /** The index of the entry that last disabled authentication, and so revoked all tokens. */
   #disabledIndex = 0;
 
   constructor(options: AuthServiceOptions) {

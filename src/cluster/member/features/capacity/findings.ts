@@ -13,12 +13,12 @@ export interface CapacityFacts {
   readonly name: string;
   readonly place: Place | undefined;
   readonly history: CompactionFacts;
-  /** The member's own NOSPACE alarm is active. */
+  /** Whether this member's NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
   readonly isReplica?: boolean;
   /** Sizes in bytes. A quota of 0 means no limit. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
-  /** The disk of the WAL or of the store is below its reserve. */
+  /** Whether the disk of the WAL or of the store has less free space than its reserve. */
   readonly isDiskLow: boolean;
   /** The store's disk; undefined until it has been measured. */
   readonly disk: (DiskSpaceFound & { readonly reserveBytes: number }) | undefined;

@@ -9,8 +9,8 @@ const SLICES = 3;
 /** The threshold for a slow sync: the first histogram bucket bound above the alert's 0.1 s. */
 const SLOW_SECONDS = 0.128;
 /**
- * Any disk has an occasional slow sync. A disk is reported as slow only after this many, or after a
- * sync that takes longer than `STALL_SECONDS`.
+ * A disk is reported as slow only after this many slow syncs, since any disk has an occasional slow
+ * sync. A single sync longer than `STALL_SECONDS` is also enough.
  */
 const SLOW_SYNCS_MIN = 3;
 const STALL_SECONDS = 1.024;
@@ -33,7 +33,10 @@ export class RecentSyncs {
     this.#starts = [...this.#starts, this.#histogram.counts.slice()].slice(-SLICES);
   }
 
-  /** The highest 99th percentile of a slice, as a bucket's bound. Undefined without syncs. */
+  /**
+   * The 99th percentile of sync latency in the slowest recent slice, rounded up to a histogram
+   * bucket bound. Undefined if there were no syncs.
+   */
   get p99Seconds(): number | undefined {
     const all = this.#slices().flatMap((counts) => {
       let left = 0.99 * counts.reduce((sum, count) => sum + count, 0);

@@ -22,7 +22,10 @@ export class SlowSyncs {
     this.#cpu.tick(nowMs);
   }
 
-  /** What slow syncs wait for. "disk-or-cpu" unless exactly one of the two is known to be slow. */
+  /**
+   * Whether slow syncs wait for the disk or for the CPU. Returns "disk-or-cpu" unless exactly one
+   * of the two is known to be slow.
+   */
   get waitsFor(): SyncDelay {
     if (!this.#timer.isCpuWaitKnown || this.disk.isSlow === this.#cpu.isSlow) return "disk-or-cpu";
     return this.disk.isSlow ? "disk" : "cpu";

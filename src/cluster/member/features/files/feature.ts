@@ -18,10 +18,13 @@ const FIRST_WRITE_CHECK_MS = 5_000;
 const CLOSE_MS = 500;
 
 export interface MemberFiles {
-  /** The member has halted because its files are gone. */
+  /** Whether the member has halted because its files are gone. */
   readonly isLost: boolean;
   readonly isUnwritable: boolean;
-  /** These findings contain paths, so they are separate from the faults that anyone may read. */
+  /**
+   * Findings about the member's files. They contain paths, so they are kept out of the faults,
+   * which anyone may read.
+   */
   findings(): Finding[];
 }
 

@@ -11,7 +11,7 @@ export interface OpenPath {
   readonly what: string;
   readonly path: string;
   /**
-   * The object that has the file open. When the member itself replaces the file, this changes too.
+   * The object that has the file open. A new owner shows that the member itself replaced the file.
    */
   readonly owner: object;
 }

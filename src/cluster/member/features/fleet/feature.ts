@@ -39,7 +39,7 @@ export interface FleetAccess {
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
-  /** From now on, priorities move leadership only to members that `allows` accepts. */
+  /** Restricts priority-based leadership transfers to the members that `allows` accepts. */
   limitPriorityTransfers(allows: (id: bigint) => boolean): void;
 
   /* Only on the leader */

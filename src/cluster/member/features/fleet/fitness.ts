@@ -6,7 +6,7 @@ import { StallClock } from "./stall-clock.ts";
 
 type DiskFault = "unwritable" | "slow";
 
-/** The fields of the same names in a fleet's member report. */
+/** The fitness fields of a member's report. See src/cluster/fleet/report.ts. */
 export interface FitnessReport {
   readonly diskStalledMs: number;
   readonly isStalled?: true;

@@ -127,7 +127,7 @@ export class RenewalRoutes {
       this.#undialable = undefined;
       this.#settle(renewal, outcome);
     } else if (this.#pending.has(renewal.ticket)) {
-      // The leader was not reached.
+      // The HTTP request did not reach the leader, so send the renewal as a Raft message.
       renewal.failAtTick = this.#ticks + SILENCE_TIMEOUT_TICKS;
       this.#byMessage(renewal);
     }

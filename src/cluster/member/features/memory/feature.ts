@@ -14,7 +14,7 @@ export function openMemory(
     service: guard,
     stored: undefined,
     port: guard,
-    // The runner ticks the guard through `port` instead, so that it runs before repair.
+    // The runner ticks the memory guard through `port`, so that the guard runs before `repair`.
     tick: undefined,
     storeReplaced: undefined,
     close: undefined,

@@ -43,7 +43,8 @@ const BACKOFF_MS_MAX = 5_000;
 const WARNED_RECLAIM_MS = 5_000;
 const WARNED_RETRY_MS = 30_000;
 /**
- * During a compaction, a full state may grow by this share of its budget before NOSPACE is raised.
+ * While a compaction runs, a state that is already over its memory budget may grow by this fraction
+ * of the budget before NOSPACE is raised.
  */
 const GROWN_SHARE = 1 / 16;
 const LOG_INTERVAL_MS = 10_000;
@@ -53,12 +54,17 @@ export interface MemberMemory {
   readonly budgets: MemoryBudgets;
   /** The process's memory use at the last measurement. */
   readonly usedBytes: number;
-  /** Requests refused, and garbage collections forced, because the use was high. */
+  /** Counts of the requests refused, and the garbage collections forced, by high memory use. */
   readonly refused: number;
   readonly reclaims: number;
-  /** Asked to free memory when a reclaim was not enough. Returns whether it has freed any. */
+  /**
+   * Called to free memory when garbage collection was not enough. Returns whether any was freed.
+   */
   onShort: ((wantedBytes: number) => boolean) | undefined;
-  /** Announces work that takes about `bytes`, so that a flood is noticed before the next tick. */
+  /**
+   * Records that about `bytes` will be allocated, so that a burst of requests is noticed before the
+   * next tick.
+   */
   allocates(bytes: number): void;
   /** Like `allocates`, but returns an error to refuse the work with if memory is short. */
   refusalOf(bytes: number): EtcdError | undefined;

@@ -25,7 +25,10 @@ export interface Candidate {
    * How often the voter recently lost leadership to a lower-priority member, or failed to take it.
    */
   readonly failures: number;
-  /** The voter handed over leadership but is still running: it is stopping, or its disk is slow. */
+  /**
+   * Whether the voter handed over leadership but is still running, as when it is shutting down or
+   * its disk is slow.
+   */
   readonly hasResigned: boolean;
 }
 

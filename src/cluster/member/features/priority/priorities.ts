@@ -51,7 +51,7 @@ export interface MemberPriority {
   readonly priority: number;
   /** The member's --leader-priority. */
   readonly flag: number;
-  /** `priority` was set at run time. */
+  /** Whether `priority` was set at run time, overriding the flag. */
   readonly isOverridden: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface MemberPriorities {
   list(): MemberPriority[];
   /** Overrides a member's --leader-priority; undefined removes the override. Implies `release`. */
   set(id: bigint, priority: number | undefined, call?: Presence): Promise<void>;
-  /** An operator chose the current leader, so priorities do not move it. */
+  /** Whether an operator chose the current leader, so that priorities do not move leadership. */
   readonly isHeld: boolean;
   /**
    * Keeps priorities from moving leadership for the rest of this term. Runs in the background, and
@@ -207,7 +207,8 @@ export class Priorities implements MemberPriorities {
     if (this.#releases === undefined || record === EMPTY_RECORD) this.#releases = releases;
     if (this.#releases === releases && this.#withOwnFlag(record) === undefined) return;
     this.#checkAtMs = Number.POSITIVE_INFINITY;
-    // Skip the rewrite if another member has written the record since: all members then have it.
+    // Skip the rewrite if another member has written the record in the meantime, since that write
+    // reaches all members too.
     const change = (now: PriorityRecord): PriorityRecord | undefined =>
       this.#withOwnFlag(now) ?? (now === record ? now : undefined);
     void this.#update(change)

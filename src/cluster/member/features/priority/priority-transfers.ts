@@ -44,14 +44,15 @@ interface Follower {
   readonly connectedSinceMs: number | undefined;
   answeredAtMs: number;
   /**
-   * The voter's applied index, taken from its state digest. Undefined without one, as with etcd.
+   * The voter's applied index, taken from its state digest. Undefined if the voter sends no digest,
+   * as with etcd.
    */
   applied: number | undefined;
   /**
    * The members that the voter is not connected to. Always empty for etcd and releases up to 0.3.
    */
   disconnected: readonly bigint[];
-  /** Undefined while it is not healthy. */
+  /** Since when the voter has been healthy. Undefined while it is unhealthy. */
   healthySinceMs: number | undefined;
 }
 
@@ -60,7 +61,10 @@ const NOBODY: readonly bigint[] = [];
 export class PriorityTransfers {
   /** The number of successful leadership transfers caused by priorities. */
   count = 0;
-  /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
+  /**
+   * Whether priorities may move leadership to member `id` now. The fleet agent overrides this
+   * function.
+   */
   allows: (id: bigint) => boolean = () => true;
   /** The members that this member cannot reach. Sent to the leader only if priorities differ. */
   disconnected: readonly bigint[] | undefined;
@@ -88,9 +92,9 @@ export class PriorityTransfers {
     if (previous === NONE || priorities.areEqual) return;
     this.#forgetFailures();
     const wasTransferred = raft.transferTerm === raft.term;
-    // Only the new leader counts a leadership transfer as a failure of the old leader. A transfer
-    // before a clean restart is no failure, and only the new leader tracks whether a restart
-    // follows.
+    // After a leadership transfer, only the new leader records a failure of the old leader. A
+    // transfer before a clean restart should not count as a failure, and the other members do not
+    // track whether a restart follows.
     if (wasTransferred && !raft.isLeader) return;
     if (priorities.of(previous) > priorities.of(raft.leader)) this.#failed(previous);
     if (!wasTransferred) return;

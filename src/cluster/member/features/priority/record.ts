@@ -18,7 +18,7 @@ const ROW = object({
   name: string,
   /** The member's --leader-priority at its last start. */
   flag: count,
-  /** Set at run time. It wins over `flag`. */
+  /** The priority set at run time, which takes precedence over `flag`. */
   override: count.optional(),
 });
 
@@ -26,7 +26,7 @@ export type PriorityRecord = Infer<typeof RECORD>;
 const RECORD = object({
   /** The members' priorities. A member with only the default priority has no row. */
   rows: array(ROW),
-  /** An operator chose the leader of this term, so priorities do not move it. */
+  /** The term whose leader an operator chose. Priorities do not move leadership in that term. */
   heldTerm: count.optional(),
 });
 

@@ -24,7 +24,10 @@ function shareOf(used: number, limit: number): number {
   return limit === 0 ? 0 : used / limit;
 }
 
-/** The largest share of any of a prefix's limits that is in use; 0 for a user. */
+/**
+ * The fraction of a prefix quota that is used, by bytes or by keys, whichever is higher. 0 for a
+ * user quota.
+ */
 function fullnessOf({ spec, bytes, keys }: QuotaStatus): number {
   return Math.max(shareOf(bytes, spec.bytesMax), shareOf(keys, spec.keysMax));
 }

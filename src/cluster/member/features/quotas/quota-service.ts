@@ -32,7 +32,10 @@ const LOG_PERIOD_MS = 10_000;
 /** A quota and its usage. A user's request rate covers only requests to this member. */
 export interface QuotaStatus extends Readonly<Usage> {
   readonly spec: QuotaSpec;
-  /** The prefix's existing keys are still being counted, and its limits are not yet enforced. */
+  /**
+   * Whether the prefix's existing keys are still being counted. Its limits are not enforced until
+   * the count ends.
+   */
   readonly isCounting: boolean;
   /** The user's peak rate in the last 5 to 10 minutes, including refused requests. */
   readonly requestsPerSecond: number;
@@ -112,8 +115,8 @@ export class QuotaService implements MemberQuotas {
 
   async delete({ prefix, user }: QuotaSpec, caller: Caller, call?: Presence): Promise<void> {
     const spec = { ...EMPTY_QUOTA, prefix, user };
-    // Check before proposing: a cluster without quotas may have members that cannot apply the
-    // entry.
+    // Check that the quota exists before proposing its deletion. A cluster without quotas may have
+    // members that cannot apply a quota entry.
     if (!this.#table.has(spec)) throw quotaNotFound(spec);
     await this.#propose("delete", spec, caller, call);
   }
@@ -148,7 +151,10 @@ export class QuotaService implements MemberQuotas {
     );
   }
 
-  /** On the leader, proposes the steps of an unfinished initial count, one after the other. */
+  /**
+   * On the leader, continues counting the existing keys under a new prefix quota, by proposing one
+   * counting step at a time.
+   */
   tick(): void {
     const { raft, proposer, logger } = this.#options;
     if (this.#isCounting || !raft.isLeader) return;

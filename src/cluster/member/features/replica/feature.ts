@@ -13,7 +13,7 @@ const LEADER_WAIT_TIMEOUTS = 3;
 export interface MemberReplica {
   /** Whether member `id` is a replica. */
   has(id: bigint): boolean;
-  /** This member is a replica, and serves clients. */
+  /** Whether this member is a replica that serves clients. */
   readonly isServing: boolean;
   /** Resolves if a restarted replica finds no leader, and so starts serving its local data. */
   readonly leaderless: Promise<void>;
