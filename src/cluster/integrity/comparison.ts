@@ -13,7 +13,10 @@ const REPORTS_MAX = 32;
 
 interface Compared {
   agrees: boolean | undefined;
-  /** Newest index at which the member's digest matched ours, and the first later mismatch. */
+  /**
+   * `agreedAt` is the newest log index at which the member's digest matched the local digest.
+   * `differedAt` is the first later index at which the digests differed.
+   */
   agreedAt: number;
   differedAt: number | undefined;
   /** Reported digests in arrival order. Append responses carry older indexes than heartbeats. */
@@ -75,7 +78,9 @@ export class Comparison {
     compared.differedAt = undefined;
   }
 
-  /** The entries within which a member diverged; undefined if no mismatch is known. */
+  /**
+   * The range of log entries within which member `id` diverged; undefined if no mismatch is known.
+   */
   range(id: bigint): DivergenceRange | undefined {
     const compared = this.#members.get(id);
     if (compared?.differedAt === undefined) return undefined;
@@ -100,9 +105,10 @@ export class Comparison {
   }
 
   /**
-   * Returns whether a member's digest matches ours, as input to `verdictOf`. A match counts only at
-   * or after the index of every known mismatch. An earlier match does not show which side the
-   * member is on, because both sides still had the same state then.
+   * Returns whether a member's digest matches the local digest, as input to `verdictOf`. If some
+   * members have diverged, a match is used only if it is at or after the index of every known
+   * mismatch. An earlier match proves nothing, because the divergent members may also have matched
+   * at that index.
    */
   agreementOf(id: bigint, isVoter: boolean): PeerAgreement {
     const { agrees, agreedAt, differedAt, reports } = this.#members.get(id) ?? UNKNOWN;

@@ -55,7 +55,10 @@ export interface ConsistencyOptions {
   readonly isAllStopped: () => boolean;
   /** Clears the cluster-wide alarm. May be called repeatedly. */
   readonly resume: () => void;
-  /** Transfers leadership to one of `to`, which form the majority. May be called repeatedly. */
+  /**
+   * Transfers leadership to a member in `to`, which lists the members with the majority digest. May
+   * be called repeatedly.
+   */
   readonly transferLeadership: (to: readonly bigint[]) => void;
   /** Sends this member's store to `id`. */
   readonly resync: (id: bigint) => void;
@@ -82,8 +85,8 @@ export class Consistency {
   #undecidedSinceMs: number | undefined;
   #hasEntryMismatch = false;
   /**
-   * The newest log index at which the local digest matched a digest that a leader attached to an
-   * entry.
+   * The newest log index at which the local digest matched a leader's digest. Leaders attach their
+   * digests to log entries.
    */
   #entryMatchedAt = 0;
   #isSplitReported = false;
@@ -194,7 +197,10 @@ export class Consistency {
     });
   }
 
-  /** On the leader: whether these members have different states. Quarantined ones do not count. */
+  /**
+   * Whether any two of the members in `ids` are known to have different state digests, ignoring
+   * quarantined members. Only the leader has this information.
+   */
   areKnownToDiffer(ids: readonly bigint[]): boolean {
     const { id: self, quarantined } = this.#options;
     const counts = (id: bigint): boolean => ids.includes(id) && !quarantined().includes(id);
@@ -224,9 +230,9 @@ export class Consistency {
       const isMember = others.some((other) => other.id === id);
       if (id !== SOME_LEADER && !isMember) unresolvedMismatches.forget(id);
     }
-    // A SOME_LEADER mismatch came from a log entry, and does not identify the leader that wrote it.
-    // Treat it as resolved once no voter can contradict our state: that former leader must then
-    // agree with us, be quarantined, or have been removed.
+    // SOME_LEADER marks a mismatch with a digest that an unknown leader attached to a log entry.
+    // Treat the mismatch as resolved once no voter can contradict our state, because the unknown
+    // leader must then agree with us, be quarantined, or have been removed.
     const isNobodyLeft = (id: bigint, index: number): boolean =>
       id === SOME_LEADER && this.isUncontested(index, NOBODY);
     unresolvedMismatches.settle(
@@ -273,10 +279,10 @@ export class Consistency {
   }
 
   /**
-   * Initializes the state digest on a leader that has none. The leader adopts the majority digest
-   * among the members that have one, or starts a new digest chain if there is no majority. It first
-   * waits for all voters to respond, because an absent voter's digest would never match a new
-   * chain.
+   * Initializes the state digest on a leader whose digest is unknown. The leader adopts the
+   * majority digest among the members that report a digest, or starts a new digest chain if there
+   * is no majority. The leader first waits for all voters to respond, because an absent voter's
+   * digest would never match a new chain.
    */
   #establishDigest(): void {
     const chain = this.#options.chain();

@@ -1,12 +1,13 @@
 /**
  * A backend wrapper that folds every write into the state digest (state-chain.ts).
  *
- * All modules write through it, so the digest covers what was actually written. The digest is
- * committed in the same batch as the writes and the applied index, as a row of table `meta` that
- * etcd ignores.
+ * All modules write through this wrapper, so the digest covers what was actually written. The
+ * digest is committed in the same batch as the writes and the applied index, as a row of table
+ * `meta` that etcd ignores.
  *
- * Excluded are optional rows and writes whose timing differs between members: table `local`,
- * deletions by compaction, and the compaction progress row. The scheduled revision is included.
+ * The digest leaves out rows that not every member stores (`isOptional`), and writes whose timing
+ * differs between members: table `local`, deletions by compaction, and the compaction progress row.
+ * It does cover the revision for which a compaction is scheduled.
  */
 import {
   type AppliedPoint,
@@ -44,7 +45,7 @@ const SEEDS = new Map<Table, number>(
   TABLES.map((table) => [table, xxh32(0, Buffer.from(table, "latin1"))]),
 );
 
-/** Whether members with the same state may differ in this row. */
+/** Whether healthy members may differ in this row, so that the state digest must leave it out. */
 function isOptional(table: Table, key: Buffer): boolean {
   if (table === "alarm") return optionalAlarmIn(key) !== undefined;
   return table === "cluster" && OPTIONAL_ROWS.some((row) => row.equals(key));
@@ -152,7 +153,8 @@ export class DigestingBackend implements Backend {
   /** Stores the digest, but only if it is known, because a stored digest is always trusted. */
   #writeDigest(): void {
     const { chain } = this;
-    // The next start would ignore a digest stored for another index, and so miss a divergence.
+    // The stored digest must be for the applied index. Otherwise the member would ignore the digest
+    // at its next start, and could miss a divergence.
     assert(chain.index === this.#inner.applied.index, "the digest must follow the applied index");
     this.beforeCommit?.();
     if (!chain.isKnown || chain.index === this.#written) return;

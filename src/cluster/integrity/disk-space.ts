@@ -1,7 +1,8 @@
 /**
  * Watches free disk space and keeps a reserve for deletes, compactions, leases and membership
- * changes. Below the reserve the owner raises NOSPACE, which rejects writes that need space before
- * a WAL or store write can fail. The alarm is cleared when space is available again (QU-02).
+ * changes. When free space falls below the reserve, the member raises the NOSPACE alarm. The alarm
+ * rejects requests that need more space, so that WAL and store writes do not fail on a full disk.
+ * It is cleared when space is available again (QU-02).
  */
 import type { Disk, DiskSpaceFound, Timer, Timers } from "#io";
 

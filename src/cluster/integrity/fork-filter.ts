@@ -21,7 +21,10 @@ import { MEMBERS_MAX } from "./watermarks.ts";
 
 const { HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP } = MessageType;
 const VOTING: ReadonlySet<number> = new Set([PRE_VOTE, PRE_VOTE_RESP, VOTE, VOTE_RESP]);
-/** Limit on the lineage spans in a vote message, which must fit into one network round trip. */
+/**
+ * The most spans of a lineage (the summary of a member's writes) that a vote message carries. The
+ * limit keeps the message small enough to be sent in one network round trip.
+ */
 const VOTE_SPANS_MAX = 64;
 /**
  * How many election timeouts a member waits before reporting a fork, when rolled-back peers block
@@ -41,11 +44,17 @@ const TIMELINE_REPORT = object({
    * log has more writes than `lineage`.
    */
   logged: LINEAGE.optional(),
-  /** In a handshake response: the request proved that the responder's disk was rolled back. */
+  /**
+   * Set in a handshake response if the handshake request proved that the responder's disk was
+   * rolled back.
+   */
   wasRolledBack: boolean.optional(),
 });
 
-/** Returns undefined for etcd and for releases before 0.6.0, which do not send a report. */
+/**
+ * Parses a peer's timeline report. Returns undefined if there is none, as with etcd and releases
+ * before 0.6.0.
+ */
 export function parseTimelineReport(json: string | undefined): TimelineReport | undefined {
   return json === undefined ? undefined : parseAs(TIMELINE_REPORT, json);
 }
@@ -58,7 +67,7 @@ export interface ForkFilterOptions {
   readonly send: (message: Message) => void;
   readonly nowMs: () => number;
   readonly electionTimeoutMs: number;
-  /** Called for each message that shows its sender to be forked. */
+  /** Called for each message which shows that its sender is on a different timeline of a fork. */
   readonly onFork: (peer: bigint, theirs: TimelineReport) => void;
 }
 
@@ -110,7 +119,10 @@ export class ForkFilter {
     return false;
   }
 
-  /** Returns the sender's lineage if the sender is forked from this member, else undefined. */
+  /**
+   * Checks whether the sender and this member are on different timelines of a fork. If so, returns
+   * the sender's lineage (the summary of its writes); otherwise undefined.
+   */
   #forkIn(message: Message, theirs: TimelineReport): Lineage | undefined {
     const { lineage, logged = lineage, hasLeader } = this.#options.own();
     if (areForked(theirs.wasRolledBack ? logged : lineage, theirs.lineage)) return theirs.lineage;

@@ -43,13 +43,19 @@ const LEADING: ReadonlySet<number> = new Set([
 const FORWARDED: ReadonlySet<number> = new Set([PROP, BOUND_PROP, READ_INDEX, RENEW]);
 const APPLIED = "=";
 const UNDECIDED = "?";
-/** Limit on remembered incarnation proposals: each leader makes one until one is committed. */
+/**
+ * How many proposed incarnation IDs are remembered. There can be several, because each new leader
+ * proposes an ID until a proposal is committed.
+ */
 const PROPOSED_MAX = 16;
 /** An entry larger than this cannot be an incarnation proposal, and is not decoded. */
 const PROPOSAL_BYTES_MAX = 128;
 
 export interface IncarnationFilterOptions {
-  /** This member's incarnation; undefined until it has applied one. */
+  /**
+   * Returns this member's cluster incarnation ID; undefined until the entry that sets it is
+   * applied.
+   */
   readonly own: () => string | undefined;
   /** The log entries that were not yet applied at startup. */
   readonly unapplied: readonly Entry[];
@@ -90,9 +96,10 @@ export class IncarnationFilter {
   takes(message: Message): boolean {
     const { type, from } = message;
     if (CLAIMING.has(type)) this.#record(from, message.incarnation);
-    // Prefer the incarnation claim in the message to the sender's recorded claim. A forwarded
-    // request carries its own claim, since it can be the first message from a peer. That claim is
-    // not recorded for `from`, because it may belong to a member that relayed the request.
+    // Find the incarnation ID that the sender claims: use the claim in the message, or else the
+    // last claim recorded for the sender. A forwarded request carries a claim, since it can be the
+    // first message from a peer. A forwarded request's claim is not recorded for `from`, because it
+    // may come from another member that relayed the request.
     const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
@@ -117,7 +124,10 @@ export class IncarnationFilter {
     return own === undefined || incarnation === undefined || incarnation === own;
   }
 
-  /** The claim for the applied incarnation. It is cached, since it cannot change at run time. */
+  /**
+   * Returns "=<incarnation>", which tells peers the incarnation ID that this member has applied;
+   * undefined if it has applied none. The text is cached, since it cannot change at run time.
+   */
   #appliedClaim(): string | undefined {
     if (this.#ownClaim !== undefined) return this.#ownClaim;
     const own = this.#own();
@@ -131,8 +141,9 @@ export class IncarnationFilter {
   }
 
   /**
-   * Records the incarnation IDs proposed in an append as the sender's claim. This member may apply
-   * one of them before the next heartbeat updates the claim.
+   * Records that the sender of an append has the incarnation IDs proposed by the append's entries
+   * in its log. This cannot wait for the sender's next heartbeat, because this member may apply
+   * such an entry before then.
    */
   #learnProposals({ from, entries }: Message, claim: string | undefined): void {
     if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;

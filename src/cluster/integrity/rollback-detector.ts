@@ -50,8 +50,8 @@ export interface RollbackDetectorView {
   readonly applied: number;
   readonly isLeader: boolean;
   /**
-   * This member is leader, and its vote for itself is durable. It can win the election on the
-   * others' votes before that write completes (Raft thesis, 10.2.1).
+   * Whether this member is leader and its vote for itself is durable. A member can win an election
+   * with its peers' votes before its own vote has reached the disk (Raft thesis, 10.2.1).
    */
   readonly isLeaderOnDisk: boolean;
 }
@@ -69,7 +69,7 @@ export interface RollbackDetectorOptions {
   readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
-  /** The other voters according to this member's peers. Used while its own log is empty. */
+  /** The other voters, as listed by this member's peers. Used while the local log is empty. */
   readonly listedVoters?: readonly bigint[];
   /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
@@ -78,7 +78,10 @@ export interface RollbackDetectorOptions {
   readonly save: () => Promise<boolean>;
   /** Called when peer `id` has restarted, so its earlier acknowledgements must no longer count. */
   readonly onNewBootEpoch: (id: bigint) => void;
-  /** This member has responded to a peer's handshake, so the peer will accept its heartbeats. */
+  /**
+   * Called after this member responds to a peer's handshake. From then on, the peer accepts this
+   * member's heartbeats.
+   */
   readonly onAnswered?: () => void;
   /** Called at most once, when this member is proven to have lost Raft state. */
   readonly proven: (loss: Loss) => void;
@@ -109,7 +112,10 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
   HELLO,
   HELLO_RESP,
 ]);
-/** Handshakes are retried at each of the first HANDSHAKES_EAGER ticks, then at this interval. */
+/**
+ * An unanswered handshake is retried at every tick for the first HANDSHAKES_EAGER ticks, and then
+ * once every HANDSHAKE_TICKS ticks.
+ */
 const HANDSHAKE_TICKS = 10;
 const HANDSHAKES_EAGER = 10;
 /**
@@ -120,9 +126,12 @@ const SURVIVOR_TICKS = 200;
 
 interface Heard {
   readonly note: Buffer;
-  /** `Watermarks.epochsVersion` after processing the boot epochs attached to the peer's message. */
+  /**
+   * The value of `Watermarks.epochsVersion` just after the peer's note was processed. If the
+   * version has changed since, an identical note must be processed again.
+   */
   readonly epochsVersion: number;
-  /** When the peer last sent these same boot epochs. */
+  /** When the peer last sent this note, in monotonic milliseconds. */
   atMs: number;
 }
 
@@ -151,8 +160,8 @@ export class RollbackDetector {
   readonly #holdfastPeers = new Set<bigint>();
   readonly #compared = new Map<bigint, Position>();
   /**
-   * The last `Message.note` from each peer that held only boot epochs. An identical note is not
-   * processed again.
+   * For each peer, the last `Message.note` that carried boot epochs but no watermarks. It is kept
+   * so that repeats of the same note can be skipped.
    */
   readonly #heard = new Map<bigint, Heard>();
   #isQuarantined = false;
@@ -188,14 +197,17 @@ export class RollbackDetector {
     return this.#acceptedAtCommit === this.#options.view().committed;
   }
 
-  /** This member may not campaign yet: it lacks handshakes, or its log is behind its peers'. */
+  /**
+   * Whether this member is not quarantined but may not campaign yet, because too few peers have
+   * completed the handshake or its log is behind their logs.
+   */
   get isSuspect(): boolean {
     return !this.#isQuarantined && !this.mayCampaign;
   }
 
   /**
-   * Time since the last append or acknowledgement from `id`, neither of which a
-   * quarantined member sends. Infinite if there has been none.
+   * Milliseconds since the last append or acknowledgement from member `id`; Infinity if there has
+   * been none. The time keeps growing for a quarantined member, which sends neither message.
    */
   silentMs(id: bigint): number {
     return this.#nowMs - (this.#heard.get(id)?.atMs ?? Number.NEGATIVE_INFINITY);
@@ -217,7 +229,10 @@ export class RollbackDetector {
     return isEmpty && protection === "strict" ? listedVoters : voters;
   }
 
-  /** Checks the disk against this member's own watermark from the witness file. */
+  /**
+   * Checks for a disk rollback, by comparing this member's disk with the watermark saved in the
+   * witness file. Ignores a watermark that belongs to another member.
+   */
   witnessed(watermark: Watermark): void {
     if (watermark.id === this.#options.id) this.#check(watermark);
   }
@@ -311,8 +326,9 @@ export class RollbackDetector {
   }
 
   /**
-   * The voters whose logs a candidate must match to get this member's vote. Empty unless this
-   * member has just started with an empty log, whose loss an operator accepted.
+   * The voters that may still have the data that this member lost. To get this member's vote, a
+   * candidate's log must be as up to date as their logs. The list is empty unless this member has
+   * just started with an empty log after an operator accepted the data loss.
    */
   #survivors(): readonly bigint[] {
     const { bootEpoch, view, listedVoters = [] } = this.#options;
@@ -461,8 +477,9 @@ export class RollbackDetector {
   }
 
   /**
-   * Checks this member's disk against a peer's watermark of it. The handshake is complete only when
-   * a response carries this member's current boot epoch.
+   * Checks this member's disk against the watermark that a peer keeps for this member. Also marks
+   * the handshake with the peer as complete, if the message is a handshake response that carries
+   * this member's current boot epoch.
    */
   #checkOwnWatermark(message: Message, watermark: Watermark): void {
     const { bootEpoch } = this.#options;
@@ -488,7 +505,10 @@ export class RollbackDetector {
     }
   }
 
-  /** Forgets removed members. `#learn` ignores what peers still report about them. */
+  /**
+   * Drops all state about removed members. The state does not return, because `#learn` ignores
+   * peers' reports about removed members.
+   */
   forgetRemoved(): void {
     const { isRemoved } = this.#options;
     this.watermarks.forget(isRemoved);

@@ -15,7 +15,10 @@ import { isDamage } from "./damage.ts";
 /** Bytes verified per step: the store's on a worker thread, and the WAL's on the main thread. */
 const STORE_SLICE_BYTES = 512 * 1024;
 const WAL_SLICE_BYTES = 128 * 1024;
-/** Scrubbing is the least urgent maintenance, so it gets a quarter of the pacer's rate. */
+/**
+ * Each scrubbed byte is charged to the maintenance rate limiter as this many bytes. Scrubbing is
+ * the least urgent maintenance, so it runs at a quarter of the rate.
+ */
 const COST_PER_BYTE = 4;
 /** The pause while the store cannot be read, as during defragmentation. */
 const WAIT_MS = 250;
@@ -47,7 +50,10 @@ export class Scrubber {
   /** Totals since startup. */
   bytes = 0;
   passes = 0;
-  /** Set while passes fail for a reason other than corruption: how many did, and the last error. */
+  /**
+   * The number of failed scrub passes and the last error. Set only while passes are failing for a
+   * reason other than corruption.
+   */
   problem: { readonly failures: number; readonly cause: string } | undefined;
   readonly #options: ScrubberOptions;
   #timer: Timer | undefined;
@@ -101,7 +107,7 @@ export class Scrubber {
         if (next === undefined) return true;
         lo = next;
       } catch (error) {
-        // If the store was replaced meanwhile, the error does not concern the new one.
+        // Ignore the error if the scrubber was closed, or the store was replaced, during the scan.
         if (this.#isClosed || scanned !== backend()) return false;
         if (isDamage(error)) onStoreDamage(error);
         else this.#warn("cannot verify the store's checksums; retrying in a minute", error);

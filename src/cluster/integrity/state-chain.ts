@@ -36,7 +36,7 @@ export class StateChain {
   readonly #ringA = new Int32Array(CHAIN_ENTRIES);
   readonly #ringB = new Int32Array(CHAIN_ENTRIES);
 
-  /** Starts the chain at `index` with `digest`. Without one, the chain is marked as unknown. */
+  /** Starts the digest chain at log index `index`. If `digest` is undefined, `isKnown` is false. */
   constructor(index: number, digest: StateDigest | undefined) {
     assert(
       digest === undefined || digest.index === index,
@@ -104,7 +104,8 @@ export class StateChain {
     const missingB = (digest.b - (this.#ringB[slot] as number)) | 0;
     this.#a = (this.#a + Math.imul(missingA, power(MULTIPLIER_A, steps))) | 0;
     this.#b = (this.#b + Math.imul(missingB, power(MULTIPLIER_B, steps))) | 0;
-    // The remembered digests of earlier indexes predate the adoption, and are invalid.
+    // Drop the digests kept for earlier indexes. They were computed before the peer's digest was
+    // adopted, so they are invalid.
     this.#indexes.fill(-1);
     this.#remember();
     this.isKnown = true;
@@ -128,7 +129,7 @@ export function formatDigest({ a, b }: StateDigest): string {
   return (a >>> 0).toString(16).padStart(8, "0") + (b >>> 0).toString(16).padStart(8, "0");
 }
 
-/** Every bit of the result depends on every bit of `value`. */
+/** Mixes the bits of `value`, so that every bit of the result depends on every input bit. */
 function spread(value: number): number {
   let mixed = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);

@@ -37,7 +37,10 @@ export class UnresolvedMismatches {
     this.#save();
   }
 
-  /** Call it when member `id` has a matching digest again, is found divergent, or is removed. */
+  /**
+   * Drops the recorded mismatch with member `id`. Call it when the member's digest matches again,
+   * or when the member is found divergent or is removed.
+   */
   forget(id: bigint): void {
     if (this.#differedAt.delete(id)) this.#save();
   }

@@ -30,7 +30,10 @@ export type DigestVerdict =
   /** All voters have been compared, and no digest has a strict majority. */
   | { readonly kind: "split" };
 
-/** Decides by majority which members have diverged. `isVoter` refers to the local member. */
+/**
+ * Decides by majority which members have diverged. `isVoter` is whether the local member is a
+ * voter.
+ */
 export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): DigestVerdict {
   const wrong = others.filter(({ agrees }) => agrees === false);
   if (wrong.length === 0) return { kind: "alike" };

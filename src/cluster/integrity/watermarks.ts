@@ -85,8 +85,9 @@ export class Watermarks {
   }
 
   /**
-   * What a member had made durable before its latest restart. Unlike the current watermark, this
-   * keeps the boot epoch in which the member voted and acknowledged entries, for `earlierLossOf`.
+   * Returns a member's watermark from before its latest restart. `earlierLossOf` needs it because,
+   * unlike the current watermark, it still has the boot epoch in which the member voted and
+   * acknowledged entries.
    */
   superseded(id: bigint): Watermark | undefined {
     return this.#superseded.get(id);
@@ -104,8 +105,8 @@ export class Watermarks {
   observeEpoch(id: bigint, bootEpoch: BootEpoch): EpochComparison {
     const row = this.of(id);
     if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
-    // If we learned this boot epoch from other peers, we may know its number but not its random
-    // nonce. The same number is then not stale.
+    // A boot epoch that we learned indirectly from other peers may lack its random nonce (0). In
+    // that case, do not treat a message with the same epoch number as stale.
     const isNamed = bootEpoch.epoch === row.epoch && row.nonce === 0;
     if (bootEpoch.epoch <= row.epoch && !isNamed) return "stale";
     this.#set({ ...row, ...(bootEpoch.base > row.base ? NO_PROMISE : {}), ...bootEpoch });
@@ -152,7 +153,9 @@ export class Watermarks {
     return merged.epoch > row.epoch;
   }
 
-  /** Like `merge`, when only the boot epoch is reported. */
+  /**
+   * Raises a member's known boot epoch to the epoch that a peer reported. Returns whether it rose.
+   */
   raise({ id, epoch }: MemberEpoch): boolean {
     const row = this.of(id);
     if (epoch <= row.epoch) return false;
@@ -273,8 +276,9 @@ export function lossOf(durable: DurableState, watermark: Watermark): string | un
 }
 
 /**
- * Like `lossOf`, for a rollback that later restarts and writes have hidden. Checks the watermark
- * against the member's records of its earlier starts, from the watermark's boot epoch onward.
+ * Detects a disk rollback that `lossOf` misses because the member has restarted and written more
+ * since. Checks the watermark against the records of the member's earlier starts, from the
+ * watermark's boot epoch onward.
  */
 export function earlierLossOf(
   bootEpoch: BootEpoch & { readonly boots?: readonly BootRecord[] },

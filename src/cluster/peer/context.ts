@@ -87,7 +87,9 @@ function commonHeaders(context: Identity): Record<string, string> {
   };
 }
 
-/** `code` of a failed system call, or the message of anything else. */
+/**
+ * A short description of an error: the `code` of a failed system call, or else the error's message.
+ */
 export function reasonOf(error: unknown): string {
   const { code, message } = error as { code?: unknown; message?: string };
   return typeof code === "string" ? code : (message ?? String(error));

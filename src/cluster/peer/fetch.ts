@@ -6,7 +6,9 @@ import { HEADER, parseId } from "./versions.ts";
 
 export interface FetchOptions {
   readonly http: HttpClient;
-  /** Per URL. Applies separately to connecting and to waiting for the response. */
+  /**
+   * The timeout for each URL. It applies separately to connecting and to waiting for the response.
+   */
   readonly timeoutMs: number;
 }
 
@@ -48,7 +50,10 @@ export async function fetchVersions(options: FetchOptions, url: string): Promise
   return decodeVersions(text);
 }
 
-/** Identifies the process at a peer URL. The member ID is 0 if none is sent, as with etcd. */
+/**
+ * Fetches the identity of the process at a peer URL. The member ID is 0 if the process does not
+ * report it, as with etcd.
+ */
 export async function fetchIdentity(
   options: FetchOptions,
   url: string,
@@ -62,7 +67,7 @@ export async function fetchHeaders(options: FetchOptions, url: string): Promise<
   return (await get(options, url, "/version")).headers;
 }
 
-/** Whether a downgrade is in progress. etcd before 3.5 does not have this route. */
+/** Asks a peer whether a downgrade is in progress. etcd before 3.5 does not have this route. */
 export async function fetchDowngradeEnabled(options: FetchOptions, url: string): Promise<boolean> {
   const { text } = await get(options, url, "/downgrade/enabled");
   return text.trim() === "true";

@@ -69,7 +69,7 @@ export class ForwardedRequests {
   readonly #picker: UrlPicker;
   readonly #metrics: TransportMetrics;
   #inFlight = 0;
-  /** Counts the responses from this member, as soon as each begins to arrive. */
+  /** How many responses the peer has sent. A response is counted as soon as it begins to arrive. */
   #responses = 0;
   readonly #waiting: Waiter[] = [];
 
@@ -168,8 +168,8 @@ export class ForwardedRequests {
 
   async prepareRemoval(): Promise<void> {
     const answer = await this.#request({ method: "POST", target: PREPARE_REMOVAL_TARGET });
-    // Accept a 404: etcd and releases up to 0.5.0 lack this route, so they are removed without
-    // first finishing their writes.
+    // Accept a 404. Members that run etcd or a release up to 0.5.0 lack this route, and are removed
+    // without first finishing their writes.
     if (answer.status !== 200 && answer.status !== 404) throw unexpected(answer);
   }
 

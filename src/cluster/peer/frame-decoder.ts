@@ -53,7 +53,7 @@ export class FrameDecoder {
   #step: Step;
   /** Length in bytes of the field that is expected next. */
   #need: number;
-  /** The part of that field received so far, if it spans chunks. */
+  /** The bytes received so far of a field that spans several chunks. */
   #held: Buffer = NOTHING;
   #heldBytes = 0;
   #term = 0;

@@ -1,8 +1,14 @@
 /** The limits of the peer transport, each with what happens when it is reached. */
 
-/** Messages queued for one stream (PE-36). If exceeded: dropped, and reported unreachable. */
+/**
+ * The most messages queued for one stream (PE-36). Further messages are dropped, and the peer is
+ * reported as unreachable.
+ */
 export const STREAM_QUEUE_MESSAGES_MAX = 4096;
-/** Bytes queued for one stream. Further messages are dropped, and reported unreachable. */
+/**
+ * The most bytes queued for one stream. Further messages are dropped, and the peer is reported as
+ * unreachable.
+ */
 export const STREAM_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 /** Frames of one event-loop iteration are batched; a batch of this size is flushed at once. */
 export const FLUSH_BYTES = 64 * 1024;
@@ -15,25 +21,42 @@ export const WRITE_BYTES_MAX = 256 * 1024;
 export const YIELD_BYTES = 1024 * 1024;
 /** Concurrent message POSTs to one member (PE-36). */
 export const PIPELINE_WORKERS = 4;
-/** Messages queued for a POST. Further ones are dropped, and reported unreachable. */
+/**
+ * The most messages waiting to be POSTed to one peer. Further messages are dropped, and the peer is
+ * reported as unreachable.
+ */
 export const PIPELINE_QUEUE_MAX = 64;
 export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 
-/** One message, or all entries of one append frame (PE-31). If exceeded: the stream is closed. */
+/**
+ * Size limit of one message, or of all entries in one append frame (PE-31). If exceeded: the stream
+ * is closed.
+ */
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
-/** Most entries in one append frame (over 1 MiB's worth). If exceeded: the stream is closed. */
+/**
+ * The most entries in one append frame, which is more than fit into a 1 MiB append. If exceeded:
+ * the stream is closed.
+ */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
-/** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
+/**
+ * The most bytes allocated in advance for a frame, whatever length the peer declares. Beyond this
+ * size, the buffer grows only as data arrives.
+ */
 export const TRUSTED_BYTES = 1024 * 1024;
 /** Size limit of the Raft message before a snapshot file (PE-04). Larger ones get HTTP 400. */
 export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 /** Body size limit of lease requests (PE-09) and other small RPCs. Larger ones get HTTP 400. */
 export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** A response that lists all keys of a lease (PE-10). If exceeded: the request fails. */
+/**
+ * Size limit of a response that lists all keys of a lease (PE-10). If exceeded: the request fails.
+ */
 export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 
-/** A stream idle for this long is closed (PE-34). Link heartbeats are sent at a third of it. */
+/**
+ * A stream that is idle for this long is closed (PE-34). To keep a stream open, its sender writes
+ * three link heartbeats in this time.
+ */
 export const READ_TIMEOUT_MS = 5_000;
 export const WRITE_TIMEOUT_MS = 5_000;
 /**
@@ -76,11 +99,14 @@ export const CLOSE_MS = 200;
 /** The timeout of a peer RPC is this plus two election timeouts, like etcd's request timeout. */
 export const REQUEST_TIMEOUT_BASE_MS = 5_000;
 /**
- * Concurrent peer RPCs to one member, each on its own connection. If exceeded: they wait, because
+ * The most concurrent RPCs to one peer, each on a separate connection. Further RPCs wait, because
  * the peer accepts a limited number of connections and Raft needs some of them.
  */
 export const FORWARDED_CONCURRENCY = 8;
-/** A distant member gets one concurrent peer RPC per millisecond of its round trip, up to this. */
+/**
+ * Upper limit on concurrent RPCs to a distant peer, which is allowed one concurrent RPC for each
+ * millisecond of round-trip time.
+ */
 export const FORWARDED_CONCURRENCY_MAX = 32;
 /** Timeout of a HashKV request, which reads the whole store. */
 export const HASH_MS = 60_000;

@@ -13,7 +13,9 @@ const SAMPLES_KEPT = 40;
 export class PacketLoss {
   #samples = 0;
   #wasRetransmitting = false;
-  /** The samples at which the last runs began, oldest first. */
+  /**
+   * The sample numbers at which the latest runs of TCP retransmission timeouts began, oldest first.
+   */
   #runs: number[] = [];
 
   /**

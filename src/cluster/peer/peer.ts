@@ -25,7 +25,8 @@ import { UrlPicker } from "./url-picker.ts";
 import { takesCompressedStores, takesStores } from "./versions.ts";
 
 /**
- * etcd's log message. Start scripts wait for it to learn that the cluster still has this member.
+ * A log message copied from etcd. Start scripts wait for this text as proof that this member still
+ * belongs to the cluster.
  */
 const ESTABLISHED = "established TCP streaming connection with remote peer";
 
@@ -33,7 +34,7 @@ const ESTABLISHED = "established TCP streaming connection with remote peer";
 export interface PeerEvents {
   readonly schedule: (writer: StreamWriter) => void;
   readonly onMessage: (from: Peer, message: Message) => void;
-  /** A peer says that this member was removed. */
+  /** Called when a peer reports that this member was removed from the cluster. */
   readonly onRemoved: () => void;
   /** A peer reports that another process is already running with this member's ID. */
   readonly onDuplicate: () => void;
@@ -61,7 +62,7 @@ export class Peer {
   readonly #prober: Prober;
   #msgapp: StreamWriter | undefined;
   #message: StreamWriter | undefined;
-  /** An inbound stream has been up since `processGone` was last reported. */
+  /** Whether an inbound stream has been up since the peer's process was last reported as exited. */
   #wasUp = false;
   #isReporting = false;
   #isStopped = false;
@@ -136,7 +137,9 @@ export class Peer {
     return this.release !== undefined && this.release.version !== "";
   }
 
-  /** See `PeerNetwork.mayRespond`. */
+  /**
+   * Whether the peer is connected and runs Holdfast, or the first dial to it is still under way.
+   */
   get mayRespond(): boolean {
     if (this.metrics.isActive) return this.isHoldfast;
     return this.#readers.every((reader) => !reader.hasFailed);
@@ -197,7 +200,7 @@ export class Peer {
     else return;
     this.#context.logger.info("lost a stream to a peer", this.#fields(writer.kind, reason));
     this.metrics.sentFailures.add();
-    // The stream's queued messages are lost.
+    // Report the peer as unreachable, because the messages queued on the stream are lost.
     this.#reportUnreachable();
     this.#changed();
   }
@@ -206,7 +209,8 @@ export class Peer {
     const inbound = this.#readers.filter((reader) => reader.isUp).length;
     this.metrics.streams =
       Number(this.#msgapp !== undefined) + Number(this.#message !== undefined) + inbound;
-    // Only inbound streams count: the kernel accepts writes to a frozen or dead peer for minutes.
+    // The peer is active only if an inbound stream is up. An outbound stream proves nothing,
+    // because the kernel accepts writes to a frozen or dead peer for minutes.
     const isActive = inbound > 0;
     if (isActive === this.metrics.isActive) return;
     this.metrics.isActive = isActive;
@@ -219,7 +223,8 @@ export class Peer {
 
   send(message: Message): void {
     if (this.isHoldfast) return this.#send(message);
-    // The peer may be etcd, so convert the entries. A Holdfast peer understands both forms.
+    // Convert the entries to a form that is safe for etcd, since the peer may run etcd. A Holdfast
+    // peer understands the converted entries too.
     this.#send({ ...message, entries: message.entries.map(entryForEtcd) });
   }
 
@@ -267,7 +272,8 @@ export class Peer {
     this.packetLoss.sample(this.#message?.isRetransmitting === true);
     for (const writer of [this.#msgapp, this.#message]) {
       if (writer?.isUndelivered !== true) continue;
-      // Raft does not resend proposals, so end the stream gracefully: they may still arrive.
+      // End the stream gracefully, so that proposals already written to it may still arrive. Raft
+      // does not resend lost proposals.
       writer.end();
       timers.after(writeTimeoutMs, () => writer.close());
       this.#detach(writer, "the peer's host acknowledges no data");

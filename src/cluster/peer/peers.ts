@@ -156,7 +156,10 @@ class Network implements PeerNetwork {
     this.#context.handler.removedByPeers();
   }
 
-  /** Closes the transport of a cloned member for good, so it cannot take over from the original. */
+  /**
+   * Called when this process turns out to be a clone of a running member. Closes the transport
+   * permanently, so that the clone cannot take over from the original.
+   */
   #onDuplicate(): void {
     if (this.#isClosed) return;
     void this.close();

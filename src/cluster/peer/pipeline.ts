@@ -44,8 +44,8 @@ interface Queued {
   readonly bytes: Buffer;
   readonly isProposal: boolean;
   /**
-   * The message's type, if it is a response that a later one of the same type makes redundant. The
-   * later response then replaces it in the queue.
+   * The type of message that replaces this message in the queue. Set only for a response that a
+   * later response of the same type makes redundant.
    */
   readonly supersededBy: number | undefined;
 }
@@ -57,7 +57,7 @@ export class Pipeline {
   #queue: Queued[] = [];
   #bytes = 0;
   #busy = 0;
-  /** The last POST succeeded, and the pipeline has not been idle since. */
+  /** Whether the last POST succeeded and the pipeline has not been idle since. */
   #isAnswering = false;
   #lastWarning = "";
 
@@ -113,8 +113,8 @@ export class Pipeline {
   }
 
   /**
-   * Drops the entries that were abandoned while the proposal was queued, which can take many dial
-   * timeouts. Returns undefined if no entry is left.
+   * Removes from an encoded proposal the entries that no client is waiting for any more. A proposal
+   * can stay queued for many dial timeouts. Returns undefined if no entry is left.
    */
   #withoutAbandoned(bytes: Buffer): Buffer | undefined {
     const { handler } = this.#context;
@@ -126,7 +126,7 @@ export class Pipeline {
     return entries.length === 0 ? undefined : marshal(encodeRaftMessage, { ...message, entries });
   }
 
-  /** Resolves to whether the peer took the message. */
+  /** POSTs one encoded message, and resolves to whether the peer accepted it. */
   async #post(body: Buffer): Promise<boolean> {
     const { dialTimeoutMs, http, readTimeoutMs } = this.#context;
     const { onRemoved, onUnreachable, picker, sentBytes, sentFailures } = this.#options;

@@ -40,7 +40,10 @@ export class ProcessCheck {
     this.#options = options;
   }
 
-  /** Records the process id with which the member accepted a stream dialed to its URL. */
+  /**
+   * Records the process ID in the response to a stream that we dialed. The process that responds at
+   * the member's URL is the real member.
+   */
   responded(headers: HttpHeaders): void {
     this.#admitted = headers[HEADER.process];
   }
@@ -80,7 +83,10 @@ export class ProcessCheck {
   }
 }
 
-/** Compares cluster and incarnation IDs. A member without data has no incarnation ID to compare. */
+/**
+ * Whether two sets of headers have the same cluster ID and incarnation ID. A missing incarnation
+ * ID, as from a member without data, matches any ID.
+ */
 function isSameCluster(one: HttpHeaders, other: HttpHeaders): boolean {
   const [ours, theirs] = [one[HEADER.incarnation], other[HEADER.incarnation]];
   const isSameIncarnation = ours === undefined || theirs === undefined || ours === theirs;

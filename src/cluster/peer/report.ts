@@ -19,7 +19,10 @@ export function reportHeaders(report: PeerReport): HttpHeaders {
   };
 }
 
-/** Asks all peer URLs at once. A URL that does not respond, or knows no members, has no report. */
+/**
+ * Fetches a report from each peer URL in parallel. Leaves out peers that do not respond or that
+ * list no members.
+ */
 export async function fetchPeerReports(
   options: FetchOptions,
   urls: readonly string[],

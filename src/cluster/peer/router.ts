@@ -132,8 +132,9 @@ export class Router {
   }
 
   /**
-   * Rejects members of another incarnation or timeline, before any route can tell them that they
-   * were removed.
+   * Rejects a sender from another incarnation of the cluster, or from another timeline of a fork.
+   * This runs before the route's handler, which might otherwise tell the sender that it was
+   * removed.
    */
   #checkIncarnation({ headers }: HttpStreamRequest): void {
     const { handler } = this.#context;
@@ -169,7 +170,10 @@ export class Router {
     if (from !== 0n && urls.length > 0) this.#options.addRemote(from, urls);
   }
 
-  /** Serves a stream (PE-01, PE-02, PE-38). Checks: removed sender, unknown sender, recipient. */
+  /**
+   * Serves a Raft stream that a peer dialed (PE-01, PE-02, PE-38). Rejects the request if the
+   * sender was removed, the sender is unknown, or the recipient is not this member.
+   */
   #stream(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
     this.#checkSender(request);

@@ -15,11 +15,11 @@ const BLOCK_BYTES_MAX = 1024 * 1024;
 /** The link speed, in bytes per millisecond, above which compression would slow a transfer. */
 const FAST_BYTES_PER_MS = 256 * 1024;
 /**
- * Cap, in both directions, on the time budget for compression. The budget is the time spent waiting
- * for the link minus the time spent compressing.
+ * The time budget for compression is kept within plus or minus this many milliseconds. The budget
+ * is the time spent waiting for the link minus the time spent compressing.
  */
 const CREDIT_MS_MAX = 100;
-/** After a block that shrank by less than a quarter, this many are sent plain. */
+/** How many blocks are sent uncompressed after a block that shrank by less than a quarter. */
 const SKIPPED_BLOCKS = 32;
 const USEFUL_RATIO = 0.75;
 /** From this size on, a decompressed block does not share its buffer, so it can be freed. */
@@ -116,6 +116,7 @@ async function* expand(
     throw new MalformedError(`a block holds ${plain.length} bytes instead of ${plainBytes}`, 0);
   }
   yield plain;
-  // Free it now: left to the garbage collector, blocks would cause frequent major collections.
+  // Free the decompressed block now. Left to the garbage collector, blocks would cause frequent
+  // major collections.
   if (plainBytes >= UNPOOLED_BYTES) freeBuffer(plain.buffer);
 }

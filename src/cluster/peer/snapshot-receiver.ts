@@ -155,13 +155,16 @@ async function* countedChunks(
   }
 }
 
-/** Returns 0 if `text` is absent, and undefined if it is not a number. */
+/**
+ * Parses a snapshot's byte offset. Returns 0 if `text` is absent, and undefined if it is not a
+ * number.
+ */
 function parseOffset(text: string | undefined): number | undefined {
   if (text === undefined) return 0;
   return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** Returns undefined for a format that this version does not know. */
+/** Parses a snapshot format, which defaults to bbolt. Returns undefined for an unknown format. */
 function parseFormat(text: string | undefined): SnapshotFormat | undefined {
   if (text === undefined) return "bbolt";
   return text === STORE_FORMAT ? "store" : undefined;

@@ -71,7 +71,10 @@ export class SnapshotSender {
     this.#options = options;
   }
 
-  /** Takes ownership of `source`. A send while another is in progress is reported as failed. */
+  /**
+   * Starts sending a snapshot, and takes ownership of `source`. If a transfer is already in
+   * progress, the new transfer is reported as failed.
+   */
   send(message: Message, source: SnapshotSource): void {
     if (this.#isBusy || this.#stop.signal.aborted) {
       source.close();
@@ -152,8 +155,9 @@ export class SnapshotSender {
     transfer.keptBytes = Math.max(transfer.keptBytes, kept);
     const checksum = transfer.checksum.rewound(kept);
     transfer.checksum = checksum;
-    // A Holdfast store file may change between reads, so resume where the running checksum ends,
-    // even if the peer has kept more.
+    // Resume a Holdfast store file at the offset that our checksum has reached, even if the peer
+    // has kept more bytes. The file may change between reads, so we cannot reread those extra bytes
+    // to checksum them.
     const offset = source.format === "store" ? checksum.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),
@@ -213,7 +217,8 @@ export class SnapshotSender {
     const body = await readAll(answer.body, FORWARDED_BYTES_MAX, forwardTimeoutMs);
     const text = body.toString("latin1").trim();
     if (answer.status !== 200) throw new Error(statusText(answer.status, text));
-    // The peer may have restarted since the transfer began, even with an earlier release.
+    // Check again that the peer accepts compressed values. It may have restarted since the transfer
+    // began, possibly with an earlier release.
     if (hasCompressedValues && !takesCompressedStores(answer.headers)) {
       throw new SnapshotRejected("the peer no longer accepts compressed values");
     }
@@ -232,7 +237,10 @@ async function* bodyOf(message: Message, file: AsyncIterable<Buffer>): AsyncGene
   yield* file;
 }
 
-/** The file from `offset` on. Earlier bytes are read only if not yet hashed. */
+/**
+ * Yields the snapshot file from `offset` on, and updates the transfer's checksum. Bytes before
+ * `offset` are read only if the checksum does not cover them yet.
+ */
 async function* fileFrom({ source, checksum }: Transfer, offset: number): AsyncGenerator<Buffer> {
   assert(checksum.offset <= offset, "a resumed transfer must not skip bytes");
   for await (const chunk of source.read(checksum.offset)) {

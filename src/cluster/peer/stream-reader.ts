@@ -32,11 +32,11 @@ import { HEADER, parseId, supportsStreams } from "./versions.ts";
 export interface StreamReaderEvents {
   onUp(reader: StreamReader): void;
   onDown(reader: StreamReader, reason: string): void;
-  /** Nothing listens at the URL. */
+  /** Called when a dial is refused because nothing listens at the peer's URL. */
   onRefused(): void;
   onMessage(message: Message): void;
   onBytes(count: number): void;
-  /** The peer accepted the stream with these headers. */
+  /** Called with the response headers when the peer accepts the stream. */
   onKnown(headers: HttpHeaders): void;
   onRemoved(): void;
   /** Called when the peer reports that a different process responds at this member's URL. */
@@ -64,9 +64,12 @@ class Refusal extends Error {
 
 export class StreamReader {
   readonly kind: StreamKind;
-  /** Some dial has failed since the start. */
+  /** Whether any dial has failed since this reader started. */
   hasFailed = false;
-  /** The peer accepted the last dial that it answered, but its version is incompatible. */
+  /**
+   * Whether the peer's latest response to a dial accepted the stream but showed an incompatible
+   * version.
+   */
   isIncompatible = false;
   readonly #context: Context;
   readonly #options: StreamReaderOptions;
@@ -74,10 +77,10 @@ export class StreamReader {
   #body: HttpBody | undefined;
   #timer: Timer | undefined;
   #dialledAtMs = Number.NEGATIVE_INFINITY;
-  /** A stream was just lost, and no dial has completed since. */
+  /** Whether a stream was just lost and no dial has completed since. */
   #isFreshlyLost = false;
   #isPausedByFailure = false;
-  /** `hurry` has skipped a redial delay, and no stream has been up since. */
+  /** Whether `hurry` has skipped a redial delay since a stream was last up. */
   #wasHurried = false;
   #lastWarning = "";
 
@@ -186,7 +189,8 @@ export class StreamReader {
       try {
         decoder.push(chunk);
       } catch (error) {
-        // Any other error is a local bug, not bad input from the peer.
+        // Only MalformedError means bad input from the peer. Rethrow other errors, which are local
+        // bugs.
         if (!(error instanceof MalformedError)) throw error;
         malformed = error.message;
         body.destroy();

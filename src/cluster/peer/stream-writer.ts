@@ -51,7 +51,10 @@ export class StreamWriter {
   /** Bytes sent from the queue since last yielding to the event loop. */
   #bytesSinceYield = 0;
   #isClosed = false;
-  /** The connection's buffered bytes at the last check, and since when they are unchanged. */
+  /**
+   * Used to detect a stalled connection: the number of buffered bytes at the last check, and the
+   * time since which that number has not changed.
+   */
   #stuckBytes = 0;
   #stuckSinceMs: number | undefined;
 
@@ -99,7 +102,10 @@ export class StreamWriter {
     this.#queueMessages += messages;
   }
 
-  /** Hands off the buffer of a large batch; copies a small batch so as to reuse the buffer. */
+  /**
+   * Takes the encoded batch from the write buffer. A small batch is copied, so that the buffer can
+   * be reused. A large batch keeps the buffer, and a new buffer is allocated.
+   */
   #takeBytes(): Buffer {
     if (this.#writer.length < FLUSH_BYTES) return this.#writer.take();
     const bytes = this.#writer.view();
@@ -139,7 +145,10 @@ export class StreamWriter {
     assert(this.#queue.length > 0 || !isCounted, "an empty queue must count nothing");
   }
 
-  /** Called a few times per timeout. Sends a link heartbeat, or closes a stalled stream. */
+  /**
+   * Sends a link heartbeat, or closes the stream if it has stalled. Called several times within the
+   * stream's timeout.
+   */
   tick(nowMs: number): void {
     if (this.#isClosed) return;
     if (this.#isBlocked) return this.#checkProgress(nowMs);

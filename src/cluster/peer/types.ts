@@ -18,7 +18,7 @@ export interface PeerOptions {
   readonly digests: Digests;
   /** Compresses snapshots. If unset, they are sent and received uncompressed. */
   readonly compressor?: Compressor | undefined;
-  /** This member accepts a store file with compressed values. */
+  /** Whether this member accepts a store file with compressed values. */
   readonly compressesValues?: boolean;
   readonly entropy: Entropy;
   readonly logger: Logger;
@@ -34,7 +34,7 @@ export interface PeerOptions {
   readonly peerUrls: readonly string[];
   /** The Raft election timeout. The dial timeout is 1 s longer (PE-35). */
   readonly electionTimeoutMs: number;
-  /** Idle timeout of a stream. Link heartbeats are sent at a third of it (PE-34). */
+  /** Idle timeout of a stream. Three link heartbeats are sent in this time (PE-34). */
   readonly readTimeoutMs?: number;
   /** A stream whose writes make no progress for this long is closed. */
   readonly writeTimeoutMs?: number;

@@ -32,7 +32,10 @@ export const HEADER = {
   process: "x-holdfast-process",
   /** Set when a request is refused because it comes from a clone of a running member. */
   duplicate: "x-holdfast-duplicate",
-  /** The ID that changes with each restore of the sender's cluster; missing while it has none. */
+  /**
+   * The sender's cluster incarnation ID, which changes with each restore. Omitted until the sender
+   * has such an ID.
+   */
   incarnation: "x-holdfast-incarnation",
   lineage: "x-holdfast-lineage",
   /** Whether the sender's cluster began empty or from a snapshot (`ClusterOrigin`). */
@@ -49,14 +52,18 @@ export const HEADER = {
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",
-  /** The snapshot format that a member accepts besides bbolt, and the format of a transfer. */
+  /**
+   * `snapshotsTaken` is the snapshot format that a member accepts besides bbolt. `snapshotFormat`
+   * is the format of the snapshot being sent.
+   */
   snapshotsTaken: "x-holdfast-snapshots",
   snapshotFormat: "x-holdfast-format",
   /** Set by a member with --value-compression: the format of compressed records that it accepts. */
   compressedRecords: "x-holdfast-records",
   /**
-   * A snapshot encoding. The receiver offers it in its response to the offset request, and the
-   * sender sets it on a transfer that uses it.
+   * The compression of a snapshot transfer. The receiver offers an encoding with this header in its
+   * response to the offset request. The sender repeats the header if the transfer uses the
+   * encoding.
    */
   snapshotEncoding: "x-holdfast-encoding",
 } as const;

@@ -2,8 +2,8 @@ import type { Code } from "./code.ts";
 
 /**
  * An error returned to clients: a gRPC code and etcd's exact text. It has no stack trace, and the
- * errors in table.ts are shared constants, so using one costs nothing. Throw one only outside hot
- * paths.
+ * errors in table.ts are shared constants, so returning an error costs nothing. Do not throw these
+ * errors on hot paths.
  */
 export class EtcdError extends Error {
   readonly id: string;

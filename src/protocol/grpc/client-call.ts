@@ -38,15 +38,18 @@ export interface ClientHost {
  * A unary call reports its end through its `onDone` callback.
  */
 export class ClientCall {
-  /** The response headers have arrived. */
+  /** Called when the response headers arrive. */
   onHeaders: (() => void) | undefined = undefined;
   /** Called for each response message. The handler owns the buffer. */
   onMessage: ((message: Buffer) => void) | undefined = undefined;
-  /** Gets the response's bytes as they come, with their framing, in place of `onMessage`. */
+  /**
+   * If set, is called instead of `onMessage` with the raw response bytes, including the gRPC
+   * framing.
+   */
   onData: ((chunk: Buffer) => void) | undefined = undefined;
   /** Called when sending may resume after `send` returned false. */
   onDrain: (() => void) | undefined = undefined;
-  /** The final event; called once. */
+  /** Called once with the call's status. No event follows. */
   onEnd: ((code: Code, message: string) => void) | undefined = undefined;
   /** The call's deadline, in monotonic milliseconds. */
   readonly deadlineMs: number;
@@ -123,7 +126,7 @@ export class ClientCall {
     return stream;
   }
 
-  /** Opens the stream and sends the only message with it. */
+  /** Opens the stream and sends `message` as the call's only request. */
   startWith(message: Uint8Array): void {
     const stream = this.#open();
     const { http2 } = this.#host;

@@ -40,19 +40,23 @@ export interface ClientOptions {
   /** Enables probes for an unresponsive server (silence.ts). If absent, `isLate` stays false. */
   readonly silence?: {
     /**
-     * Returns whether the client is waiting for a call's response or on a stream, or undefined if
-     * the server need not be probed.
+     * Returns what the client is waiting for: "call" for a call's response, or "stream" for
+     * messages on a stream. Returns undefined if the server need not be probed.
      */
     readonly awaited: () => "call" | "stream" | undefined;
     /** Called at each tick while the server is silent and calls are open. */
     readonly onSilent: () => void;
   };
-  /** The server's SETTINGS have arrived, so calls are now sent immediately. */
+  /** Called when the server's SETTINGS arrive. From then on, calls are sent immediately. */
   readonly onReady?: () => void;
-  /** The connection has closed. All calls have already ended. `code` is `Driver.lossCode`. */
+  /**
+   * Called when the connection has closed, after all calls have ended. If the socket ended the
+   * connection, `code` is its error code or "EOF".
+   */
   readonly onClose?: (reason: string, code?: string) => void;
   /**
-   * The server sent GOAWAY or stream IDs ran out. Open calls continue; new ones get UNAVAILABLE.
+   * Called when the server sends GOAWAY or stream IDs run out. Open calls continue, and new calls
+   * fail with UNAVAILABLE.
    */
   readonly onGoaway?: (code: number, debugText: string) => void;
 }
@@ -61,7 +65,7 @@ export interface GrpcCallOptions {
   readonly timeoutMs?: number;
   /** Metadata for this call only, as alternating names and values. */
   readonly metadata?: HeaderList;
-  /** The responses are a large transfer, for which the stream gets a wider receive window. */
+  /** Whether the responses are a large transfer. If so, the stream gets a larger receive window. */
   readonly isBulk?: boolean;
 }
 
@@ -159,12 +163,12 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     this.http2.start(this.#driver.nowMs);
   }
 
-  /** No new calls can be made. */
+  /** Whether the connection is closed or closing, so that no new calls can be made. */
   get isClosed(): boolean {
     return this.http2.isGoingAway;
   }
 
-  /** The response to a probe is overdue, so the server may have fallen silent. */
+  /** Whether the response to a probe is overdue, which suggests that the server is unresponsive. */
   get isLate(): boolean {
     return this.#silence.isLate;
   }
@@ -343,7 +347,8 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   }
 
   #sweep(nowMs: number): void {
-    // Reset before expiring calls: their callbacks may start new calls with new deadlines.
+    // Reset the next deadline before expiring calls, because their callbacks may start new calls
+    // that set it again.
     this.#deadlineNextMs = Number.POSITIVE_INFINITY;
     for (const call of this.#calls()) {
       if (call.deadlineMs <= nowMs) call.expire();

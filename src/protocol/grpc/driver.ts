@@ -19,7 +19,10 @@ export interface DriverOptions {
   readonly counts: ByteCounts;
   /** Stop reading while this many bytes of output are unsent. Infinity disables the limit. */
   readonly pauseBytes: number;
-  /** Set on a server, where a connection yields to other connections after a quota of bytes. */
+  /**
+   * Set only on a server, where a connection uses the timers to yield to other connections after it
+   * has read or written a quota of bytes.
+   */
   readonly timers?: Timers;
   /** Called once, when the socket has closed. */
   readonly onGone: () => void;
@@ -60,7 +63,10 @@ export class Driver implements ConnectionEvents, Flushable {
     if (this.#readBytes >= TURN_READ_BYTES && this.#yield()) this.#connection.pause();
   }
 
-  /** Resets the byte quotas in the next event-loop iteration. False if no quotas apply. */
+  /**
+   * Lets other connections run, by scheduling this connection to resume with fresh byte quotas in
+   * the next event-loop iteration. Returns false if the connection has no quotas or is closed.
+   */
   #yield(): boolean {
     const { timers } = this.#options;
     if (timers === undefined || this.#isGone) return false;
@@ -105,7 +111,10 @@ export class Driver implements ConnectionEvents, Flushable {
     this.#options.flushQueue.add(this);
   }
 
-  /** Writes nothing until the returned function is called. Call it before there is any output. */
+  /**
+   * Holds back all output until the returned function is called. Call `holdOutput` before the
+   * connection has produced any output.
+   */
   holdOutput(): () => void {
     this.#isQueued = true;
     return () => this.flush();
@@ -125,7 +134,8 @@ export class Driver implements ConnectionEvents, Flushable {
     }
     this.#recycleOutput();
     if (this.#http2.isClosed) {
-      // Taking the output may have ended the last stream and queued frames for the next flush.
+      // End the socket only if no output is pending. `takeOutput` may have ended the last stream
+      // and queued more frames, which need another flush.
       if (this.#http2.output.pendingBytes === 0) this.#end();
     } else if (!isOpen && connection.bufferedBytes > 0) {
       this.#http2.setOutputBlocked(true);

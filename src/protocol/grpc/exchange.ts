@@ -6,7 +6,7 @@ export interface Exchange {
   /** The peer reset the stream, or the connection is gone. No further method is called. */
   streamReset(): void;
   streamDrain(): void;
-  /** The deadline has passed. */
+  /** Called when the request's deadline has passed. */
   expire(): void;
   readonly deadlineMs: number;
   /** True until the client has sent its whole request. No handler has seen the exchange yet. */

@@ -1,7 +1,7 @@
 /**
- * Flow control for large messages. When the buffer budget runs low, streams in the middle of a
- * message get no more window until memory is freed. One stream is always allowed to continue, to
- * avoid deadlock.
+ * Flow control for large messages. When a connection's buffer budget runs low, streams with a
+ * partly received message get no flow-control window updates until memory is freed. One stream is
+ * always allowed to continue, to avoid deadlock.
  */
 import type { Http2Connection, Stream } from "#http2";
 import type { Exchange } from "./exchange.ts";

@@ -36,7 +36,7 @@ export class Keepalive {
   readonly #options: KeepaliveOptions;
   #strikes = 0;
   #lastPingMs = Number.NEGATIVE_INFINITY;
-  /** When our PING went out; -1 while none is unanswered. */
+  /** When our unanswered PING was sent; -1 if no PING is outstanding. */
   #pingSentMs = -1;
 
   constructor(options: KeepaliveOptions) {
@@ -62,7 +62,9 @@ export class Keepalive {
     return this.#strikes <= PING_STRIKES_MAX;
   }
 
-  /** `tick` has nothing to do before this time. */
+  /**
+   * The earliest time at which `tick` may have work to do. `receivedMs` is when bytes last arrived.
+   */
   dueMs(receivedMs: number): number {
     return this.#pingSentMs >= 0 ? this.#pingSentMs : receivedMs + this.#options.timeMs;
   }

@@ -13,7 +13,7 @@ export interface GrpcLimits {
    * a time. If exceeded: RESOURCE_EXHAUSTED.
    */
   readonly bufferedBytesMax: number;
-  /** Body of a plain HTTP request. If exceeded: status 413. */
+  /** Size limit of a plain HTTP request's body. If exceeded: status 413. */
   readonly httpBodyBytesMax: number;
   /** Reading from a socket is paused while more than this is buffered for writing to it. */
   readonly socketBytesPause: number;
@@ -36,11 +36,14 @@ export const GRPC_LIMITS_DEFAULT: GrpcLimits = {
  * that each stream may still send within its initial flow-control window.
  */
 export const BUDGET_LOW_SHARE = 1 / 8;
-/** Compression flag and length before each message. */
+/** Size of the prefix before each gRPC message: a compression flag and the message's length. */
 export const MESSAGE_PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. The buffer grows as bytes arrive. */
 export const MESSAGE_START_BYTES = 64 * 1024;
-/** A buffered message is copied if it would pin a read buffer this many times its size. */
+/**
+ * A buffered message is a view into the socket's read buffer. It is copied if that buffer is more
+ * than this many times its size, so that the buffer can be freed.
+ */
 export const KEPT_CHUNK_RATIO = 4;
 /** Overhead counted against `bufferedBytesMax` for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;
@@ -63,7 +66,10 @@ export const TICK_MS = 50;
  * deadlines too.
  */
 export const SERVER_TICK_MS = 100;
-/** How often a server checks an idle connection. A single kube-apiserver keeps dozens open. */
+/**
+ * How often a server checks an idle connection's timeouts. The period is long because idle
+ * connections are numerous: a single kube-apiserver keeps dozens open.
+ */
 export const IDLE_TICK_MS = 500;
 /** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;

@@ -59,7 +59,10 @@ export class LocalCall implements ServerStream {
   keptRequest: Buffer | undefined = undefined;
   meter: CallMeter | undefined = undefined;
   trace: CallTrace | undefined = undefined;
-  /** Set while the handler accepts no request messages. `onResume` is called when that ends. */
+  /**
+   * Whether the handler has paused the delivery of request messages. `onResume` is called when the
+   * handler resumes it.
+   */
   isPaused = false;
   onPause: (() => void) | undefined = undefined;
   onResume: (() => void) | undefined = undefined;
@@ -112,7 +115,7 @@ export class LocalCall implements ServerStream {
     if (!this.isOver) this.onHalfClose?.();
   }
 
-  /** The receiver can accept data again. */
+  /** Tells the handler that the receiver can accept response data again. */
   drained(): void {
     if (!this.#isFull || this.isOver) return;
     this.#isFull = false;

@@ -73,7 +73,7 @@ export class MessageReader {
   #assembly: Buffer | undefined = undefined;
   #assembled = 0;
 
-  /** `encoding` is what the peer's grpc-encoding header said. */
+  /** `encoding` is the value of the peer's grpc-encoding header. */
   constructor(messageBytesMax: number, budget: BufferBudget, encoding: string, gunzip?: Gunzip) {
     this.#gunzip = encoding === "gzip" ? gunzip : undefined;
     this.#messageBytesMax = messageBytesMax;
@@ -121,7 +121,7 @@ export class MessageReader {
     return this.#assemble(this.#chunk, available);
   }
 
-  /** Whether the bytes so far end inside a message. */
+  /** Whether a message has been partly received. */
   get isInside(): boolean {
     return this.#length >= 0 || this.#prefixLength > 0;
   }

@@ -1,5 +1,6 @@
 /**
- * A Holdfast metadata field, which etcd ignores. If a request has it, the response header carries
- * the random ID of the cluster's bootstrap (incarnation), or "" while there is none yet.
+ * The name of a gRPC metadata field that only Holdfast understands. If a request has this field,
+ * the response header carries the cluster's incarnation ID (a random ID chosen at bootstrap), or ""
+ * if the cluster has no such ID yet.
  */
 export const INCARNATION_FIELD = "holdfast-incarnation";

@@ -23,12 +23,12 @@ export interface MethodRegistry {
 
 export class RequestHead {
   readonly path: string;
-  /** False for a plain HTTP request. */
+  /** Whether this is a gRPC request rather than a plain HTTP request. */
   readonly isGrpc: boolean;
   readonly entry: MethodEntry | undefined;
   /** Why the call is rejected. Set whenever `isGrpc` is true and `entry` is undefined. */
   readonly refusal: MessageFault | undefined;
-  /** Infinity if the client sent no timeout. */
+  /** The timeout that the client set for the call; Infinity if it set none. */
   readonly timeoutMs: number;
   /** grpc-encoding, "" when absent. */
   readonly encoding: string;

@@ -64,14 +64,14 @@ export class Call implements Exchange, ServerStream {
   readonly #entry: MethodEntry;
   readonly #encoding: string;
   #reader: MessageReader | undefined = undefined;
-  /** The request of a unary call, until the client has half-closed. */
+  /** The request of a unary call, which is held here until the client half-closes the stream. */
   #request: Buffer | undefined = undefined;
   /**
    * Whether a server-streaming call has received its request. The handler gets that request at
    * once, without waiting for the client to half-close.
    */
   #hasRequest = false;
-  /** Messages that came while paused, in order. */
+  /** Request messages that arrived while the call was paused, oldest first. */
   #inbox: Buffer[] | undefined = undefined;
   /** Bytes taken from the connection's memory budget for `#request` or `#inbox`. */
   #keptBytes = 0;
@@ -424,7 +424,7 @@ export class Call implements Exchange, ServerStream {
     this.#releaseBudget();
     for (let at = 0; inbox !== undefined && at < inbox.length; at += 1) {
       if (this.isOver) return;
-      // The handler may pause again at any message.
+      // Check for a pause before each message, because the handler may pause again in `onMessage`.
       if (this.#isPaused) this.#keep(inbox[at] as Buffer);
       else this.onMessage?.(inbox[at] as Buffer);
     }

@@ -39,9 +39,12 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #keepalive: Keepalive;
   readonly #driver: Driver;
   readonly #connection: Connection;
-  /** A lower bound on the deadlines of all calls. */
+  /** No call on this connection has a deadline earlier than this time. */
   #deadlineNextMs = Number.POSITIVE_INFINITY;
-  /** Ticks are skipped until this time, unless a deadline is due. Any output resets it to 0. */
+  /**
+   * While the connection is idle, `tick` skips its checks until this time, unless a call's deadline
+   * is due. Any output resets the time to 0.
+   */
   #idleUntilMs = 0;
   /** The queued bytes of each stream at the last `resetUnread`. */
   #unread: Map<number, number> | undefined = undefined;
@@ -83,7 +86,10 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.http2.start(nowMs);
   }
 
-  /** The memory of unread responses and partly received requests. Visits every stream. */
+  /**
+   * Bytes of memory held by responses that the client has not read, and by partly received
+   * requests. Computing it visits every stream.
+   */
   get heldBytes(): number {
     const { queuedBytes, output } = this.http2;
     let bytes = queuedBytes + output.pendingBytes + this.#connection.bufferedBytes;
@@ -231,7 +237,10 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.#deadlineNextMs = next;
   }
 
-  /** See `GrpcServer.resetUnread`. */
+  /**
+   * If too much data is queued, resets the streams that the client has stopped reading. See
+   * `GrpcServer.resetUnread`.
+   */
   resetUnread(): void {
     const { http2 } = this;
     const isFull = (): boolean => http2.queuedBytes * 4 > this.limits.http2.queuedBytesMax;

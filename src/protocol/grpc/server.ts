@@ -76,8 +76,9 @@ export class GrpcServer {
   }
 
   /**
-   * Closes the connections that hold the most memory, until `wantedBytes` are freed or the rest
-   * hold at most `keptBytes`. Returns the closed connections.
+   * Frees memory by closing connections, starting with the connection that holds the most. Stops
+   * once `wantedBytes` are freed, or the remaining connections together hold at most `keptBytes`.
+   * Returns the address and held bytes of each closed connection.
    */
   shed(
     wantedBytes: number,
@@ -119,7 +120,7 @@ export class GrpcServer {
     this.#shared.flushQueue.flushNow();
   }
 
-  /** Ends every call and connection; what was written before still goes out. */
+  /** Ends every call and connection. Output that was already written is still sent. */
   close(): void {
     this.#ticker.cancel();
     for (const connection of this.#connections) connection.close();

@@ -34,7 +34,10 @@ export class Silence {
     return this.#waitedMs >= this.#lastProbeMs + SILENT_MS;
   }
 
-  /** Call it every TICK_MS. Returns whether to probe now. `awaited` is what the client has open. */
+  /**
+   * Returns whether to probe the server now. Call it every TICK_MS. `awaited` is whether the client
+   * is waiting for a call's response, for stream messages, or (undefined) for nothing.
+   */
   tick(nowMs: number, receivedMs: number, awaited: "call" | "stream" | undefined): boolean {
     if (this.#probedMs !== undefined) {
       if (receivedMs < this.#probedMs) {

@@ -9,7 +9,7 @@ import { STATUS_MESSAGE_BYTES_MAX } from "./limits.ts";
 
 const NEEDS_ENCODING = /[^ -$&-~]/;
 
-/** `grpc-message`: UTF-8 with all but printable ASCII (and `%`) as %XX. */
+/** Encodes a `grpc-message` as UTF-8, escaping `%` and all bytes outside printable ASCII as %XX. */
 export function encodeStatusMessage(message: string): string {
   if (message.length <= STATUS_MESSAGE_BYTES_MAX && !NEEDS_ENCODING.test(message)) return message;
   let out = "";

@@ -18,9 +18,10 @@ export interface CallConnection {
    */
   goAway(delayMs: number): void;
   /**
-   * Call after `goAway`. Refuses the given calls with a GOAWAY, which tells the client that they
-   * had no effect. A GOAWAY can only refuse all streams above an ID, so a call stays open if a
-   * newer call must stay open. Returns false if the client may still open streams; try again later.
+   * Refuses `calls` with another GOAWAY, which tells the client that they had no effect. Call it
+   * after `goAway`. A GOAWAY refuses all streams above an ID, so a call is left open if any newer
+   * call on the connection cannot be refused. Returns false if the client may still open streams;
+   * try again later.
    */
   refuseNewest(calls: { has(call: ServerCall): boolean }): boolean;
 }
@@ -29,19 +30,25 @@ export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly peer: PeerInfo;
-  /** The client's name for fair scheduling. The handler sets it; a caller may preset it. */
+  /**
+   * Identifies the client, so that requests can be scheduled fairly among clients. The handler sets
+   * it; the code that creates the call may preset it.
+   */
   identity: string;
   /** Monotonic time at which the call's headers arrived. A local call has none. */
   readonly startMs?: number;
   /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
   readonly deadlineMs: number;
-  /** The call completed, failed, was canceled, timed out or lost its connection. */
+  /**
+   * Whether the call has ended: it completed, failed, was canceled, timed out or lost its
+   * connection.
+   */
   readonly isOver: boolean;
   /** Whether the client has disconnected. See `CallOrigin.hasLeft`. */
   readonly hasLeft?: (() => boolean) | undefined;
-  /** The response has begun. */
+  /** Whether the server has begun to send the response. */
   readonly hasResponded: boolean;
-  /** Undefined for a call that did not come over HTTP/2. */
+  /** The call's HTTP/2 connection; undefined if the call did not arrive over HTTP/2. */
   readonly connection: CallConnection | undefined;
   /** The handler may store the request here, so that it can retry the call. */
   keptRequest: Buffer | undefined;
@@ -73,7 +80,10 @@ export interface ServerCall {
   /** Resets the stream with REFUSED_STREAM, which promises that the call has had no effect. */
   refuse?(): void;
 
-  /** Streaming: sends a copy of one message. False: the queue is full, so wait for `onDrain`. */
+  /**
+   * Sends a copy of one message on a streaming call. Returns false if the queue is now full; wait
+   * for `onDrain` before sending more.
+   */
   send(message: Uint8Array): boolean;
   /**
    * Sends one message of known length in chunks, so that it is never in memory whole: call
@@ -111,7 +121,10 @@ export interface ServerStream extends ServerCall {
 }
 
 export type Method =
-  /** The handler owns `request`. It may set `call.onDrain` to send a large response in chunks. */
+  /**
+   * A method with a single request message. The handler owns `request`, and may set `call.onDrain`
+   * to send a large response in chunks.
+   */
   | {
       readonly kind: "unary" | "server_stream";
       readonly handle: (call: ServerStream, request: Buffer) => void;

@@ -48,7 +48,10 @@ import { Stream } from "./stream.ts";
 
 /** Callbacks to the connection's owner, made from inside `receive`, `takeOutput` and `tick`. */
 export interface Http2Events<C> {
-  /** A request, a response other than 1xx, or trailers. `block` is shared and immutable. */
+  /**
+   * Called with the headers of a request, the headers of a response other than 1xx, or trailers.
+   * `block` is shared and immutable.
+   */
   onHeaders(stream: Stream<C>, block: HeaderBlock, endStream: boolean): void;
   /**
    * Body data arrived in `chunk[lo, hi)`. The bytes are never overwritten, so they may be kept. The
@@ -57,9 +60,9 @@ export interface Http2Events<C> {
   onData(stream: Stream<C>, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   /** The stream was closed by a peer reset, a stream error or the connection's end. Called once. */
   onReset(stream: Stream<C>, code: number): void;
-  /** After a `sendData` that returned false: most of the stream's queue has gone out. */
+  /** Called after `sendData` returned false, once most of the stream's queue has been sent. */
   onDrain(stream: Stream<C>): void;
-  /** The peer sent a PING. The connection acknowledges it. */
+  /** Called when the peer sends a PING. The connection itself sends the acknowledgement. */
   onPing(): void;
   onPingAck(value: number): void;
   /**
@@ -67,11 +70,14 @@ export interface Http2Events<C> {
    * above `lastStreamId` were reset with REFUSED_STREAM; the others continue.
    */
   onGoaway(code: number, lastStreamId: number, debugText: string): void;
-  /** The peer's settings have changed (`peerStreamsMax`). */
+  /** Called when the peer's settings, such as `peerStreamsMax`, have changed. */
   onSettings(): void;
   /** Output has become pending. Call `takeOutput` by the end of this event-loop iteration. */
   onOutput(): void;
-  /** Called once, after every stream's `onReset`. Send pending output (a GOAWAY), then close. */
+  /**
+   * Called once when the connection ends, after every stream's `onReset`. The owner must send the
+   * pending output (a GOAWAY), and then close the socket.
+   */
   onClose(code: number, reason: string): void;
 }
 
@@ -92,13 +98,19 @@ export class Http2Connection<C> {
   readonly output: OutputBuffer;
   /** The current monotonic time, as last passed to `receive` or `tick`. */
   nowMs = 0;
-  /** Streams that the peer lets us open at once. */
+  /** How many streams the peer allows us to have open at once. */
   peerStreamsMax = Number.POSITIVE_INFINITY;
-  /** Once set, nothing is received or sent except what is already pending in `output`. */
+  /**
+   * Whether the connection is closed. If so, input is ignored, and only the bytes already in
+   * `output` are still sent.
+   */
   isClosed = false;
   /** When bytes last came from the peer. */
   receivedMs = 0;
-  /** HEADERS or DATA were sent since this was last cleared. Used by gRPC's keepalive policy. */
+  /**
+   * Whether HEADERS or DATA were sent since this flag was last cleared. gRPC's keepalive policy
+   * uses it to decide whether a client's PING is allowed.
+   */
   sentSincePing = false;
 
   readonly #isServer: boolean;
@@ -125,7 +137,10 @@ export class Http2Connection<C> {
   #peerStreamIdMax = STREAM_ID_MAX;
   #drainStartedMs = -1;
   #isDrained = false;
-  /** No new streams may be opened. A client connection closes after its last stream. */
+  /**
+   * Whether opening new streams is forbidden. If so, a client connection closes after its last
+   * stream.
+   */
   #refusesNewStreams = false;
 
   constructor(options: Http2Options<C>) {
@@ -157,12 +172,12 @@ export class Http2Connection<C> {
     });
   }
 
-  /** Streams open now. */
+  /** The number of open streams. */
   get streamCount(): number {
     return this.#streams.size;
   }
 
-  /** Stream data that waits for window or for the socket, on all streams. */
+  /** Total bytes queued on all streams, waiting for flow-control window or for the socket. */
   get queuedBytes(): number {
     return this.#sender.queuedBytes;
   }
@@ -216,7 +231,10 @@ export class Http2Connection<C> {
 
   // ---- bytes in ----
 
-  /** Takes ownership of `chunk`. Peer errors are reported by `onReset` or `onClose`, not thrown. */
+  /**
+   * Processes bytes from the peer, and takes ownership of `chunk`. The peer's protocol errors are
+   * reported through `onReset` or `onClose`, not thrown.
+   */
   receive(chunk: Buffer, nowMs: number): void {
     if (this.isClosed) return;
     this.nowMs = nowMs;
@@ -232,7 +250,10 @@ export class Http2Connection<C> {
 
   // ---- DATA ----
 
-  /** Charges a DATA frame to the receive windows. Returns undefined if it is to be discarded. */
+  /**
+   * Charges a DATA frame to the receive windows. Returns the frame's stream, or undefined if the
+   * frame must be discarded.
+   */
   #acceptData(id: number, length: number): Stream<C> | undefined {
     this.#receivedBytes += length;
     if (this.#receivedBytes > this.#limits.connectionWindowBytes) {
@@ -675,7 +696,8 @@ export class Http2Connection<C> {
     if (endStream) stream.endPending = true;
     const sent = this.#sender.sendNow(stream, bytes, endStream);
     if (sent < bytes.length && !stream.isClosed) {
-      // Count only previously queued bytes, so that a single large message can always be sent.
+      // Check the limit before queuing the new bytes, so that a single message larger than the
+      // limit can still be sent.
       if (this.#sender.queuedBytes > this.#limits.queuedBytesMax) {
         this.fail(ErrorCode.ENHANCE_YOUR_CALM, "too much data is blocked by flow control");
         return true;
@@ -770,14 +792,14 @@ export class Http2Connection<C> {
     }
   }
 
-  /** Ends the connection: GOAWAY with `code`, every stream reset, `onClose`. */
+  /** Ends the connection: sends GOAWAY with `code`, resets every stream, and calls `onClose`. */
   fail(code: number, reason: string): void {
     if (this.isClosed) return;
     this.#writeGoaway(Math.min(this.#lastPeerStreamId, this.#peerStreamIdMax), code, reason);
     this.#close(code, reason);
   }
 
-  /** The driver lost the connection: every stream is reset, then `onClose`. */
+  /** Call this when the socket is lost. Resets every stream, and then calls `onClose`. */
   connectionLost(reason = "connection lost"): void {
     if (!this.isClosed) this.#close(ErrorCode.CANCEL, reason);
   }
@@ -824,7 +846,10 @@ export class Http2Connection<C> {
     return taken;
   }
 
-  /** While blocked, stream data waits in the streams' queues instead of in the output. */
+  /**
+   * Sets whether the socket is full. While it is, data waits in the streams' queues instead of
+   * being added to `output`.
+   */
   setOutputBlocked(isBlocked: boolean): void {
     this.#sender.isBlocked = isBlocked;
     if (!isBlocked) this.#sender.pump();
@@ -840,7 +865,8 @@ export class Http2Connection<C> {
     stream.endPending = true;
     if (stream.isClosed) return;
     if (stream.remoteEnded) this.#remove(stream);
-    // RFC 9113 8.1: the whole response is out, so the rest of the request is not wanted.
+    // The whole response has been sent, so tell the client to stop sending the request (RFC 9113
+    // 8.1).
     else if (this.#isServer) this.resetStream(stream, ErrorCode.NO_ERROR);
   }
 
@@ -855,7 +881,7 @@ export class Http2Connection<C> {
     this.#sender.forget(stream);
   }
 
-  /** The peer caused a stream error. */
+  /** Resets a stream on which the peer caused an error. */
   #streamError(stream: Stream<C>, code: number): void {
     this.#remove(stream);
     this.#writeReset(stream.id, code);

@@ -21,16 +21,16 @@ import { FRAME_BYTES_MAX, type Http2Limits } from "./limits.ts";
 export interface FrameHandler<S> {
   /** A DATA frame of `length` bytes (with padding) begins. Return undefined to discard it. */
   onDataBegin(id: number, length: number): S | undefined;
-  /** The payload, or as much of it as has arrived. */
+  /** Receives the payload of a DATA frame, or the part of the payload that has arrived. */
   onData(stream: S, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   onDataEnd(): void;
   onHeaderBlock(id: number, bytes: Buffer, lo: number, hi: number, endStream: boolean): void;
-  /** A frame of any other type. */
+  /** Receives a frame that is neither DATA nor part of a header block. */
   onFrame(type: number, flags: number, id: number, bytes: Buffer, lo: number, length: number): void;
 }
 
 export class FrameReader<S> {
-  /** The first frame, which must be SETTINGS, has arrived. */
+  /** Whether the peer's first frame, which must be SETTINGS, has arrived. */
   hasSettings = false;
 
   readonly #limits: Http2Limits;
@@ -45,7 +45,10 @@ export class FrameReader<S> {
   #blockFlags = 0;
   #blockParts: Buffer[] = [];
   #blockBytes = 0;
-  /** The incomplete DATA frame: bytes left including padding, and the padding (-1 if unknown). */
+  /**
+   * State of a partly received DATA frame. `#dataLeft` is the bytes still to come, including
+   * padding. `#dataPadding` is the padding's length, or -1 if not yet known.
+   */
   #dataLeft = 0;
   #dataPadding = 0;
   #dataStream: S | undefined = undefined;

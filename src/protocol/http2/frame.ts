@@ -39,7 +39,7 @@ export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1")
 /** The flow-control window before any SETTINGS or WINDOW_UPDATE (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
-/** A stream id or window increment: the highest bit is reserved and ignored. */
+/** Reads a 31-bit stream ID or window increment, ignoring the reserved highest bit. */
 export function readUint31(bytes: Uint8Array, at: number): number {
   return readUint32(bytes, at) & 0x7fff_ffff;
 }

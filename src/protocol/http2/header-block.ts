@@ -48,7 +48,7 @@ export class HeaderBlock {
   readonly contentLength: number;
   /** Why the message is malformed. */
   readonly fault: string | undefined;
-  /** The list exceeded the size limit and was truncated. */
+  /** Whether the header list exceeded the size limit and was truncated. */
   readonly isTooLarge: boolean;
   /** A cache for whatever the layer above derives from this block. */
   context: unknown = undefined;

@@ -13,7 +13,10 @@ import { HEADER_TABLE_BYTES } from "./limits.ts";
 /** Shared encoding buffer. Each block is consumed before the next one is encoded. */
 let scratch = Buffer.allocUnsafeSlow(4096);
 
-/** Name, value, name, value ... in order; names lower case, pseudo-header fields first. */
+/**
+ * Header fields as alternating names and values. Names are lower case, and pseudo-header fields
+ * come first.
+ */
 export type HeaderList = readonly string[];
 
 /** Header fields to send: prepared for repeated use, or a one-off list. */
@@ -41,7 +44,7 @@ export class HpackEncoder {
   /** Incremented on every table change. PreparedHeaders of an older epoch are re-encoded. */
   #epoch = 0;
 
-  /** The peer's SETTINGS_HEADER_TABLE_SIZE. */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE to the dynamic table. */
   setTableBytesMax(bytes: number): void {
     const wanted = Math.min(bytes, HEADER_TABLE_BYTES);
     if (wanted === this.#tableBytesMax) return;

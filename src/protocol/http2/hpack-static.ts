@@ -77,7 +77,7 @@ for (const [position, [name, value]] of PAIRS.entries()) {
   if (!byName.has(name)) byName.set(name, position + 1);
 }
 
-/** Index of the exact field, 0 when there is none. */
+/** The static table index of the entry with this name and value; 0 if there is none. */
 export function staticFieldIndex(name: string, value: string): number {
   return byField.get(`${name}\0${value}`) ?? 0;
 }

@@ -23,7 +23,10 @@ const EOS = 256;
 const EOS_BITS = 30;
 
 const CODES = new Uint32Array(257);
-/** A slot is 0 (no code), `LEAF | bits << 9 | symbol`, or the start of the next table. */
+/**
+ * Marks a decode table slot that holds a symbol. A slot is 0 (invalid code), `LEAF | bits << 9 |
+ * symbol`, or the offset of the table for the next input byte.
+ */
 const LEAF = 1 << 20;
 const decodeTables: number[] = new Array(256).fill(0);
 
@@ -71,7 +74,7 @@ export function huffmanLength(text: string): number {
   return (bits + 7) >>> 3;
 }
 
-/** Writes `text` coded to `into` at `offset`; returns the offset after it. */
+/** Writes the Huffman encoding of `text` to `into` at `offset`, and returns the end offset. */
 export function huffmanEncode(text: string, into: Uint8Array, offset: number): number {
   let at = offset;
   let pending = 0;
@@ -112,7 +115,7 @@ export function huffmanEncode(text: string, into: Uint8Array, offset: number): n
  * symbol, and on padding that is longer than 7 bits or is not all ones (RFC 7541 5.2).
  */
 export function huffmanDecode(bytes: Uint8Array, lo: number, hi: number): string {
-  // The shortest code has 5 bits.
+  // Allocate for the longest possible output: one character for every 5 bits, the shortest code.
   const out = Buffer.allocUnsafe((((hi - lo) * 8) / 5 + 1) | 0);
   let length = 0;
   let pending = 0;
@@ -144,7 +147,10 @@ export function huffmanDecode(bytes: Uint8Array, lo: number, hi: number): string
   return out.latin1Slice(0, length);
 }
 
-/** The last, incomplete byte: whole symbols, then padding of up to 7 ones. */
+/**
+ * Decodes the last bits of the input, which may hold whole symbols followed by up to seven 1 bits
+ * of padding.
+ */
 function decodeTail(
   out: Buffer,
   start: number,

@@ -19,7 +19,7 @@ export interface Http2Limits {
    * Size of a decoded header list (RFC 9113 6.5.2). If exceeded: ENHANCE_YOUR_CALM on the stream.
    */
   readonly headerListBytesMax: number;
-  /** One header block on the wire. If exceeded: ENHANCE_YOUR_CALM on the connection. */
+  /** Size limit of one encoded header block. If exceeded: ENHANCE_YOUR_CALM on the connection. */
   readonly headerBlockBytesMax: number;
   /** CONTINUATION frames in one header block. If exceeded: ENHANCE_YOUR_CALM on the connection. */
   readonly continuationFramesMax: number;
@@ -33,18 +33,19 @@ export interface Http2Limits {
   /** With this many bytes queued over all streams, the peer's new streams get REFUSED_STREAM. */
   readonly queuedBytesRefuse: number;
   /**
-   * Frames with neither a request nor data (PING, SETTINGS, empty DATA ...), after credit for
-   * useful frames. If exceeded: ENHANCE_YOUR_CALM on the connection.
+   * Limit on the count of frames that carry neither a request nor data (PING, SETTINGS, empty DATA
+   * ...). Each request or DATA frame lowers the count. If exceeded: ENHANCE_YOUR_CALM on the
+   * connection.
    */
   readonly overheadFramesMax: number;
-  /** How much the count that `overheadFramesMax` limits decays each second. */
+  /** How much the count of overhead frames (see `overheadFramesMax`) is lowered each second. */
   readonly overheadFramesPerSecond: number;
   /**
    * Streams that the peer resets right after opening them, or ends with a protocol error. If
    * exceeded: ENHANCE_YOUR_CALM on the connection.
    */
   readonly rapidResetsMax: number;
-  /** How much the count that `rapidResetsMax` limits decays each second. */
+  /** How much the count of rapid resets (see `rapidResetsMax`) is lowered each second. */
   readonly rapidResetsPerSecond: number;
 }
 
@@ -73,9 +74,9 @@ export const HTTP2_LIMITS_DEFAULT: Http2Limits = {
  */
 export const RAPID_RESET_MS = 50;
 /**
- * Overhead frames credited per request or DATA frame. grpc-go replies to DATA with a connection
- * WINDOW_UPDATE and a PING to estimate bandwidth, sometimes also with a stream WINDOW_UPDATE and
- * SETTINGS.
+ * How many overhead frames the flood guard allows for each request or DATA frame. grpc-go replies
+ * to DATA with up to four: a connection WINDOW_UPDATE, a PING to estimate bandwidth, and sometimes
+ * a stream WINDOW_UPDATE and SETTINGS.
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
 /**
@@ -105,7 +106,7 @@ export const STREAM_QUEUE_LOW_BYTES = 64 * 1024;
 export const OUTPUT_BULK_BYTES = 128 * 1024;
 /** With this many unflushed bytes, even data that fits in one frame waits for the next flush. */
 export const OUTPUT_DIRECT_BYTES = 4 * 1024 * 1024;
-/** Output chunks grow from this size to the maximum with the amount sent per flush. */
+/** The size of the smallest output chunk. Chunks get larger as more is sent per flush. */
 export const OUTPUT_CHUNK_BYTES_MIN = 1024;
 /** The largest output chunk: four DATA frames of the default size with their headers. */
 export const OUTPUT_CHUNK_BYTES_MAX = 65 * 1024;

@@ -6,13 +6,16 @@ import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frame.ts";
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 
 const EMPTY = Buffer.alloc(0);
-/** A chunk with less space than this is not worth keeping. */
+/** An output chunk with fewer free bytes than this is not kept for further frames. */
 const REMAINDER_BYTES_MIN = 128;
 /** Chunks that one connection keeps for `recycle`; more are left to the garbage collector. */
 const RETIRED_CHUNKS_MAX = 16;
 const FREE_CHUNKS_MAX = 32;
 
-/** A pool of maximum-size chunks for all connections. New ones would cause frequent major GCs. */
+/**
+ * A pool of maximum-size chunks, shared by all connections. Allocating a new chunk each time would
+ * cause frequent major garbage collections.
+ */
 const freeChunks: Buffer[] = [];
 
 /** Maps each queued view to the pooled chunk behind it, so that the chunk can be reused. */
@@ -43,7 +46,8 @@ export function queueCopy(queue: Buffer[], bytes: Buffer): void {
 }
 
 /**
- * Call when a queued buffer has been sent. Returns its chunk to the pool, if it came from there.
+ * Call when a queued buffer has been sent. If it is part of a pooled chunk, the chunk is returned
+ * to the pool.
  */
 export function releaseQueued(item: Buffer): void {
   const chunk = queuedChunks.get(item);
@@ -88,7 +92,10 @@ export class OutputBuffer {
     return offset;
   }
 
-  /** Writes a frame header and reserves the payload. Returns its offset in `buffer`. */
+  /**
+   * Writes a frame header and reserves space for the payload. Returns the payload's offset in
+   * `buffer`.
+   */
   frame(length: number, typeAndFlags: number, streamId: number): number {
     const at = this.reserve(FRAME_HEADER_BYTES + length);
     writeFrameHeader(this.buffer, at, length, typeAndFlags, streamId);

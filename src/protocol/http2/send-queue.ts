@@ -17,11 +17,11 @@ import { type OutputBuffer, queueCopy, releaseQueued } from "./output.ts";
 import type { Stream } from "./stream.ts";
 
 export interface SendHandler<C> {
-  /** A DATA frame is about to be written. */
+  /** Called before a DATA frame is written. */
   onData(length: number): void;
-  /** The stream's data has gone out, and its trailers are due. */
+  /** Called when all of the stream's data has been written, so that its trailers can be sent. */
   onTrailers(stream: Stream<C>, trailers: HeaderSource): void;
-  /** A DATA frame has ended the stream. */
+  /** Called when a DATA frame with END_STREAM has been written. */
   onEnd(stream: Stream<C>): void;
   onDrain(stream: Stream<C>): void;
 }
@@ -29,12 +29,17 @@ export interface SendHandler<C> {
 const FRAME_DATA = FrameType.DATA << 8;
 
 export class SendQueue<C> {
-  /** Stream data that waits for window or for the socket, on all streams. */
+  /** Total bytes queued on all streams, waiting for flow-control window or for the socket. */
   queuedBytes = 0;
-  /** The peer's settings. After raising `initialWindow`, call `addWindow` for every stream. */
+  /**
+   * The maximum frame size and initial window from the peer's SETTINGS. After raising
+   * `initialWindow`, call `addWindow` for every stream.
+   */
   frameBytesMax = FRAME_BYTES_MAX;
   initialWindow = INITIAL_WINDOW_BYTES;
-  /** The socket takes no more, so data waits in the streams' queues instead of in the output. */
+  /**
+   * Whether the socket is full. If so, data waits in the streams' queues instead of in the output.
+   */
   isBlocked = false;
 
   readonly #output: OutputBuffer;
@@ -43,7 +48,10 @@ export class SendQueue<C> {
   #connectionWindow = INITIAL_WINDOW_BYTES;
   /** Streams for which `hasCapacity` returned false, and which are owed an `onDrain`. */
   readonly #awaitingCapacity = new Set<Stream<C>>();
-  /** Round-robin queue of streams that have queued data and window. Starts at `#waitingHead`. */
+  /**
+   * Round-robin queue of the streams that have data to send and an open send window. The next
+   * stream is at `#waitingHead`.
+   */
   #waiting: Stream<C>[] = [];
   #waitingHead = 0;
   #isPumping = false;

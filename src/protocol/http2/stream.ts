@@ -6,15 +6,18 @@ import type { HeaderSource } from "./hpack-encoder.ts";
 
 export class Stream<C> {
   readonly id: number;
-  /** The layer above's object for this stream. */
+  /** The state that the layer above HTTP/2 keeps for this stream, such as a gRPC call. */
   context: C | undefined = undefined;
-  /** END_STREAM was sent. While it still waits behind queued data, only `endPending` is set. */
+  /**
+   * Whether END_STREAM was sent. While END_STREAM waits behind queued data, only `endPending` is
+   * set.
+   */
   localEnded = false;
-  /** END_STREAM was received. */
+  /** Whether END_STREAM was received. */
   remoteEnded = false;
-  /** Ended on both sides or reset; the connection has forgotten it. */
+  /** Whether the stream was reset or ended by both sides, and so removed from its connection. */
   isClosed = false;
-  /** A final header block of the peer has come (a request, or a response that is not 1xx). */
+  /** Whether the peer's request headers, or its response headers other than 1xx, have arrived. */
   headersReceived = false;
   headersSent = false;
   /** While true, the peer gets no flow-control window updates for this stream. */
@@ -30,18 +33,24 @@ export class Stream<C> {
   /** When the stream was opened, on the connection's clock. */
   readonly openedMs: number;
 
-  /** Data that waits for window, oldest first, from `queueHead` on; made when first needed. */
+  /**
+   * Data waiting for flow-control window. The oldest unsent buffer is at `queueHead`. The array is
+   * allocated when first needed.
+   */
   queue: Buffer[] | undefined = undefined;
   queueHead = 0;
   /** Bytes of `queue[queueHead]` that were sent. */
   queueOffset = 0;
   queuedBytes = 0;
-  /** Trailers to send after the queued data. If none, `endPending` puts END_STREAM on the data. */
+  /**
+   * Trailers to send after the queued data. If there are none and `endPending` is set, the last
+   * DATA frame carries END_STREAM.
+   */
   trailers: HeaderSource | undefined = undefined;
   endPending = false;
   /** Whether the stream is in the connection's send queue. */
   isWaiting = false;
-  /** `sendData` returned false, so `onDrain` is owed. */
+  /** Whether `sendData` returned false, so that `onDrain` must be called when the queue shrinks. */
   wantsDrain = false;
 
   constructor(id: number, receiveWindow: number, openedMs: number) {

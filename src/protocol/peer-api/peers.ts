@@ -47,9 +47,12 @@ export interface PeerMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
-  /** The member replaces a learner that lost its data, so must not be promoted. Default: false. */
+  /**
+   * Whether the member must not be promoted, because it replaces a learner that lost its data.
+   * Default: false.
+   */
   readonly staysLearner?: boolean;
-  /** The learner is a replica. Default: false. */
+  /** Whether the learner is a replica. Default: false. */
   readonly isReplica?: boolean;
 }
 
@@ -57,7 +60,10 @@ export interface PeerMember {
 export interface PeerRelease {
   /** The Holdfast version, such as "0.3.0"; empty for etcd. */
   readonly version: string;
-  /** The supported features; none for etcd. A later release may list some unknown here. */
+  /**
+   * The features that the peer supports; empty for etcd. A newer peer may list features that this
+   * release does not know.
+   */
   readonly features: readonly string[];
   /** The member's --zone. Missing if it has none, and before Holdfast 0.3. */
   readonly zone?: string;
@@ -65,7 +71,7 @@ export interface PeerRelease {
   readonly isReplica?: true;
 }
 
-/** For messages: "etcd", or "Holdfast" and its version. */
+/** Describes a release for use in messages: "etcd", or "Holdfast" and its version. */
 export function releaseText({ version }: PeerRelease): string {
   return version === "" ? "etcd" : `Holdfast ${version}`;
 }
@@ -81,7 +87,10 @@ export function parseOrigin(text: unknown): ClusterOrigin | undefined {
   return text === "empty" || text === "restored" ? text : undefined;
 }
 
-/** What a member tells anyone who asks at its peer URL, whatever cluster they are in. */
+/**
+ * A member's description of itself and its cluster. It is served at the peer URL to any caller,
+ * including callers from other clusters.
+ */
 export interface PeerReport {
   readonly clusterId: bigint;
   /** The member's ID; 0n for etcd, which does not report it. */
@@ -113,7 +122,10 @@ export interface PeerReport {
   readonly keptMinorVersion?: number | undefined;
   /** The incarnation that the cluster was recovered or restored from. Since 0.5.0. */
   readonly parent?: string | undefined;
-  /** The most recent part of the member's lineage (#lineage), as JSON. Since 0.6.0. */
+  /**
+   * The most recent part of the member's lineage (the summary of its writes; see #lineage), as
+   * JSON. Since 0.6.0.
+   */
   readonly lineage?: string | undefined;
 }
 
@@ -152,7 +164,10 @@ export interface LostMember {
   readonly peerUrls: readonly string[];
   /** Whether the member was a learner according to its own data, which may be stale. */
   readonly isLearner: boolean;
-  /** Fail with `MemberNotLearner` if the member has since been promoted. Never set before 0.3. */
+  /**
+   * If true, the replacement fails with `MemberNotLearner` if the member has been promoted to a
+   * voter. Releases before 0.3 never set it.
+   */
   readonly staysLearner?: boolean;
 }
 
@@ -193,15 +208,19 @@ export interface PeerNetwork {
   /** Whether the member is known to be Holdfast rather than etcd. */
   isHoldfast(id: bigint): boolean;
   /**
-   * The version and features that the member announced on its last Raft stream; undefined until it
-   * has connected. Accepts our own ID. To decide whether to use a feature, ask `Member.features`.
+   * The version and features that member `id` announced on its last Raft stream; undefined until it
+   * has connected. `id` may be the local member. To decide whether to use a feature, check
+   * `Member.features` instead.
    */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic time since which the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
   /** Whether member `id` has a working connection to this member's peer port. */
   isDialledBy?(id: bigint): boolean;
-  /** See `PeerMetrics.baseRoundTripMs`. If absent, all members are treated as nearby. */
+  /**
+   * The shortest recent round-trip time to the member (`PeerMetrics.baseRoundTripMs`). If this
+   * method is absent, all members are treated as nearby.
+   */
   roundTripMs?(id: bigint): number | undefined;
   /** Whether the member is connected and runs Holdfast, or the first dial to it is under way. */
   mayRespond?(id: bigint): boolean;
@@ -256,7 +275,10 @@ export interface PeerHandler {
   readonly lineage?: string | undefined;
   /** JSON with the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
   timeline?(): string;
-  /** False if the caller must be refused, because its data belongs to another timeline. */
+  /**
+   * Whether to serve the caller. False if its data belongs to another incarnation of the cluster,
+   * or to another timeline of a fork.
+   */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
   /** Delivers a Raft message. The handler takes ownership of the message and its buffers. */
@@ -288,25 +310,33 @@ export interface PeerHandler {
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
   /** The members to remove before `id` to keep a quorum. Rejects with `NotLeader` on a follower. */
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
-  /** This member is about to be removed. Resolves when it has no write in flight. */
+  /** Called when this member is about to be removed. Resolves once it has no write in flight. */
   prepareRemoval(): Promise<void>;
   /** Takes over a connection from `connectForCalls`. The caller is a member of this cluster. */
   acceptCalls(caller: PeerCaller, connection: Connection): void;
-  /** Another process answers at this member's peer URL. The peer network has already shut down. */
+  /**
+   * Called when this process turns out to be a clone: another process responds at this member's
+   * peer URL. The peer network has already shut down.
+   */
   duplicated(): void;
-  /** The last message to the member could not be sent. */
+  /** Called when a message to member `id` could not be sent. */
   unreachable(id: bigint): void;
   snapshotSent(id: bigint, isFailure: boolean): void;
-  /** The member's host is up but refuses connections, so its process has exited. */
+  /**
+   * Called when the host of member `id` refuses connections, which means that its process has
+   * exited.
+   */
   processGone(id: bigint): void;
-  /** A peer answered 410: this member was removed from the cluster (PE-20). */
+  /**
+   * Called when a peer reports (HTTP 410) that this member was removed from the cluster (PE-20).
+   */
   removedByPeers(): void;
 }
 
 /** Metrics of one peer since this process started, kept while the peer is a member. */
 export interface PeerMetrics {
   readonly id: bigint;
-  /** A stream is up, in either direction. */
+  /** Whether at least one stream on which the peer sends to this member is up. */
   readonly isActive: boolean;
   /** Open streams: up to two dialed by this member and two by the peer. */
   readonly streams: number;
@@ -314,7 +344,7 @@ export interface PeerMetrics {
   readonly receivedBytes: Counter;
   readonly sentFailures: Counter;
   readonly receivedFailures: Counter;
-  /** Transitions from active to inactive. */
+  /** How many times `isActive` has changed from true to false. */
   readonly disconnects: Counter;
   readonly roundTripSeconds: Histogram;
   /**

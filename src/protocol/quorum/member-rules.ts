@@ -17,7 +17,10 @@ export function othersNeeded(voters: number, change: "stop" | "remove"): number 
   return quorumSize(change === "stop" ? voters : voters - 1);
 }
 
-/** Lower ranks restart first. The leader is last, so that leadership moves only once. */
+/**
+ * A member's place in the restart order, lowest first: learners, then followers, then the leader.
+ * The leader is last so that leadership moves only once.
+ */
 export function restartRank(role: { isVoter: boolean; isLeader: boolean }): number {
   return role.isLeader ? 2 : Number(role.isVoter);
 }
@@ -25,9 +28,9 @@ export function restartRank(role: { isVoter: boolean; isLeader: boolean }): numb
 /** What is known about a healthy voter that could take over from the leader. */
 export interface SuccessorFacts {
   readonly priority: number | undefined;
-  /** The voter is about to be removed, so it would have to transfer leadership again. */
+  /** Whether the voter is about to be removed. As leader, it would soon need a successor itself. */
   readonly isLeaving?: boolean;
-  /** The voter has yet to restart, so it would have to transfer leadership again. */
+  /** Whether the voter has yet to restart. As leader, it would soon need a successor itself. */
   readonly isRestartDue?: boolean;
   /** The number of committed entries that the voter has not applied. */
   readonly lag?: number;

@@ -13,7 +13,7 @@ export interface ZoneTolerance {
   readonly zone: string;
   /** The names of the zone's voters. */
   readonly voters: readonly string[];
-  /** The available voters in other zones. */
+  /** The number of available voters in other zones. */
   readonly remainingVoters: number;
   readonly survivesLoss: boolean;
 }

@@ -19,10 +19,11 @@ export const ConfChangeTransition = {
 } as const;
 
 /**
- * The voters and learners of the cluster.
+ * The voters and learners of the cluster. During a joint configuration, `outgoing` holds the old
+ * voters and `incoming` the new voters.
  *
- * Invariant: (1) a learner is in neither half of the voters; (2) `learnersNext` are voters of the
- * outgoing half; (3) outside a joint configuration `outgoing` and `learnersNext` are empty and
+ * Invariant: (1) a learner is in neither `incoming` nor `outgoing`; (2) `learnersNext` is a subset
+ * of `outgoing`; (3) outside a joint configuration, `outgoing` and `learnersNext` are empty and
  * `autoLeave` is false.
  */
 export interface Config {
@@ -34,7 +35,7 @@ export interface Config {
    * `outgoing`.
    */
   readonly learnersNext: ReadonlySet<bigint>;
-  /** The leader proposes leaving the joint configuration automatically. */
+  /** Whether the leader automatically proposes leaving the joint configuration. */
   readonly autoLeave: boolean;
 }
 
@@ -182,7 +183,8 @@ class Draft {
         this.learnersNext.delete(id);
         return;
       default:
-        // UPDATE_NODE only changes addresses. Every member ignores unknown types.
+        // Leave the configuration unchanged. UPDATE_NODE only changes a member's addresses, and all
+        // members ignore unknown change types.
         return;
     }
   }

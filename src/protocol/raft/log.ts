@@ -131,8 +131,9 @@ export class RaftLog {
   }
 
   /**
-   * The highest index <= `index` whose term is <= `term`, with its term: the last possible match
-   * with a log that has `term` at `index`. Returns term 0 if the term there is unknown (compacted).
+   * Finds the last index at which this log could match a peer's log that has `term` at `index`.
+   * That is the highest index <= `index` whose term is <= `term`. Returns the index and its term,
+   * which is 0 if the entry has been compacted.
    */
   findConflict(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = index; at > 0; at -= 1) {
@@ -165,7 +166,7 @@ export class RaftLog {
     this.unstable.restore(snapshot);
   }
 
-  /** Entries from `lo` to the end of the log, about `bytesMax` of them. */
+  /** Returns the entries from index `lo` on, up to about `bytesMax` bytes. */
   entriesFrom(lo: number, bytesMax: number): LogEntries {
     return this.slice(lo, this.lastIndex() + 1, bytesMax);
   }

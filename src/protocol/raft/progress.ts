@@ -34,7 +34,7 @@ export class Progress {
   /** Highest commit index that was sent in an append or heartbeat. Invariant: below `next`. */
   sentCommit = 0;
   readonly inflights: Inflights;
-  /** Set while sending waits for an answer; any answer or heartbeat response clears it. */
+  /** Whether appends are paused until the member responds to an append or a heartbeat. */
   isFlowPaused = false;
   #match = 0;
   #next: number;
@@ -77,7 +77,8 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // Assume that the member got the snapshot sent to it. If not, it rejects the first probe.
+    // If a snapshot was sent, assume that it arrived, and probe from the index after it. If it did
+    // not arrive, the member rejects the first probe.
     const snapshotIndex =
       this.state === "snapshot" ? Math.max(this.#match, this.pendingSnapshot) : 0;
     this.#enter("probe");
@@ -86,8 +87,9 @@ export class Progress {
   }
 
   /**
-   * Discards the member's acknowledgements, but keeps probing near its last known position. Probing
-   * from index 0, which is a new leader's `match`, would trigger a needless snapshot.
+   * Discards the member's acknowledgements, and resumes probing near its last known log position.
+   * Probing does not always restart at `match`: on a new leader `match` is 0, and probing there
+   * would trigger a needless snapshot.
    */
   forget(): void {
     const next = this.state === "replicate" ? this.#match + 1 : this.#next;

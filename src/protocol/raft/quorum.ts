@@ -1,5 +1,6 @@
 /**
- * Quorum calculations. In a joint configuration, a quorum is a majority of each half (thesis 4.3).
+ * Quorum calculations. In a joint configuration, a quorum needs a majority of the old voters and a
+ * majority of the new voters (thesis 4.3).
  */
 import { quorumSize } from "#quorum";
 
@@ -11,7 +12,10 @@ export interface Acknowledged {
 
 export type VoteResult = "pending" | "lost" | "won";
 
-/** The two halves of a joint configuration. `outgoing` is empty unless a change is under way. */
+/**
+ * The new and old voters of a joint configuration. `outgoing` is empty unless a change is under
+ * way.
+ */
 export interface JointVoters {
   readonly incoming: ReadonlySet<bigint>;
   readonly outgoing: ReadonlySet<bigint>;
@@ -35,11 +39,11 @@ export function majorityCommitted(voters: ReadonlySet<bigint>, by: Acknowledged)
     scratch[at] = index;
     filled += 1;
   }
-  // The indexes ascend, so the voters from this position on are a majority.
+  // The indexes are sorted in ascending order, so a majority has acknowledged at least this index.
   return scratch[count - quorumSize(count)] as number;
 }
 
-/** The highest index that both halves have acknowledged. */
+/** The highest index acknowledged by a majority of both the incoming and the outgoing voters. */
 export function jointCommitted(voters: JointVoters, by: Acknowledged): number {
   const incoming = majorityCommitted(voters.incoming, by);
   return Math.min(incoming, majorityCommitted(voters.outgoing, by));

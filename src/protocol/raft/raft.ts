@@ -79,7 +79,10 @@ export class Raft {
   /** Vote and append responses, which may be sent only once all earlier state is durable. */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
-  /** The commit index advanced and waits to be sent with the next append (`gatherCommits`). */
+  /**
+   * Whether the commit index has advanced and is waiting to be sent with the next append (see the
+   * `gatherCommits` option).
+   */
   hasUnsharedCommit = false;
   evidence: Evidence[] = [];
 
@@ -142,7 +145,8 @@ export class Raft {
     this.log.commitTo(Math.min(hardState.commit, lastIndex));
     const applied = this.#options.appliedIndex ?? 0;
     if (applied > this.log.applied) {
-      // An applied entry was committed, even if that commit index was not persisted.
+      // Raise the commit index to the applied index. An applied entry must have been committed,
+      // even if the saved commit index is lower.
       this.log.commitTo(Math.min(applied, lastIndex));
       this.log.appliedTo(Math.min(applied, this.log.committed), 0);
     }
@@ -228,7 +232,10 @@ export class Raft {
     this.step(this.#local(MessageType.BEAT));
   }
 
-  /** A method, so that TypeScript does not narrow `role` across a `step` that may change it. */
+  /**
+   * Whether this node is the leader. It is a method so that TypeScript does not narrow `role`
+   * across a `step` that may change the role.
+   */
   #isLeader(): boolean {
     return this.role === "leader";
   }
@@ -345,8 +352,8 @@ export class Raft {
   }
 
   /**
-   * Adopts the commit index carried by a vote message, if our log has the entry that the message
-   * refers to. That is safe, because the two logs are then equal up to that entry.
+   * Adopts the commit index in a vote message, if our log has the entry at the message's `index`
+   * and `logTerm`. This is safe because our log then equals the sender's log up to that entry.
    */
   #learnCommit({ commit, index, logTerm }: Message): void {
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
@@ -360,7 +367,8 @@ export class Raft {
 
   /** Adds the commit index to a vote request or response, if this log holds the given entry. */
   #addCommit(message: Message, index: number, logTerm: number): void {
-    // A leader announces commits through appends, at a time of its own choosing.
+    // A leader does not add its commit index here, because it controls when commits are announced,
+    // and does so through appends.
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
     if (!this.log.matchesTerm(index, logTerm)) return;
     message.index = index;
@@ -384,7 +392,8 @@ export class Raft {
   #handleHigherTerm(message: Message): boolean {
     const { type } = message;
     if (type === MessageType.VOTE || type === MessageType.PRE_VOTE) {
-      // A rejoining member must not depose a live leader, so ignore its request (thesis 4.2.3).
+      // Ignore vote requests while our leader is active, so that a member that rejoins after a
+      // partition cannot depose the leader (thesis 4.2.3).
       const isLeaseValid =
         this.#checkQuorum &&
         this.lead !== NONE &&
@@ -413,9 +422,9 @@ export class Raft {
       response.reject = true;
       this.#send(response);
     } else if (type === MessageType.STORAGE_APPEND_RESP && message.snapshot !== undefined) {
-      // A write from an earlier term has finished. Accept its snapshot, which is committed state
-      // and stays valid. Ignore its entries, which may have been replaced since; a later write
-      // reports them again.
+      // A disk write that began in an earlier term has finished. Accept its snapshot, which is
+      // committed state and stays valid. Do not mark its entries as durable, because they may have
+      // been replaced since. A later write will report which entries are durable.
       this.#snapshotApplied(message.snapshot);
     }
   }
@@ -527,7 +536,8 @@ export class Raft {
         this.lead = message.from;
         return this.#fromLeader(message);
       case MessageType.FORGET_LEADER:
-        // Lease-based reads rely on followers not forgetting the leader during its lease.
+        // Keep the leader if reads are lease-based. Such reads are safe only if followers do not
+        // forget the leader during its lease.
         if (!this.#isLeaseBased) this.lead = NONE;
         return "ok";
       case MessageType.TIMEOUT_NOW:
@@ -595,7 +605,8 @@ export class Raft {
     this.tracker.recordVote(message.from, !message.reject);
     const result: VoteResult = this.tracker.voteResult();
     if (result === "lost") {
-      // If a rejected pre-vote carried a higher term, `step` has already adopted it.
+      // The election is lost, so become a follower in the current term. If a pre-vote rejection
+      // carried a higher term, `step` has already adopted that term.
       this.becomeFollower(this.term, NONE);
     } else if (result === "won") {
       if (this.role === "preCandidate") {
@@ -725,8 +736,9 @@ export class Raft {
   }
 
   /**
-   * Resends the commit index to followers. The driver calls this when it stops capping the commit
-   * index in outgoing messages. `index` is the first index that the cap withheld.
+   * Resends the commit index to followers. The driver may withhold a commit from followers by
+   * lowering the commit index in outgoing messages, and calls this when it stops doing so. `index`
+   * is the first index whose commit was withheld.
    */
   tellCommitAgain(index: number): void {
     for (const id of this.tracker.ids) {
@@ -822,7 +834,7 @@ export class Raft {
     if (from === this.id) return "ok";
     // Fill the inflight window.
     while (this.#trySendAppend(from, progress, false)) {
-      // Each message advances `next` or pauses the flow.
+      // The loop ends, because each message sent advances `next` or pauses replication.
     }
     if (from === this.leadTransferee && progress.match === this.log.lastIndex()) {
       this.#sendTimeoutNow(from);
@@ -909,7 +921,8 @@ export class Raft {
   }
 
   #startRead(message: Message): StepResult {
-    // A removed leader keeps leading briefly, so check that the single voter is this node.
+    // A sole voter can answer the read without confirming its leadership. Check that the sole voter
+    // is this node, because a removed leader keeps leading briefly.
     const isAlone = this.tracker.isSingleton && this.tracker.isVoter(this.id);
     if (this.#isLeaseBased || isAlone || this.isConfirmedBy(message)) {
       this.#answerRead(message, this.log.committed);
@@ -978,8 +991,10 @@ export class Raft {
   }
 
   /**
-   * Forwards a read to the leader. A voter adds its term to its own reads (see `isConfirmedBy`). It
-   * cannot vouch for another member's term, so a relayed request carries no term.
+   * Forwards a read request to the leader. If the read began on this member and this member is a
+   * voter, the request carries the current term, which may save the leader a heartbeat round
+   * (`isConfirmedBy`). A request relayed for another member carries no term, because this member
+   * cannot vouch for that member's term.
    */
   #forwardRead(message: Message): StepResult {
     const confirms = message.from === this.id && this.tracker.isVoter(this.id);
@@ -1045,7 +1060,8 @@ export class Raft {
   #onHeartbeat(message: Message): void {
     const { from, commit } = message;
     const lastIndex = this.log.lastIndex();
-    // A heartbeat only commits what this member acknowledged, so a shorter log means data loss.
+    // A heartbeat's commit index never exceeds what this member has acknowledged. If the log ends
+    // before that index, this member has lost entries.
     if (commit > lastIndex) this.#report({ kind: "commitBeyondLog", from, commit, lastIndex });
     else this.log.commitTo(commit);
     const response = this.#message(MessageType.HEARTBEAT_RESP, from);
@@ -1108,8 +1124,9 @@ export class Raft {
     this.log.appliedTo(index, bytes);
     const isDue = this.tracker.config.autoLeave && index >= this.#pendingConfIndex;
     if (!isDue || this.role !== "leader") return;
-    // Propose leaving the joint configuration. No size limit can drop this empty entry. If a leader
-    // transfer drops it, it is proposed again at the next apply, or by the new leader.
+    // Propose an empty change, which leaves the joint configuration. Size limits never drop an
+    // empty entry. If the proposal is dropped during a leadership transfer, it is repeated when the
+    // next entries are applied, or by the new leader.
     const proposal = this.#local(MessageType.PROP);
     proposal.entries = [{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data: EMPTY }];
     this.step(proposal);

@@ -53,7 +53,7 @@ export interface NodeStatus {
   readonly applied: number;
   readonly lastIndex: number;
   readonly leadTransferee: bigint;
-  /** At a leader: the progress of each member, ascending by id. Empty elsewhere. */
+  /** Each member's replication progress, sorted by ID. Empty unless this node is the leader. */
   readonly progress: readonly (readonly [bigint, Progress])[];
 }
 
@@ -195,7 +195,10 @@ export class RawNode {
     this.#local(MessageType.UNREACHABLE, id);
   }
 
-  /** The commit index advanced and has not been sent to all members yet (`gatherCommits`). */
+  /**
+   * Whether the commit index has advanced and has not yet been sent to all members (see the
+   * `gatherCommits` option).
+   */
   get hasUnsharedCommit(): boolean {
     return this.raft.hasUnsharedCommit;
   }
@@ -206,8 +209,9 @@ export class RawNode {
   }
 
   /**
-   * Resends the commit index to followers. The driver calls this when it stops capping the commit
-   * index in outgoing messages. `index` is the first index that the cap withheld.
+   * Resends the commit index to followers. The driver may withhold a commit from followers by
+   * lowering the commit index in outgoing messages, and calls this when it stops doing so. `index`
+   * is the first index whose commit was withheld.
    */
   tellCommitAgain(index: number): void {
     this.raft.tellCommitAgain(index);
@@ -384,10 +388,10 @@ export class RawNode {
   }
 
   /**
-   * Builds the response that marks all currently unstable entries as durable. If the term changes
-   * before it is delivered, the response is ignored, since the entries may have been replaced. To
-   * make up for an ignored response, every write gets one while any entry is unstable, even a write
-   * that adds no entries.
+   * Builds the response to a disk write, which marks all currently unstable entries as durable.
+   * Raft ignores the response if the term has changed meanwhile, since the entries may have been
+   * replaced. The entries must still be marked eventually, so every write gets such a response
+   * while any entry is unstable, even a write that adds no entries.
    */
   #appendDone(ready: Ready): Message | undefined {
     const { raft } = this;
@@ -462,7 +466,10 @@ function isResponse(type: number): boolean {
   }
 }
 
-/** No real term or index gets this large. Beyond it, increments would soon lose precision. */
+/**
+ * Upper bound on the terms and indexes accepted from peers. No real value gets this large, and
+ * incrementing a larger number would soon lose precision.
+ */
 const PLAUSIBLE_MAX = 2 ** 52;
 
 function hasPlausibleNumbers(message: Message): boolean {

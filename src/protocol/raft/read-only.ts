@@ -106,7 +106,10 @@ export class ReadOnly implements Acknowledged {
     if (round > (this.#answered.get(from) ?? 0)) this.#answered.set(from, round);
   }
 
-  /** The last heartbeat round that `id` acknowledged. The leader acknowledges all of its own. */
+  /**
+   * The last heartbeat round that member `id` acknowledged. For the leader itself, this is always
+   * the newest round.
+   */
   acknowledged(id: bigint): number | undefined {
     return id === this.#id ? this.#round : this.#answered.get(id);
   }

@@ -20,7 +20,7 @@ export interface SoftState {
  * Ownership: the driver owns the Ready. Entries and buffers are shared and must not be modified.
  */
 export interface Ready {
-  /** Undefined if unchanged. Need not be durable. */
+  /** This node's role and leader; undefined if unchanged. They need not be persisted. */
   readonly softState: SoftState | undefined;
   /** The term, vote and commit index to persist; undefined if unchanged. */
   readonly hardState: HardState | undefined;
@@ -31,7 +31,7 @@ export interface Ready {
   readonly snapshot: Snapshot | undefined;
   readonly committedEntries: Entry[];
   readonly messages: Message[];
-  /** Whether what is to be written needs a sync: a new commit index alone does not (RA-04). */
+  /** Whether the write needs an fsync. A change to the commit index alone does not (RA-04). */
   readonly mustSync: boolean;
   readonly evidence: readonly Evidence[];
 }
@@ -46,8 +46,8 @@ export function needsSync(before: HardState, after: HardState, entryCount: numbe
 }
 
 /**
- * Drops append acknowledgements that a later one to the same member in the same term covers
- * (RA-03). Rejections are kept, because each carries a hint for the leader.
+ * Drops each append acknowledgement that is made redundant by a later acknowledgement to the same
+ * member in the same term (RA-03). Rejections are kept, because each carries a hint for the leader.
  */
 export function withoutCoveredAcks(messages: readonly Message[]): readonly Message[] {
   if (messages.findIndex(isAck) === messages.findLastIndex(isAck)) return messages;

@@ -27,8 +27,9 @@ export interface Storage {
   firstIndex(): number;
   lastIndex(): number;
   /**
-   * A snapshot to send, or undefined if none is available yet; the node retries later. It should be
-   * of the latest applied state, because a member ignores one whose configuration excludes it.
+   * Returns a snapshot to send, or undefined if none is available yet; the node retries later. The
+   * snapshot should hold the latest applied state, because a new member ignores a snapshot whose
+   * configuration does not include that member.
    */
   snapshot(): Snapshot | undefined;
 }

@@ -64,13 +64,16 @@ export class Tracker implements Acknowledged {
     return isVoter(this.config, id);
   }
 
-  /** Any set of this many voters is a quorum. */
+  /**
+   * A number of voters that is certain to form a quorum, whichever voters they are. In a joint
+   * configuration, this is an overestimate.
+   */
   get quorumSize(): number {
     const { incoming, outgoing } = this.config;
     return outgoing.size > 0 ? incoming.size + outgoing.size : quorumSize(incoming.size);
   }
 
-  /** Whether one voter is the whole quorum. */
+  /** Whether the configuration has exactly one voter and is not joint. */
   get isSingleton(): boolean {
     return this.config.incoming.size === 1 && this.config.outgoing.size === 0;
   }

@@ -104,7 +104,7 @@ export interface RaftOptions {
   readonly electionTimeoutTicks: number;
   /** Ticks between a leader's heartbeats. Invariant: below `electionTimeoutTicks`. */
   readonly heartbeatTimeoutTicks: number;
-  /** Index up to which the state machine is known to have applied; 0 = as far as the snapshot. */
+  /** The last log index that the state machine has applied. 0 means the snapshot's index. */
   readonly appliedIndex?: number;
   /** Maximum entry bytes in one append message, which always includes at least one entry. */
   readonly appendBytesMax: number;
@@ -118,13 +118,19 @@ export interface RaftOptions {
   readonly inflightBytesMax?: number;
   /** Maximum reads awaiting confirmation. Further reads are dropped, and the caller retries. */
   readonly pendingReadsMax?: number;
-  /** Step down without an active quorum, and ignore vote requests while a leader is active. */
+  /**
+   * If true, a leader steps down when it loses contact with a quorum, and members ignore vote
+   * requests while their leader is active.
+   */
   readonly checkQuorum?: boolean;
   readonly preVote?: boolean;
   readonly readOnly?: ReadOnlyOption;
   /** Random per process start. Distinguishes this run's reads from those of other runs. */
   readonly readEpoch: bigint;
-  /** Durable writes and applying are reported by messages instead of `advance()`. */
+  /**
+   * If true, the driver reports finished disk writes and applied entries with messages, instead of
+   * calling `advance()`.
+   */
   readonly asyncStorageWrites?: boolean;
   /**
    * Do not send a message just for a new commit index, unless `shareCommit` is called. The index

@@ -82,12 +82,15 @@ export class Unstable {
     this.inProgressTo = this.offset;
   }
 
-  /** Appends [from, end) of `entries`, first dropping what they replace. */
+  /**
+   * Appends `entries` from array position `from` on, first dropping the entries that they replace.
+   */
   append(entries: readonly Entry[], from: number): void {
     const first = (entries[from] as Entry).index;
     assert(first <= this.offset + this.entries.length, "unstable log: append leaves a gap");
     if (first <= this.offset) {
-      // This may replace durable entries too. Storage truncates them when it writes the new ones.
+      // Drop all unstable entries. The new entries may replace durable entries too, which storage
+      // truncates when it writes the new entries.
       this.entries = [];
       this.offset = first;
       this.inProgressTo = first;

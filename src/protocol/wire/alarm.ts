@@ -37,12 +37,18 @@ function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boo
   writer.bool(true);
 }
 
-/** Whether etcd must not see the alarm: it is for one member, but etcd would block all writes. */
+/**
+ * Whether the alarm must be hidden from etcd. A member-scoped NOSPACE or CORRUPT alarm must be,
+ * because etcd would block writes in the whole cluster.
+ */
 export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
   return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
 }
 
-/** Appended to a stored alarm that older releases must skip: it overrides the type with NONE. */
+/**
+ * Bytes appended to a stored alarm to make older releases skip it. They repeat the alarm's type
+ * field with the value NONE, and in protobuf the last value wins.
+ */
 export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
 
 /** The AlarmMember of a stored alarm that ends in OPTIONAL_ALARM_SUFFIX; otherwise undefined. */

@@ -37,7 +37,10 @@ export interface MemberAttributesSet extends Partial<Record<RecordName, string>>
   kind: "memberAttributesSet";
   memberId: bigint;
   attributes: MemberAttributes;
-  /** The spans of another timeline that an operator has discarded, as JSON (#lineage). */
+  /**
+   * The ranges of writes from another timeline of a fork that an operator has discarded, as JSON
+   * (#lineage).
+   */
   waived?: string;
 }
 

@@ -2,7 +2,10 @@ import type { ByteReader, ByteWriter } from "#base";
 
 /** The codec of a kind of log entry: the message inside a field of InternalRaftRequest. */
 export interface EntryCodec<Operation> {
-  /** The InternalRaftRequest fields that this codec handles. Holdfast's own start at 2000. */
+  /**
+   * The field numbers in InternalRaftRequest that this codec handles. Fields added by Holdfast
+   * start at 2000.
+   */
   readonly fields: readonly number[];
   fieldOf(operation: Operation): number;
   write(writer: ByteWriter, operation: Operation): void;

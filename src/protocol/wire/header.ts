@@ -15,7 +15,7 @@ import {
 } from "./fields.ts";
 import type { ResponseHeader } from "./messages.ts";
 
-/** The header's own fields, without tag and length. At most 44 bytes. */
+/** Writes the header's fields, without the enclosing tag and length. They take at most 44 bytes. */
 export function encodeHeader(writer: ByteWriter, header: ResponseHeader): void {
   fieldBig(writer, 8, header.clusterId); // Field 1
   fieldBig(writer, 16, header.memberId); // Field 2
@@ -32,7 +32,7 @@ export function sizeHeader(header: ResponseHeader): number {
   );
 }
 
-/** Field 1 of a response: tag, length and header. */
+/** Writes the header as field 1 of a response, with its tag and length. */
 export function encodeHeaderField(writer: ByteWriter, header: ResponseHeader): void {
   writer.byte(10);
   const mark = writer.beginMessage();
@@ -44,7 +44,7 @@ export function sizeHeaderField(header: ResponseHeader): number {
   return 2 + sizeHeader(header);
 }
 
-/** Field 1 of a response inside a transaction. */
+/** Writes the header (field 1) of a response inside a transaction, which has only the revision. */
 export function encodeInnerHeaderField(writer: ByteWriter, revision: number): void {
   writer.byte(10);
   writer.byte(sizeFieldInt(revision));

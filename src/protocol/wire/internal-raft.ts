@@ -38,8 +38,9 @@ const HEADER_FIELD = 100;
 const FIELD_OF = { range: 3, put: 4, deleteRange: 5, txn: 6 } as const;
 
 /**
- * These fields must be messages; any other wire type is malformed, as in etcd. This keeps a v2
- * request in an etcd 3.4 log from being mistaken for one of these operations (RA-14).
+ * The numbers of the operation fields that must be encoded as messages. As in etcd, any other wire
+ * type makes the entry malformed. This keeps a v2 request in an etcd 3.4 log from being mistaken
+ * for one of these operations (RA-14).
  */
 const OPERATION_FIELDS = new Set([3, 4, 5, 6, 7, 8, 9, 10, 11, 1300, 1301, 1302]);
 

@@ -134,7 +134,7 @@ export function emptyPutRequest(): PutRequest {
   };
 }
 
-/** `value` is a view into `bytes`. */
+/** Decodes a PutRequest. Its `value` is a view into `bytes`, not a copy. */
 export function decodePutRequest(bytes: Buffer, lo = 0, hi = bytes.length): PutRequest {
   const request = emptyPutRequest();
   readPutRequest(new ByteReader(bytes, lo, hi), request);
@@ -316,7 +316,10 @@ export const COMPACTION_CODEC = entryCodec(
 
 /* Shared with txn.ts and watch.ts */
 
-/** Writes a key-value as a field, or nothing if undefined. An empty one still gets its tag. */
+/**
+ * Writes a key-value as a field, or nothing if it is undefined. An empty key-value is still
+ * written, with length 0.
+ */
 export function encodePairField(
   writer: ByteWriter,
   tag: number,
@@ -330,7 +333,8 @@ export function encodePairField(
 /** Merges two occurrences of a singular message field, by concatenating their encodings. */
 export function mergePair(before: EncodedKeyValue | undefined, next: Buffer): EncodedKeyValue {
   if (before === undefined) return next;
-  // Validate the first part, so that the second cannot complete a truncated field of it.
+  // Throw if `before` is malformed. Otherwise the bytes of `next` could complete a truncated field
+  // in `before`, and hide the error.
   decodeKeyValue(before);
   return Buffer.concat([before, next]);
 }

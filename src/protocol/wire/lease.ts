@@ -141,7 +141,7 @@ export function decodeHiddenLease(bytes: Buffer): (LeaseRecord & { index: number
   return hidden.remainingTtlSeconds > 0 ? { ...decodeLeaseRecord(bytes), ...hidden } : undefined;
 }
 
-/** LeaseCheckpointRequest { checkpoints = 1 }. */
+/** Writes a LeaseCheckpointRequest, in which field 1 is the list of checkpoints. */
 function encodeLeaseCheckpoints(writer: ByteWriter, checkpoints: readonly LeaseCheckpoint[]): void {
   for (const checkpoint of checkpoints) {
     writer.byte(10); // Field 1
@@ -152,7 +152,7 @@ function encodeLeaseCheckpoints(writer: ByteWriter, checkpoints: readonly LeaseC
   }
 }
 
-/** Appends what is read to `checkpoints`. */
+/** Reads a LeaseCheckpointRequest, and appends its checkpoints to `checkpoints`. */
 function readLeaseCheckpoints(reader: ByteReader, checkpoints: LeaseCheckpoint[]): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
@@ -209,10 +209,10 @@ export const LEASE_REVOKE_CODEC = entryCodec<{
 export const CHECKPOINT_FIELD = 11;
 
 /**
- * Hides lease checkpoints from etcd. Without its feature gate, etcd applies a checkpoint but never
- * clears it, and from then on renews the lease only to the checkpointed TTL. So this writes an
- * empty transaction first, which etcd applies instead. An entry that only clears checkpoints is not
- * hidden.
+ * Hides lease checkpoints from etcd by writing an empty transaction before them, which etcd applies
+ * instead. Unless its lease checkpoint feature is enabled, etcd would apply a checkpoint but never
+ * clear it, and from then on renew the lease only to the checkpointed TTL. An entry that only
+ * clears checkpoints is not hidden.
  */
 export function hideCheckpoints(writer: ByteWriter, checkpoints: readonly LeaseCheckpoint[]): void {
   if (checkpoints.every(({ remainingTtlSeconds }) => remainingTtlSeconds === 0)) return;

@@ -39,7 +39,7 @@ export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as
 
 export interface RangeRequest {
   key: Key;
-  /** "" = only `key`; "\0" = from `key` on; else [key, rangeEnd). */
+  /** The exclusive end of the key range. "" selects only `key`, and "\0" all keys from `key` on. */
   rangeEnd: Key;
   limit: number;
   revision: number;
@@ -181,7 +181,7 @@ export interface AlarmRequest {
   action: number;
   memberId: bigint;
   alarm: number;
-  /** The alarm affects only the named member, not the whole cluster. */
+  /** Whether the alarm affects only member `memberId`, rather than the whole cluster. */
   isScoped?: boolean;
   /**
    * Marks a member-scoped alarm that etcd and Holdfast before 0.3.0 skip. Members may safely differ
@@ -194,7 +194,7 @@ export interface AlarmRequest {
 export interface AlarmMember {
   memberId: bigint;
   alarm: number;
-  /** The alarm affects only this member. etcd has no such alarms (`isHiddenFromEtcd`). */
+  /** Whether the alarm affects only this member. etcd has no such alarms (`isHiddenFromEtcd`). */
   isScoped?: boolean;
 }
 
@@ -229,7 +229,7 @@ export interface QuotaSpec {
   readonly bytesMax: number;
   readonly keysMax: number;
   readonly requestsPerSecondMax: number;
-  /** Requests over a limit are logged and counted, but not refused. */
+  /** If true, requests over a limit are logged and counted, but not refused. */
   readonly isWarnOnly: boolean;
 }
 
@@ -375,9 +375,12 @@ export interface Message {
   incarnation: string | undefined;
   /** JSON that describes which writes the sender has stored (integrity/fork-filter.ts). */
   timeline: string | undefined;
-  /** The sender, which leads in `term`, understands BOUND_PROP. */
+  /** Set by the leader of `term` to announce that it understands BOUND_PROP messages. */
   takesBound: true | undefined;
-  /** In a voter's MsgReadIndex: the term that the voter had after its read began. */
+  /**
+   * Set in a voter's MsgReadIndex: the voter's term at a moment after the read began. It may let
+   * the leader confirm the read without a heartbeat round.
+   */
   readTerm: number | undefined;
 }
 

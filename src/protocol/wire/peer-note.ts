@@ -81,7 +81,7 @@ function writeBootEpoch(bytes: Buffer, at: number, { epoch, nonce, base }: BootE
   return bytes.writeUInt32LE(base, at + 8);
 }
 
-/** Returns undefined if the bytes are not a valid note. */
+/** Decodes a note. Returns undefined if the bytes are not a valid note. */
 export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
   if (bytes.length < HEAD_BYTES) return undefined;
   const count = bytes.readUInt8(HEAD_BYTES - 1);

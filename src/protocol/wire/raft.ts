@@ -415,7 +415,7 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
   }
 }
 
-/** The fields that Holdfast adds to raftpb.Message. */
+/** Reads one of the fields that Holdfast adds to raftpb.Message. */
 function readAddedField(reader: ByteReader, tag: number, message: Message): void {
   switch (tag) {
     case STATE_DIGEST_TAG:

@@ -55,7 +55,7 @@ export function encodePair(writer: ByteWriter, pair: EncodedKeyValue): void {
   writer.bytes(pair);
 }
 
-/** Bytes that a pair of `pairBytes` bytes takes in the response, its frame included. */
+/** The size in a response of a key-value of `pairBytes` bytes, including its tag and length. */
 export function sizeFramedPair(pairBytes: number): number {
   return 1 + sizeOfBytes(pairBytes);
 }

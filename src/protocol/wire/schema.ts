@@ -56,7 +56,7 @@ type FieldShape<F extends Field> = F extends readonly [number, infer K, "list"]
       ? OneShape<F[1]> | undefined
       : OneShape<F[1]>;
 
-/** A decoded message: every field is there, a message that was not sent is undefined. */
+/** A decoded message. Every field is present; a nested message that was not sent is undefined. */
 export type MessageShape<F extends Fields> = { -readonly [K in keyof F]: FieldShape<F[K]> };
 
 type OneInit<K> =
@@ -74,7 +74,7 @@ type FieldInit<F extends Field> = F extends readonly [number, infer K, "list"]
     ? Readonly<Record<string, OneInit<K>>>
     : OneInit<F[1]>;
 
-/** A message to encode: what is absent or undefined is zero. */
+/** A message to encode. Fields that are absent or undefined have their zero value. */
 export type MessageInit<F extends Fields> = {
   readonly [K in keyof F]?: FieldInit<F[K]> | undefined;
 };

@@ -5,7 +5,10 @@
  */
 import { ByteReader, type ByteWriter, copyShort, MalformedError } from "#base";
 
-/** Members that applied the same entries with the same effects have equal `a` and `b`. */
+/**
+ * A hash of a member's state at log index `index`. Members that applied the same entries with the
+ * same effects have equal `a` and `b`.
+ */
 export interface StateDigest {
   readonly index: number;
   /** The two halves of the hash, each a signed 32-bit number. */
@@ -29,7 +32,7 @@ function writeDigest(bytes: Buffer, at: number, { index, a, b }: StateDigest): n
   return bytes.writeInt32LE(b, at + 12);
 }
 
-/** Returns undefined if the bytes are not a valid digest. */
+/** Decodes a state digest. Returns undefined if the bytes are not a valid digest. */
 export function decodeStateDigest(bytes: Buffer | undefined): StateDigest | undefined {
   return bytes?.length === STATE_DIGEST_BYTES ? digestAt(bytes, 0) : undefined;
 }

@@ -50,7 +50,7 @@ interface Budget {
   items: number;
 }
 
-/** Values are views into `bytes`. */
+/** Decodes a TxnRequest. The values in it are views into `bytes`, not copies. */
 export function decodeTxnRequest(bytes: Buffer, lo = 0, hi = bytes.length): TxnRequest {
   const request = emptyTxnRequest();
   readTxnLevel(new ByteReader(bytes, lo, hi), request, { items: TXN_ITEMS_MAX }, 1);
@@ -210,7 +210,7 @@ function encodeCompare(writer: ByteWriter, compare: Compare): void {
   fieldLatin1(writer, 514, compare.rangeEnd); // Field 64
 }
 
-/** Length and body of a RequestOp. */
+/** Writes a RequestOp's length and body, without a tag. */
 function encodeRequestOp(writer: ByteWriter, op: RequestOp): void {
   if (op.kind === "put") {
     // Puts are often large. Computing the size first avoids moving the value afterwards.
@@ -370,7 +370,7 @@ function readResponseOp(reader: ByteReader, depth: number): ResponseOp {
     }
     reader.leave(outer);
   }
-  // Skipping an empty response would pair the later ones with the wrong operations.
+  // Reject an empty response. Skipping it would pair later responses with the wrong operations.
   if (op === undefined) throw new MalformedError("response without an operation", reader.pos);
   return op;
 }

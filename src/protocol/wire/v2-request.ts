@@ -34,9 +34,9 @@ export function emptyV2Request(method: V2Request["method"]): V2Request {
 }
 
 /**
- * Writes all fields after the ID. Like etcd, it writes default values too. Field 5 must be present,
- * because readers use it to recognize a v2 request: in an InternalRaftRequest that field is a
- * message, and here it is not.
+ * Writes all fields of a v2 request after the ID. Like etcd, it writes default values too. Field 5
+ * must be present, because readers recognize a v2 request by that field's wire type: field 5 is a
+ * scalar here, but a nested message in an InternalRaftRequest.
  */
 export function encodeV2Request(writer: ByteWriter, request: V2Request): void {
   const text = (field: number, value: Key): void => {
