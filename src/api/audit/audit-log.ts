@@ -27,7 +27,8 @@ export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #timers: readonly Timer[];
   /**
-   * There are two budgets, so that unauthenticated callers cannot crowd out the denials of users.
+   * The rate limits for denial lines. Unauthenticated callers and users have separate budgets, so
+   * that a flood of unauthenticated requests cannot keep users' denials out of the log.
    */
   readonly #strangers = new DenialBudget(8 * KIB, 32 * KIB);
   readonly #users = new DenialBudget(64 * KIB, 256 * KIB);
@@ -40,7 +41,10 @@ export class AuditLog {
   #gap: { count: number; readonly since: string } | undefined;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   #loggedError: string | undefined;
-  /** When the output last took a line, or had none waiting. */
+  /**
+   * Used to detect a stall: the output's byte count, and the last time at which the output had
+   * either made progress or had nothing to write.
+   */
   #progress: { readonly writtenBytes: number; readonly atMs: number };
   #isStalled = false;
   #stamp = { ms: Number.NaN, text: "" };
@@ -133,7 +137,10 @@ export class AuditLog {
     return this.#stamp.text;
   }
 
-  /** Joins the parts as text, which takes a fraction of the time of merging them as objects. */
+  /**
+   * Builds one JSON line from `parts`. Each part is serialized separately, which is much faster
+   * than merging the objects first.
+   */
   #line(parts: readonly AuditLineFields[]): string {
     let json = `{"time":"${this.#now()}","member":${JSON.stringify(this.#options.memberName)}`;
     for (const part of parts) {

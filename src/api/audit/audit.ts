@@ -173,7 +173,7 @@ function fieldsOf({ fields }: MethodAudit, request: Buffer): AuditLineFields | u
   try {
     return fields?.(request);
   } catch (error) {
-    // A call can be denied before its request is decoded.
+    // The request may be malformed, because a call can be denied before its request is decoded.
     if (error instanceof MalformedError) return { malformed: true };
     throw error;
   }

@@ -21,8 +21,8 @@ import { entryFields, failureOf } from "./entry-fields.ts";
 import { clientFields, peerUrlsField } from "./fields.ts";
 
 /**
- * How many recent proposals are remembered. A lost proposal is never applied, so without a limit it
- * would be remembered forever.
+ * The most pending proposals that are remembered. A proposal that Raft loses is never applied, so
+ * without a limit it would stay in memory forever.
  */
 const PROPOSALS_KEPT = 50_000;
 
@@ -35,7 +35,7 @@ const MEMBERSHIP = {
 
 interface Proposed {
   readonly sequence: number;
-  /** Undefined if the member proposed the entry itself, not on behalf of a client. */
+  /** The client that sent the request. Undefined if the member proposed the entry for itself. */
   readonly peer: PeerInfo | undefined;
 }
 

@@ -10,7 +10,10 @@ const NAMED_CLIENTS_MAX = 20;
 export class DenialBudget {
   readonly #clientBytesMax: number;
   readonly #totalBytesMax: number;
-  /** Bytes logged per client. Each entry costs a line, so the total budget bounds this map. */
+  /**
+   * Bytes logged per client in this period. A client is added only when a line is logged for it, so
+   * the total budget also limits the size of this map.
+   */
   readonly #spent = new Map<string, number>();
   readonly #suppressedByClient = new Map<string, number>();
   #totalBytes = 0;
@@ -21,7 +24,10 @@ export class DenialBudget {
     this.#totalBytesMax = totalBytesMax;
   }
 
-  /** Calls `write` if `client` has budget left. `write` returns the number of bytes to charge. */
+  /**
+   * Calls `write` if both `client` and the log as a whole have budget left, and returns whether it
+   * did. `write` must return the number of bytes that it logged.
+   */
   spend(client: string, write: () => number): boolean {
     const spent = this.#spent.get(client) ?? 0;
     if (spent < this.#clientBytesMax && this.#totalBytes < this.#totalBytesMax) {
@@ -38,7 +44,7 @@ export class DenialBudget {
     return false;
   }
 
-  /** Starts the next period. Returns a summary of what this one suppressed, if anything. */
+  /** Starts a new period. Returns a summary of the denials suppressed in the old period, if any. */
   reset(): AuditLineFields | undefined {
     const summary = {
       count: this.#suppressed,

@@ -72,7 +72,10 @@ function withinLimits<T extends { readonly key: Key }>(deleted: readonly T[]): r
   return end < 0 ? deleted : deleted.slice(0, end);
 }
 
-/** Why the entry had no effect. The cause of a v2 failure is left out, since it quotes values. */
+/**
+ * The error message of an entry that failed, or undefined. The `cause` field of a v2 failure is
+ * omitted, because it quotes stored values.
+ */
 export function failureOf({ outcome }: AppliedEntry): string | undefined {
   if (outcome instanceof EtcdError) return outcome.message;
   const failure = outcome.kind === "v2" ? outcome.outcome : undefined;

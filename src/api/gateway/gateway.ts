@@ -21,7 +21,7 @@ import { ChannelOutput, HttpOutput, JSON_HEADERS, type ResponseOutput } from "./
 import { methodTypes } from "./schema.ts";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
-/** A longer Grpc-Timeout does not fit a timer, and is treated as no timeout. */
+/** The longest delay that a timer supports. A longer Grpc-Timeout is treated as no timeout. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const PREFIXES = ["/v3/", "/v3beta/", "/v3alpha/"];
 const TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" };

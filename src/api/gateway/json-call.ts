@@ -27,7 +27,7 @@ export interface Target {
   readonly method: ServedMethod;
   readonly stats?: MethodStats;
   readonly types: MethodTypes;
-  /** The same limit as for gRPC. Larger requests fail with ResourceExhausted. */
+  /** The request size limit, as for gRPC. Larger requests fail with ResourceExhausted. */
   readonly messageBytesMax: number;
 }
 
@@ -70,7 +70,7 @@ export class JsonCall implements LocalReceiver {
 
   /** Queues a request body or WebSocket message, which may contain any number of JSON objects. */
   addInput(bytes: Buffer): void {
-    // A method that takes one request ignores the rest.
+    // Ignore the input if the call is over, or if it takes a single request and already has it.
     if (this.call.isOver || this.#hasRequest) return this.onInputTaken();
     this.#inputs.push(new JsonReader(bytes));
     if (!this.#isFeeding) this.#feed();

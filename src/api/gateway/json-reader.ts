@@ -7,9 +7,12 @@
 const DEPTH_MAX = 200;
 /** The maximum number of objects, arrays and elements in one request. */
 const VALUES_MAX = 100_000;
-/** Integers of more digits may not fit a double. */
+/** The most digits that an integer can have and always be represented exactly by a double. */
 const EXACT_DIGITS_MAX = 15;
-/** Longer numbers are out of range for every field, and costly to convert. */
+/**
+ * The most characters in a JSON number. A longer number is out of range for every field, and costly
+ * to convert.
+ */
 const NUMBER_LENGTH_MAX = 32;
 
 /** Prefixed to a duplicate key of an object, since JSON.parse would otherwise drop the first. */

@@ -1,4 +1,4 @@
-/** The gRPC metadata that an HTTP request stands for. */
+/** Converts the headers of an HTTP request to gRPC metadata. */
 import type { CallOrigin } from "#grpc";
 import type { HttpRequest } from "#io";
 
@@ -18,7 +18,10 @@ export function metadataOf(request: HttpRequest): CallOrigin["metadata"] {
   return metadata;
 }
 
-/** Browsers cannot set headers on a WebSocket: the token comes as a subprotocol or a cookie. */
+/**
+ * Reads a WebSocket's auth token from its subprotocol or a cookie. Browsers cannot set an
+ * Authorization header on a WebSocket.
+ */
 function browserToken({ headers }: HttpRequest): string | undefined {
   return (
     /^Bearer, *(\S+)$/.exec(headers["sec-websocket-protocol"] ?? "")?.[1] ??

@@ -33,7 +33,10 @@ export class ProtoToJson {
     return this.#frames.length === 0;
   }
 
-  /** The JSON text of all fields that `chunk` completes. `chunk` is borrowed. */
+  /**
+   * Transcodes the next chunk, and returns the JSON of the fields that are now complete. The caller
+   * may reuse `chunk` afterwards.
+   */
   push(chunk: Buffer): string {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     const reader = new ByteReader(bytes);

@@ -20,7 +20,7 @@ export interface JsonField {
 
 export interface MessageType {
   readonly byTag: Map<number, JsonField>;
-  /** By proto name and by lowerCamelCase name. */
+  /** The message's fields, each under both its proto name and its lowerCamelCase name. */
   readonly byName: Map<string, JsonField>;
 }
 

@@ -28,7 +28,7 @@ export function httpStatusOf(code: Code): number {
 
 export interface ErrorFormat {
   readonly isStream: boolean;
-  /** Use the error format of etcd 3.5 and older. */
+  /** Whether to use the error format of etcd 3.5 and older. */
   readonly isLegacy: boolean;
 }
 

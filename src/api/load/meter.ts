@@ -19,25 +19,27 @@ const ALL_KEYS = "(all keys)";
 const LOGGED_KEY_BYTES_MAX = 256;
 
 export interface MeteredCall {
-  /** The method, for the log. */
+  /** The name of the called method, which is logged if the request is slow. */
   readonly path: string;
   readonly peer: Pick<PeerInfo, "address">;
   /** The client's name. It is read when the first cost is recorded, after authentication. */
   readonly identity: string;
-  /** When the call arrived, if the transport has read the clock already. */
+  /** When the call arrived, on the monotonic clock. Defaults to when the meter is created. */
   readonly startMs?: number;
 }
 
 export class Meter implements CallMeter {
   readonly #load: ClientLoad;
   readonly #call: MeteredCall;
-  /** Undefined for a call that is not timed because it is meant to stay open, such as a watch. */
+  /**
+   * When the call arrived. Undefined for an untimed call, which is meant to stay open like a watch.
+   */
   #startMs: number | undefined;
   #client: LoadCounters | undefined = undefined;
   #prefix: LoadCounters | undefined = undefined;
-  /** The prefix of each open watch. */
+  /** The row of each open watch's key prefix, by watch ID. */
   #watches: Map<number | bigint, LoadCounters> | undefined = undefined;
-  /** The request is not yet charged, because its keys are not yet known. */
+  /** Whether a request has arrived but is not counted yet, because its keys are still unknown. */
   #isPending = false;
   #isEnded = false;
   #key = "";

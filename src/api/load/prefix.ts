@@ -1,9 +1,12 @@
 /** Chooses the prefix under which a key is counted, so that one kind of object makes one row. */
 import type { Key } from "#base";
 
-/** Longer prefixes and client names are cut. */
+/** Key prefixes and client names are truncated to this many characters. */
 export const NAME_LENGTH_MAX = 128;
-/** A directory with this many digits is assumed to be an ID, of which there may be millions. */
+/**
+ * A key's path segment with this many digits is treated as an ID. IDs are left out of prefixes,
+ * because there may be millions of them.
+ */
 const ID_DIGITS = 4;
 const SLASH = 0x2f;
 const DOT = 0x2e;

@@ -34,7 +34,7 @@ export class LoadCounters implements Counts {
   waitMs = 0;
   /** Set only in reports: the watches that are open now. */
   watches = 0;
-  /** Set once the row is out of use. Code that cached the row must look its name up again. */
+  /** Whether this row is no longer in use. If so, code that cached it must call `rowOf` again. */
   isClosed = false;
 
   constructor(name: string) {
@@ -69,7 +69,10 @@ export class LoadTable {
     return this.#rows.has(name);
   }
 
-  /** Returns the row for `name`, creating it if needed. That may fold and close other rows. */
+  /**
+   * Returns the row for `name`, creating it if needed. Adding a row to a full table merges the
+   * lightest rows into `other`, and closes them.
+   */
   rowOf(name: string): LoadCounters {
     return this.#rows.get(name) ?? this.#insert(name);
   }
@@ -117,7 +120,7 @@ export class LoadTable {
     });
   }
 
-  /** Ends the counting in this table. */
+  /** Marks all rows as closed, so that code that cached a row stops adding to it. */
   close(): void {
     for (const row of this.rows) row.isClosed = true;
   }

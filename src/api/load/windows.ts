@@ -10,7 +10,8 @@ export const MINUTE_MS = 60_000;
 const ROWS_KEPT = 100;
 const RECENT_ROWS = 256;
 /**
- * A name with open watches but no other load gets its own row if it has this share of all watches.
+ * A client or prefix whose only load is open watches gets a row in a report if it has at least this
+ * share of all watches.
  */
 const WATCH_SHARE_MIN = 0.001;
 
@@ -24,7 +25,10 @@ export interface Period {
 export class LoadWindows {
   #live = new LoadTable();
   #liveStartMs: number;
-  /** A cache in front of `#live`: slicing and hashing a name costs more than all other counting. */
+  /**
+   * A cache of recently used rows of `#live`. It avoids slicing and hashing a name for each
+   * request, which costs more than the counting itself.
+   */
   readonly #recent = Array.from<LoadCounters | undefined>({ length: RECENT_ROWS });
   #minute = new LoadTable();
   #minuteStartMs: number;
@@ -74,8 +78,9 @@ export class LoadWindows {
   }
 
   /**
-   * The counts of the `lengthMs` that ended `agoMs` before the last tick, with the watches that are
-   * open now. Beyond the last minute, the period is widened to the minutes that it overlaps.
+   * Sums the load over a period that is `lengthMs` long and ended `agoMs` before the last tick.
+   * Watch counts are always the current values. A period that reaches back more than a minute is
+   * widened to the whole minutes that it overlaps.
    */
   sum(lengthMs: number, agoMs: number): Period {
     const toMs = this.#liveStartMs - agoMs;

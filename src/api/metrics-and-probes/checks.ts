@@ -36,7 +36,8 @@ function localRead(probe: Probe): string | undefined {
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
   const advice = faultsText(member, "data_corruption");
-  // Fail even without a CORRUPT alarm, which needs a quorum and may never be applied here.
+  // A local corruption fault fails the check even without a CORRUPT alarm. Raising the alarm needs
+  // a quorum, and this member may never apply it.
   if (!isCorrupt) return advice;
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }

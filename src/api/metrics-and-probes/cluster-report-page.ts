@@ -1,4 +1,4 @@
-/** GET /health/cluster: the reports of all hosts, as far as the caller may read them. */
+/** GET /health/cluster: all hosts' health reports, limited to what the caller may see. */
 import type { ClusterReport } from "#assessment";
 import type { Member } from "#member";
 import type { Audience } from "./audience.ts";

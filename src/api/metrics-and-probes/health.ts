@@ -5,7 +5,7 @@ import { alarmName } from "#wire";
 import { alarmsOf, isFenced, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 
 export interface HealthOptions extends Probe {
-  /** False for etcd 3.4, whose response has no reason field. */
+  /** Whether the response has a `reason` field. False when behaving as etcd 3.4. */
   readonly hasReason: boolean;
 }
 
@@ -42,7 +42,7 @@ function problem(probe: Probe, query: URLSearchParams): Promise<string | undefin
   return Promise.resolve(localProblem(member, excluded) ?? rangeError(serializableRead(probe)));
 }
 
-/** The first problem found, in etcd's wording. `excluded` names alarms that do not count. */
+/** Returns the first health problem in etcd's wording, if any. Ignores the `excluded` alarms. */
 export async function healthProblem(
   member: Member,
   excluded: readonly string[],

@@ -65,7 +65,7 @@ export class MemberStateReader {
         // Omit the clock difference of a disconnected peer, because the measurement is stale.
         clockSeconds: isActive ? clockDifferenceSeconds : undefined,
       })),
-      // JSON has no Infinity.
+      // Replace Infinity, which JSON cannot represent, with the largest finite number.
       fsyncSeconds: fsyncSeconds && Math.min(fsyncSeconds, Number.MAX_VALUE),
       electionTimeoutMs,
       lagSeconds: lagMs && Math.floor(lagMs / 1_000),

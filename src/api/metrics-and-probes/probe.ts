@@ -35,7 +35,7 @@ export function isFenced(member: Member): boolean {
   return member.isQuarantined && member.faults().some(({ state }) => state === "fenced");
 }
 
-/** Returns the reason for a failure, or undefined if the read succeeds. */
+/** Tries a read of the local store. Returns the reason if it fails, or else undefined. */
 export function serializableRead(probe: Probe): string | undefined {
   if (isFenced(probe.member)) return "this member is fenced";
   try {

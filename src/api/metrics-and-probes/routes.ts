@@ -44,7 +44,7 @@ export interface MonitoringOptions {
   readonly metrics: readonly MetricSource[];
   /** Extra fields of /debug/vars. */
   readonly variables: () => Readonly<Record<string, unknown>>;
-  /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
+  /** Whether a verified client certificate's common name is a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
   /** Returns findings, such as unsafe settings, for /health/details. They do not affect health. */
   readonly findings?: (isRoot: boolean) => readonly Finding[];
@@ -161,7 +161,9 @@ function json(body: unknown): HttpResponse {
   };
 }
 
-/** A page whose content depends on who asks. Wrong credentials get 401. */
+/**
+ * Makes a handler that passes the caller's privilege level to `page`. Wrong credentials get 401.
+ */
 function byAudience(
   options: Gate,
   page: (audience: Audience, request: HttpRequest) => HttpResponse | Promise<HttpResponse>,

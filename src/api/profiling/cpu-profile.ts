@@ -28,7 +28,7 @@ export async function profileCpu(wait: () => Promise<void>): Promise<SampledProf
       samples: cpuSamplesOf(profile),
     };
   } finally {
-    // This also stops a profiler that still runs.
+    // Disconnecting also stops the profiler, if an error left it running.
     session.disconnect();
   }
 }

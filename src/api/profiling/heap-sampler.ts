@@ -1,6 +1,6 @@
 /**
- * Samples allocations on the main thread's V8 heap. V8 has one such sampler for a thread, so the
- * members of a process share this one.
+ * Samples allocations on the main thread's V8 heap. V8 allows one heap sampler per thread, so all
+ * members in a process share it.
  */
 import type { HeapProfiler } from "node:inspector";
 import { Session } from "node:inspector/promises";

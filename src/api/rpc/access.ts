@@ -20,7 +20,10 @@ export class AccessControl {
   readonly #auth: MemberAuth;
   readonly #trustsCertificates: boolean;
 
-  /** `trustsCertificates`: a verified client certificate's common name is a user (AR-07). */
+  /**
+   * If `trustsCertificates` is true, the common name of a verified client certificate is accepted
+   * as a user name (AR-07).
+   */
   constructor(auth: MemberAuth, trustsCertificates: boolean) {
     this.#auth = auth;
     this.#trustsCertificates = trustsCertificates;
@@ -89,7 +92,10 @@ export class AccessControl {
     return token === undefined ? undefined : this.#auth.userOf(token);
   }
 
-  /** The name that request rate quotas apply to: the user or, without authentication, the CN. */
+  /**
+   * The name that request rate quotas apply to: the user or, while authentication is off, the
+   * common name of the client's certificate.
+   */
   rateLimitedUserOf(call: ServerCall): string {
     if (this.#auth.store.isEnabled) return this.callerOf(call).username;
     return call.peer.certificateCommonName ?? "";
@@ -103,7 +109,7 @@ export class AccessControl {
     else if (requirement === "root") deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
   }
 
-  /** Authentication is on, and the call has no credentials. */
+  /** Whether the call has no credentials although authentication is on. */
   isAnonymous(call: ServerCall): boolean {
     return this.#auth.store.isEnabled && this.callerOf(call) === ANONYMOUS;
   }
@@ -143,7 +149,10 @@ export class AccessControl {
     return caller;
   }
 
-  /** Checks permission for a write's keys. Keys attached to its leases are checked at apply. */
+  /**
+   * Checks permission for a write's keys, and returns the caller. Permission for the keys attached
+   * to the write's leases is checked later, when the entry is applied.
+   */
   requireWrite(call: ServerCall, write: RequestOp): Caller {
     const caller = this.callerOf(call);
     this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, write));

@@ -106,8 +106,9 @@ function reading(read: Read, path: string): Declaration {
 async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
   const token = await context.member.auth.login(name, password, () => call.isOver, call);
-  // Tell the forwarding member who owns the token. It needs that for the calls that it serves
-  // itself, and may be unable to apply the log entry that issued the token.
+  // If the login was forwarded, tell the forwarding member which user owns the new token. That
+  // member may be unable to apply the log entry that issued the token, but must still recognize the
+  // token in calls that it serves locally.
   const owner = originOf(call) && context.member.auth.ownerOf(token);
   if (owner && !call.isOver) call.addHeader(SESSION_FIELD, encodeField({ token, owner }));
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
@@ -122,7 +123,7 @@ async function change(
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
   await context.member.auth.change(await withHashedPassword(context, request), caller, call);
-  // The responses to all changes of users and roles have the same layout.
+  // Any of the response schemas will do: all auth changes have the same response layout.
   return encodeMessage(AuthEnableResponseSchema, { header: coldHeader(context) });
 }
 
@@ -142,7 +143,7 @@ async function withHashedPassword(
 }
 
 function status(context: RpcContext, call: ServerStream): Buffer {
-  // Anyone may ask, but an invalid token is reported, as in etcd.
+  // No permission is required. As in etcd, an invalid token still fails: `callerOf` throws.
   context.access.callerOf(call);
   const { isEnabled: enabled, revision } = context.member.auth.store;
   const response = { header: coldHeader(context), enabled, authRevision: BigInt(revision) };

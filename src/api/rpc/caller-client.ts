@@ -44,7 +44,7 @@ export interface WatchedRange {
  * toward the client's request rate.
  */
 export class InternalCall extends LocalCall {
-  /** If this step is refused, the client may repeat its whole call. */
+  /** Whether the client can safely retry its lock or election call if this step is refused. */
   isRepeatable = false;
 }
 
@@ -53,7 +53,10 @@ export class InternalCall extends LocalCall {
  * EtcdError whose message is what a direct call would have returned.
  */
 export class CallerClient {
-  /** When it is safe for the client to retry its whole call. Only then may a step be redirected. */
+  /**
+   * When the client can safely retry its lock or election call. An internal call may redirect the
+   * client to another member only while a retry is safe.
+   */
   repeatable: "always" | "until it writes" | "never" = "until it writes";
   #hasWritten = false;
   #isDetached = false;
@@ -96,7 +99,7 @@ export class CallerClient {
     return this.txn(request);
   }
 
-  /** Resolves to the store's revision afterwards. */
+  /** Deletes `key`, and resolves to the store's revision after the delete. */
   async delete(key: Key): Promise<number> {
     this.#call.meter?.keys(key, "");
     const request = marshal(encodeDeleteRangeRequest, { ...emptyDeleteRangeRequest(), key });

@@ -49,7 +49,8 @@ type Own = Pick<Policy, "isRateLimited" | "duration"> & { readonly kind?: "serve
 
 /** `methods` is the table of all gRPC methods, through which KV, Lease and Watch are called. */
 export function concurrencyServices(methods: MethodTable): Service[] {
-  // The inner calls are authorized, scheduled and refused in quarantine, each by its own policy.
+  // These methods need few checks themselves. Their internal KV, Lease and Watch calls each go
+  // through authorization, scheduling and the quarantine check.
   const method = (handler: Handler, path: string, own: Own): Declaration => ({
     ...ROOT_ONLY,
     caller: "handler",
@@ -144,8 +145,8 @@ async function contend(
       if (!turn.wasShared) break;
     } catch (error) {
       const txn = queue.withdrawal(place);
-      // A redirected client may retry and adopt its key, so delay the deletion. A member that is
-      // stopping cannot wait for that.
+      // If the client was redirected, delay deleting its queue key, because its retry on another
+      // member may reuse the key. A stopping member cannot wait, and deletes the key now.
       const mayReturn = failedWith(error, errors.NoConnection) && !context.failover.isClosed;
       if (mayReturn) withdrawLater(context, place.key, txn);
       else if (context.failover.linkFor(call) === undefined)
@@ -254,7 +255,7 @@ function leaderResponse(session: Session, kv: EncodedKeyValue, revision: number)
 
 function respondWithHeader(session: Session, revision: number): void {
   session.call.respond(
-    // ProclaimResponse and ResignResponse have the same layout.
+    // Unlock's schema also serves for Proclaim and Resign, whose responses have the same layout.
     encodeMessage(UnlockResponseSchema, { header: headerAt(session, revision) }),
   );
 }

@@ -52,7 +52,10 @@ export function proposerOf(
   return audit === undefined ? caller : audit.attribute(caller, call.peer);
 }
 
-/** Fails the call with `error`. On a quarantined member, `quarantineErrorOf` replaces Corrupt. */
+/**
+ * Fails the call with `error`, unless failover can route the call again. On a quarantined member, a
+ * Corrupt error is replaced by the result of `quarantineErrorOf`.
+ */
 export function refuseCall(
   { member, failover }: RpcContext,
   call: ServerCall,

@@ -30,7 +30,10 @@ export function downgrade(context: RpcContext, call: ServerStream, bytes: Buffer
   }
 }
 
-/** Validates a downgrade after a linearizable read, to see one enabled through another member. */
+/**
+ * Validates a downgrade request. It first does a linearizable read, so that it notices a downgrade
+ * that was just enabled through another member.
+ */
 function validated(
   context: RpcContext,
   call: ServerStream,
@@ -55,7 +58,10 @@ function enable(context: RpcContext, call: ServerStream, target: string): void {
   member.propose({ kind: "downgradeInfoSet", enabled: true, version: target }, waiter);
 }
 
-/** Always responds OK, as etcd does. A failure, or nothing to cancel, is only logged. */
+/**
+ * Cancels the downgrade. As in etcd, the response is always OK: if canceling fails or no downgrade
+ * is in progress, that is only logged.
+ */
 function cancel(context: RpcContext, call: ServerStream): void {
   const { member, logger } = context;
   const respondAnyway = () => attempt(context, call, () => respond(context, call));

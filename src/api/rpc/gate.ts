@@ -11,11 +11,15 @@ import { quarantineErrorOf, failCall } from "./status.ts";
 import type { Failover } from "./failover/failover.ts";
 import { forwardsItself, type Policy, wantsLeader } from "./policy.ts";
 
-/** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
+/**
+ * Streams that require a leader are ended after this many election timeouts without a leader. They
+ * are not ended sooner, because reopening them is costly.
+ */
 const ELECTIONS_WITHOUT_LEADER = 3;
 /**
- * For this many election timeouts without a leader, new require-leader streams are still admitted.
- * etcd takes up to as long to notice the loss, and clients reopen their watches in that time.
+ * New streams that require a leader are still admitted for this many election timeouts after the
+ * leader is lost. etcd can take this long to notice the loss, and clients reopen their watches
+ * during that time.
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
 /**
@@ -83,7 +87,7 @@ export class Gate {
     return this.#refusalOf(policy, request) ?? (isLeaderless ? errors.NoLeader : undefined);
   }
 
-  /** A stream that requires a leader would be admitted again if its client reopened it now. */
+  /** Whether a stream that requires a leader would be admitted if its client reopened it now. */
   get mayReopen(): boolean {
     return !this.#isLeaderlessFor(REOPEN_ELECTION_TIMEOUTS);
   }
@@ -138,8 +142,8 @@ export class Gate {
   }
 
   /**
-   * Schedules the end of require-leader streams. The timer repeats, because a forwarded stream is
-   * spared but may lose its peer later.
+   * Schedules ending the streams that require a leader. Forwarded streams are left open, so the
+   * timer repeats to catch any that stop being forwarded later.
    */
   #endLeaderlessLater(): void {
     const { timers, failover, electionTimeoutMs } = this.#options;

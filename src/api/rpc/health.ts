@@ -48,7 +48,9 @@ export class HealthService implements Service {
     },
   };
   readonly #options: HealthOptions;
-  /** Checks that wait, each with the time at which it is answered anyway. */
+  /**
+   * Health checks that are waiting for a stall to end, each with the time when its wait expires.
+   */
   readonly #checks = new Map<ServerStream, number>();
   #isStopped = false;
   /** Open Health.Watch streams for the whole server, each with the last status sent on it. */

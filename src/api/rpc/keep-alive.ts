@@ -40,7 +40,7 @@ export function keepAlive(context: RpcContext, call: ServerStream): void {
 class KeepAliveCall implements MovableStream {
   readonly #context: RpcContext;
   readonly #call: ServerStream;
-  /** Oldest first. */
+  /** The renewals that have not been answered yet, oldest first. */
   readonly #pending: Renewal[] = [];
   #isHalfClosed = false;
   /** Set while the client is not reading its responses. */
@@ -93,7 +93,8 @@ class KeepAliveCall implements MovableStream {
     const link = failover.linkFor(call);
     if (link !== undefined)
       return void (link === renewal.forwarded?.link || this.#forward(renewal, link));
-    // A quarantined member cannot check permissions. The gate ends the stream if no peer is found.
+    // Do not send the renewal twice. On a quarantined member, which cannot check permissions, wait
+    // for a peer to forward to; gate.ts ends the stream if no peer is found.
     if (renewal.isAskedHere || (member.isQuarantined && failover.keeps(call))) return;
     access.requireLeases(call, "write", [renewal.id]);
     renewal.isAskedHere = true;

@@ -129,7 +129,10 @@ class WriteCall implements Waiter<ApplyResponse> {
     this.#call = call;
   }
 
-  /** Handles errors as `answering` does, but without allocating a closure for each write. */
+  /**
+   * Sends the response. An exception fails only this call, as with `answering`, which is not used
+   * here because it would allocate a closure for each write.
+   */
   done(response: ApplyResponse): void {
     try {
       this.#respond(response);
@@ -219,7 +222,8 @@ function* finishTxn(
 ): Read {
   try {
     let outcome: ReadTxnOutcome | undefined;
-    // Report memory growth only after a full slice. Waiting for the disk does not grow the result.
+    // Pause between steps. A pause after a full slice reports how much the result has grown; a
+    // pause for the disk reports no growth.
     do yield task.wait ?? { growthBytes: TXN_SLICE_BYTES };
     while ((outcome = task.step()) === undefined);
     answerTxn(context, call, outcome);
@@ -244,11 +248,14 @@ function respondTxn(context: RpcContext, call: ServerStream, response: TxnRespon
   call.respond(writer.view());
 }
 
-/** Prepares for a response that may be large. It is copied twice: when encoded, and when sent. */
+/**
+ * Resets the writer for a response of `bytes`. It reports twice that size as allocated memory,
+ * because the response is copied when it is encoded and again when it is sent.
+ */
 function resetWriterFor({ member, writer }: RpcContext, bytes: number): void {
   writer.reset();
   member.memory?.allocates(2 * bytes);
-  // Growing in steps would allocate twice as much.
+  // Allocate the full size now. Growing the buffer in steps would allocate twice as much in total.
   writer.ensure(bytes + HEADER_BYTES_MAX);
 }
 

@@ -219,7 +219,7 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   member.cluster.moveLeader(targetID, answering(context, call, respond));
 }
 
-/** As in etcd, the Defragment response has no header (FR-28). */
+/** Defragments the store. As in etcd, the response has no header (FR-28). */
 function defragment(context: RpcContext, call: ServerStream): void {
   attempt(context, call, async () => {
     await context.member.maintenance.defragment();

@@ -1,4 +1,4 @@
-/** What the services of the client port are given. */
+/** The dependencies and settings of the client port's gRPC services. */
 import type { Audit } from "#audit";
 import type { GrpcLimits } from "#grpc";
 import type { Clock, HttpRequest, HttpResponse, Logger, Timers } from "#io";
@@ -19,11 +19,11 @@ export interface RpcOptions {
   readonly heartbeatMs: number;
   /** The limits of the client port. They also apply to calls that other members forward. */
   readonly grpcLimits?: GrpcLimits;
-  /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
+  /** Whether a verified client certificate's common name is a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
-  /** Serves the plain HTTP requests that other members forward, or returns undefined. */
+  /** Serves an HTTP request that a peer forwarded. Returns undefined if no API here handles it. */
   readonly serveHttp?: (request: HttpRequest) => Promise<HttpResponse> | undefined;
   /** Undefined while the audit log is off. */
   readonly audit?: Audit | undefined;

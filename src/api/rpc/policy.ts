@@ -10,8 +10,9 @@ import type { Method, ServerCall } from "#grpc";
 type Requirement = "handler" | "user" | "root";
 
 /**
- * What a call needs, and so whether another member can serve it. A call that can be forwarded must
- * have no effect before its last proposal or linearizable read, since it may start over from there.
+ * What a call needs in order to be served, which decides whether it can be forwarded. A call may be
+ * restarted elsewhere while it waits for a proposal or linearizable read. A forwardable handler
+ * must therefore have no side effects before the last such wait.
  */
 export type Scope =
   /** The call is administrative, or concerns the member that was dialed. It is never forwarded. */
@@ -35,10 +36,11 @@ export interface Policy {
   readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
   readonly scope: Scope | ((request: Buffer) => Scope);
   /**
-   * The handler makes internal calls. It always runs on this member; only its calls are forwarded.
+   * Whether the handler works by making internal calls, as Lock does. Such a handler always runs on
+   * this member, and only its internal calls are forwarded.
    */
   readonly hasSteps?: boolean;
-  /** The request contains a password. If it arrived over TLS, it is forwarded only over TLS. */
+  /** Whether requests carry a password. If so, a TLS request is forwarded only over TLS. */
   readonly hasPassword?: boolean;
   /**
    * Whether calls count toward the user's request rate. False for administration, and for methods

@@ -22,7 +22,8 @@ export function proposeWrite(
   if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
     return member.propose(write, waiter, caller, call);
   }
-  // Check again after a ReadIndex round: a new grant may not be applied here yet.
+  // Permission was denied, but it may have been granted by an entry that this member has not
+  // applied yet. Catch up with a ReadIndex round, and check again.
   afterReadIndex(context, call, () => {
     const permitted = proposerOf(context, call, access.requireWrite(call, write));
     member.propose(write, waiter, permitted, call);

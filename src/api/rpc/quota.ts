@@ -38,7 +38,7 @@ export function limitRate({ member, access }: RpcContext, call: ServerCall): voi
 function change(action: "set" | "delete"): Handler {
   return asRoot(async (context, request, caller, call) => {
     await context.member.quotas[action](decodeQuota(request), caller, call);
-    // QuotaDeleteResponse has the same layout.
+    // This schema also serves for QuotaDeleteResponse, which has the same layout.
     return encodeMessage(QuotaSetResponseSchema, { header: coldHeader(context) });
   });
 }

@@ -74,7 +74,7 @@ export class HeldBuffers {
     return this.last;
   }
 
-  /** Sends and releases the first buffer. False: the client must read before more is sent. */
+  /** Sends and releases the first buffer. Returns false if the client's send buffer is now full. */
   sendFirst(call: ServerCall): boolean {
     const isOpen = call.sendChunk((this.#held[0] as ByteWriter).view());
     this.#pool.release(this.#held.shift() as ByteWriter);

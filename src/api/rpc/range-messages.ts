@@ -1,6 +1,7 @@
 /**
- * Turns the records of a range into gRPC messages. Each function goes in slices and at the client's
- * pace, so neither memory nor other requests' latency grows with the response.
+ * Turns the records of a range into gRPC messages. The work is done in short slices, and only as
+ * fast as the client reads. A large response therefore neither fills memory nor delays other
+ * requests.
  */
 import { hasMore } from "#apply";
 import { assert, type ByteWriter, type Sliced } from "#base";
@@ -39,7 +40,7 @@ export interface OpenRange {
   readonly header: ResponseHeader;
   /** The cursor, already prepared to read its first batch. */
   readonly cursor: RangeCursor;
-  /** Keys in the whole range, whatever the limit and the filters. */
+  /** The number of keys in the whole range, ignoring the request's limit and filters. */
   readonly count: number;
 }
 
@@ -52,7 +53,7 @@ interface Amount {
 /** The records of a sorted or filtered range, in memory. */
 export interface Selected {
   readonly lastFirst: EncodedKeyValue[];
-  /** Their size in the response. */
+  /** The encoded size of the records in the response. */
   readonly bytes: number;
   readonly more: boolean;
 }
@@ -88,8 +89,9 @@ export function* sendInOneMessage(context: RpcContext, call: ServerStream, open:
       return call.respond(held.last.view());
     }
     if (!held.mayGrow) {
-      // The buffer pool is exhausted. Release even the first slice, because there is no limit on
-      // how many ranges start at once.
+      // The buffer pool is exhausted, so discard the records encoded so far and read them again
+      // when sending. Keeping even one buffer per range would be unbounded, because any number of
+      // ranges can start at once.
       held.release();
       start = { records: 0, bytes: 0 };
       cursor.restart();
@@ -110,7 +112,7 @@ export function* sendInOneMessage(context: RpcContext, call: ServerStream, open:
   }
 }
 
-/** The messages of a RangeStream. Merged, they are the response of a unary Range (RS-04). */
+/** Sends the messages of a RangeStream. Merged, they equal a unary Range's response (RS-04). */
 export function* sendInManyMessages(
   context: RpcContext,
   call: ServerStream,
@@ -186,7 +188,10 @@ function beginStreamMessage(call: ServerStream, writer: ByteWriter, responseByte
   call.beginMessage(writer.length + responseBytes);
 }
 
-/** Encodes the records of a stream's next message. `left` are still to be sent. */
+/**
+ * Encodes the records of a RangeStream's next message into `held`, and returns their count and
+ * size. `left` is the number of records that the stream has yet to send.
+ */
 function* encodeMessage(
   cursor: RangeCursor,
   held: HeldBuffers,
@@ -199,8 +204,8 @@ function* encodeMessage(
 }
 
 /**
- * Adds slices to `held`, and counts them in `sum`. Stops at `limit`, or earlier if the buffer pool
- * is exhausted.
+ * Encodes more records into `held`, and adds their count and size to `sum`. Stops when `sum`
+ * reaches `limit`, or earlier if the buffer pool is exhausted.
  */
 function* encodeAhead(
   cursor: RangeCursor,
@@ -235,7 +240,7 @@ function encodeSlice(
   return { records, bytes: buffer.length - start };
 }
 
-/** Adds up the records that are left, and returns the cursor to the first of them. */
+/** Measures the count and size of the remaining records, and then rewinds the cursor to them. */
 function* measureRest(cursor: RangeCursor): Sliced<Amount> {
   const rest = { records: 0, bytes: 0 };
   cursor.mark();
@@ -251,8 +256,8 @@ function* measureRest(cursor: RangeCursor): Sliced<Amount> {
 }
 
 /**
- * Sends one buffer in each slice, so that the connection need not copy it to a queue. Returns false
- * if the client must read before more is sent.
+ * Sends the held buffers, one per slice, so that the connection need not copy them to a queue.
+ * Returns false if the client's send buffer is full afterwards.
  */
 function* sendHeld(call: ServerStream, held: HeldBuffers): Read<boolean> {
   let isOpen = held.sendFirst(call);

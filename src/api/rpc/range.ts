@@ -126,7 +126,10 @@ function* readRange(
   }
 }
 
-/** Keeps only the records that the response will hold. Fails the call if they are too many. */
+/**
+ * Reads a sorted or filtered range, keeping only the records that belong in the response. If they
+ * exceed the response size limit, it fails the call and returns undefined.
+ */
 function* select(
   call: ServerStream,
   request: RangeRequest,
@@ -142,7 +145,7 @@ function* select(
     yield pause();
     yield* prepared(cursor);
   }
-  // Compaction need not wait for the sorting, or for a slow client.
+  // Close the cursor now, so that it does not block compaction during sorting and sending.
   cursor.close();
   const budget = new WorkBudget(SELECTED_PER_SLICE);
   const sorting = selection.lastFirst(budget);
@@ -160,7 +163,10 @@ function* select(
   return { lastFirst, bytes, more: selection.more };
 }
 
-/** Adds the next records to `selection`. Returns by how much the kept ones have grown. */
+/**
+ * Reads the cursor's next batch of records into `selection`, which drops any that the response will
+ * not include. Returns the change in the selection's encoded size, in bytes.
+ */
 function selectSlice(cursor: RangeCursor, selection: Selection<EncodedKeyValue>): number {
   let bytes = 0;
   for (const kv of uncompacted(cursor.next(SELECTED_PER_SLICE, READ_SLICE_BYTES))) {

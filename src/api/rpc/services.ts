@@ -48,7 +48,7 @@ export interface Rpc {
   close(): void;
 }
 
-/** `more` are services from outside this module. They get the same guards. */
+/** Builds the gRPC services. `more` adds services from other modules, with the same checks. */
 export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc {
   const access = new AccessControl(options.member.auth, options.trustsCertificates);
   const { member } = options;
@@ -204,8 +204,8 @@ function streamServer(
 ): LocalMethod["serve"] {
   const { access, gate } = context;
   return (call) => {
-    // The stream is already set up, and was routed again while it waited for the entry that issued
-    // its token. Resume it, and let the peer resolve the token.
+    // If the stream already has a handler, it was paused while waiting for its token's log entry,
+    // and failover has routed it again. Just resume it: the peer will resolve the token.
     if (call.onMessage !== undefined) return call.resumeMessages();
     const refusal = gate.stream(call, method);
     if (refusal !== undefined) return failCall(call, refusal);

@@ -25,7 +25,7 @@ export type Pause =
   | Wait
   /** The client must first read what it was sent. */
   | "drain"
-  /** The slice is full, and each one adds this much to a result that is held in memory. */
+  /** The slice is full, and each slice adds `growthBytes` to a result that is held in memory. */
   | { readonly growthBytes: number };
 
 export type Read<T = void> = Generator<Pause, T, void>;
@@ -94,8 +94,8 @@ function drive(context: RpcContext, call: ServerStream, read: Read): void {
     }
     if (next.done === true || call.isOver) return stop();
     pause = next.value;
-    // Check memory after the slice too. Otherwise each read in a flood would hold a slice of
-    // results until its next turn.
+    // Check for low memory after the slice as well as before it. Otherwise, in a flood of reads,
+    // each read would keep a slice of results in memory until its next turn.
     refuseIfShort();
     if (pause === "drain") call.onDrain = later;
     else if (pause instanceof Promise) void pause.then(later);

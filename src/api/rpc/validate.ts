@@ -55,7 +55,10 @@ export function checkAlarm(request: AlarmRequest): ValidationResult {
   return isKnown ? undefined : errors.InvalidAlarm;
 }
 
-/** Checks operation counts and fields. Nested transactions get the rest of the limit (TX-02). */
+/**
+ * Validates a transaction's fields, and that none of its lists has more than `budget` entries. A
+ * nested transaction's budget is reduced by the length of its parent's longest list (TX-02).
+ */
 function checkTxnShape(request: TxnRequest, budget: number): ValidationResult {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (widest > budget) return errors.TooManyOps;

@@ -31,7 +31,7 @@ import {
 } from "#wire";
 import { type CallerClient, failedWith } from "./caller-client.ts";
 
-/** The TTL of the lease granted to a caller that brings none. Nobody renews it. */
+/** The TTL of the lease that is granted if the request specifies no lease. It is never renewed. */
 const DEFAULT_TTL_SECONDS = 60;
 
 /** A contender's key, and the revision that created it. */
@@ -48,7 +48,10 @@ export interface Joined extends QueuePosition {
 
 export type Turn =
   | { readonly kind: "first"; readonly revision: number }
-  /** The waiter's key was deleted. `wasShared`: possibly by another call with the same lease. */
+  /**
+   * The waiter's key was deleted. `wasShared` is true if another call with the same lease may have
+   * deleted it.
+   */
   | { readonly kind: "removed"; readonly wasShared: boolean };
 
 export class WaitQueue {
@@ -96,8 +99,8 @@ export class WaitQueue {
   }
 
   /**
-   * Waits until all older contenders are gone, or the caller's own key is. Each waiter watches only
-   * its own key and the one before it, so a release wakes one.
+   * Waits until all older contenders have left the queue, or the caller's key is deleted. A waiter
+   * watches only its key and its predecessor's key, so releasing a lock wakes a single waiter.
    */
   async waitForTurn(place: Joined): Promise<Turn> {
     if (place.isFirst) return { kind: "first", revision: place.modRevision };
@@ -164,7 +167,8 @@ export async function release(
   try {
     found = pairAt(await client.txn({ compare: [], success: [get(key)], failure: [] }), 0);
   } catch (error) {
-    // As in etcd, Unlock needs only write permission: if the read is denied, delete without it.
+    // As in etcd, Unlock needs only write permission. If the read is denied, delete the key
+    // unconditionally.
     if (createRevision !== undefined || !failedWith(error, errors.PermissionDenied)) throw error;
     return client.delete(key);
   }

@@ -40,7 +40,7 @@ export class WatchPermissions {
     return watched;
   }
 
-  /** The watches whose user was deleted or lost permission. An expired token ends no watch. */
+  /** Returns the watches whose user was deleted or lost permission. Token expiry is ignored. */
   denied(store: AuthReader): WatchId[] {
     if (!store.isEnabled) return [];
     return [...this.#watches].filter(([, watched]) => isDenied(watched, store)).map(([id]) => id);

@@ -61,7 +61,7 @@ class WatchCall implements MovingSink {
   readonly #permissions = new WatchPermissions();
   /** The watch that is being created, and its user once that is known. */
   #creating: { readonly request: WatchCreateRequest; watcher: Watcher } | undefined;
-  /** Set while watches are canceled because their permission is gone. */
+  /** The reason for cancel responses. Set only while canceling watches that lost permission. */
   #cancelReason = "";
 
   constructor(context: RpcContext, headers: HeaderCache, call: ServerStream, holding: Holding) {
@@ -284,11 +284,15 @@ class WatchCall implements MovingSink {
     }
     this.#call.beginMessage(writer.length + encodedEvents.length);
     this.#call.sendChunk(writer.view());
-    // Watchers of the same events share this buffer.
+    // Send the events without copying them: all watchers of these events share the buffer.
     return this.#sent(this.#call.sendChunk(encodedEvents, false), isFragment);
   }
 
-  /** Pauses requests between fragments, since no other response may come before the last one. */
+  /**
+   * Called after each response is sent; returns `hasCapacity`. It pauses the client's requests
+   * while a fragmented response is incomplete, because no other response may come between
+   * fragments.
+   */
   #sent(hasCapacity: boolean, isFragment: boolean): boolean {
     const wasInFragments = this.isInFragments;
     this.isInFragments = isFragment;

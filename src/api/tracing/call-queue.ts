@@ -50,7 +50,7 @@ export class CallQueue {
     this.#options = options;
   }
 
-  /** Why the last batch was lost, or calls were dropped within the last minute. */
+  /** Why spans are being lost: the last batch's error, or a queue overflow in the past minute. */
   get problem(): string | undefined {
     const isRecent = this.#options.clock.monotonicMs() - this.#overflowedAtMs < WARNING_PERIOD_MS;
     return this.#lastError ?? (isRecent ? TOO_SLOW : undefined);

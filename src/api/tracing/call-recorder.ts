@@ -5,7 +5,7 @@ import type { LogTimes } from "./log-times.ts";
 /** The most stages recorded for one call. Later stages are omitted. */
 export const STAGES_MAX = 16;
 
-/** Times are monotonic milliseconds. */
+/** One stage of a traced call. Its times are in milliseconds on the monotonic clock. */
 export interface Stage {
   readonly name: CallStage | "disk" | "apply_wait" | "apply";
   readonly startMs: number;
@@ -49,7 +49,8 @@ export class CallRecorder implements CallTrace {
     const nowMs = this.#options.clock.monotonicMs();
     this.#close(nowMs);
     const last = this.#stages.at(-1);
-    // A write waits for the main thread and then for a Raft batch, which is shown as one wait.
+    // Merge consecutive stages of the same name. For example, a write queues for the main thread
+    // and then for a Raft batch, and the trace shows this as one wait.
     if (last?.name === name && !this.#isEnded) this.#current = last;
     // Start the first wait at the call's arrival, to include the time spent behind other requests
     // from the same socket read.

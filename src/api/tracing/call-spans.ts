@@ -36,7 +36,7 @@ export class CallSpans {
   readonly #tracer: Tracer;
   readonly #ended: ReadableSpan[] = [];
 
-  /** An empty `instanceId` is left out. */
+  /** Sets up the tracer. If `instanceId` is empty, spans have no service instance ID. */
   constructor({ serviceName, instanceId }: { serviceName: string; instanceId: string }) {
     const service = resourceFromAttributes({
       "service.name": serviceName,

@@ -12,7 +12,7 @@ export type ReadFile = (path: string) => Buffer;
 /** An environment variable cannot be used. The message names it. */
 export class ExporterSettingError extends Error {}
 
-/** Connects only when there are spans to send. Throws ExporterSettingError. */
+/** Creates the exporter, which connects when it first has spans. Throws ExporterSettingError. */
 export function openExporter(address: string, read: ReadFile): OTLPTraceExporter {
   const options = { url: address, credentials: credentialsOf(read), timeoutMillis: EXPORT_MS_MAX };
   try {

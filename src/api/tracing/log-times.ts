@@ -41,7 +41,8 @@ export class LogTimes implements LogProgress {
   }
 
   /**
-   * The newest log write that covers `index`. Earlier writes held entries that were overwritten.
+   * Returns the newest log write that includes entry `index`. An older write of the same index held
+   * an entry that Raft has since replaced.
    */
   writeOf(index: number): Readonly<LogWrite> | undefined {
     return this.#writes.findLast(({ first, last }) => first <= index && index <= last);

@@ -24,7 +24,7 @@ export interface KeyRequest {
   readonly prevIndex: bigint;
   readonly prevExist: boolean | undefined;
   readonly waitIndex: number;
-  /** 0 = no TTL. */
+  /** When the key expires, in Unix milliseconds; 0 if it has no TTL. */
   readonly expiresAtMs: number;
   readonly recursive: boolean;
   readonly sorted: boolean;
@@ -110,7 +110,7 @@ function hexDigit(byte = 0): number {
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : Number.NaN;
 }
 
-/** `nowMs` is wall time, from which a TTL counts. */
+/** Parses a /v2/keys request. A TTL is added to `nowMs`, the wall time, to get the expiry time. */
 export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V2Failure {
   const { target, method } = request;
   const form = new Form();

@@ -46,7 +46,7 @@ export class KeysApi {
   #store: V2Reader;
   #hub: V2WatchHub;
   #authRevision: number;
-  /** The highest index in a forwarded response. No later read may be older. */
+  /** The highest v2 index in a forwarded response. Later reads must not return an older state. */
   #forwardedIndex = 0;
   #wasForwarding = false;
   #isClosed = false;
@@ -153,7 +153,7 @@ export class KeysApi {
     }
   }
 
-  /** As in the v3 API, watches and TTL refreshes do not count toward a user's request rate. */
+  /** Applies the user's request rate quota. As in v3, watches and TTL refreshes are exempt. */
   #limitRate(http: HttpRequest, request: KeyRequest, caller: Caller): EtcdError | undefined {
     const { quotas, auth } = this.#options.member;
     const isExempt =
@@ -210,7 +210,8 @@ export class KeysApi {
     caller: Caller,
     requester: Requester,
   ): Promise<Result> {
-    // The final check happens at apply. This early one keeps unauthorized requests out of the log.
+    // Check permissions before proposing, to keep unauthorized requests out of the log. They are
+    // checked again when the entry is applied.
     const check = (): EtcdError | undefined => this.#permissions().checkWrite(caller, request);
     if (this.#options.member.auth.store.isEnabled && check() !== undefined) {
       const denial = (await this.#catchUp(requester)) ?? check();

@@ -3,7 +3,10 @@ import type { Key } from "#base";
 import { Code } from "#errors";
 import type { CallMeter, HttpChannel, HttpResponse } from "#io";
 
-/** A recursive request is counted under the requested directory, not under its parent. */
+/**
+ * Returns the key that a request's load is counted under. A recursive request gets a trailing
+ * slash, so that it is counted under the requested directory instead of its parent.
+ */
 export function meteredKeyOf({ key, recursive }: { key: Key; recursive: boolean }): Key {
   return recursive && key !== "/" ? `${key}/` : key;
 }

@@ -43,7 +43,7 @@ export function failureResponse(
   };
 }
 
-/** `nowMs` is the wall time from which the remaining TTLs count. */
+/** Renders an event as JSON. Remaining TTLs are computed from `nowMs`, the wall time. */
 export function eventJson(event: V2Event, nowMs: number): string {
   const { action, node, prevNode, index } = event;
   const previous = prevNode === undefined ? "" : `,"prevNode":${nodeJson(prevNode, nowMs)}`;
@@ -55,7 +55,10 @@ export function eventJson(event: V2Event, nowMs: number): string {
   return `{"action":"${action}","node":{"key":${key},${dir}${indexes}}${previous}}\n`;
 }
 
-/** Yields a listing's JSON in chunks, and returns the last. `nodes` is in depth-first order. */
+/**
+ * Renders a directory listing as JSON in chunks. The last chunk is returned instead of yielded.
+ * `nodes` must be in depth-first order.
+ */
 export function* listingJson(nodes: readonly V2Node[], nowMs: number): Generator<string, string> {
   let text = '{"action":"get","node":';
   const open: V2Node[] = [];
@@ -96,7 +99,7 @@ function tail({ modifiedIndex, createdIndex, depth }: V2Node): string {
   return depth === 0 ? "}" : `,"modifiedIndex":${modifiedIndex},"createdIndex":${createdIndex}}`;
 }
 
-/** Bytes that are not UTF-8 become U+FFFD, as in etcd. */
+/** Renders bytes as a JSON string. Invalid UTF-8 becomes U+FFFD, as in etcd. */
 function stringJson(bytes: Key): string {
   const isAscii = !/[\x80-\xff]/.test(bytes);
   return JSON.stringify(isAscii ? bytes : Buffer.from(bytes, "latin1").toString());

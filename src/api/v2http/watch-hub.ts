@@ -28,7 +28,7 @@ export interface Watcher {
 }
 
 export class V2WatchHub {
-  /** Oldest first, without gaps. */
+  /** The recent events, oldest first, with consecutive indexes. */
   readonly #history: TimedEvent[] = [];
   readonly #historyBytesMax: number;
   #historyBytes = 0;
@@ -65,7 +65,10 @@ export class V2WatchHub {
     if (watchers.size === 0) this.#byKey.delete(watcher.key);
   }
 
-  /** `descendants` are the keys that were deleted along with a directory. */
+  /**
+   * Records an event and delivers it to the matching watchers. If it deleted a directory,
+   * `descendants` holds the keys that were deleted with it.
+   */
   notify(timed: TimedEvent, descendants: ReadonlySet<Key>): void {
     this.#remember(timed);
     const { key, isRefresh } = timed.event;

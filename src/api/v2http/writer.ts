@@ -30,7 +30,8 @@ export class V2Writer {
   #lastSyncError = "";
 
   /**
-   * Key expiry runs even without --enable-v2 (`isServed` false), as any member may become leader.
+   * Starts the timer that expires keys. `isServed` is whether --enable-v2 is set. The timer runs
+   * either way, because the leader expires the keys and any member may become the leader.
    */
   constructor(options: V2Options, isServed: boolean) {
     this.#options = options;
@@ -94,7 +95,7 @@ export class V2Writer {
     void this.write({ ...emptyV2Request("SYNC"), timeMs }).then((outcome) => {
       this.#isSyncing = false;
       const error = outcome instanceof EtcdError ? outcome.message : "";
-      // One entry expires a limited number of keys, so more may be due.
+      // After a success, run again at once: a SYNC entry expires only a limited number of keys.
       if (error === "") this.#sync();
       else if (error !== this.#lastSyncError) logger.warn("cannot expire v2 keys now", { error });
       this.#lastSyncError = error;

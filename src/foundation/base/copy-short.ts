@@ -1,4 +1,4 @@
-/** Copies a few bytes to `target[at...]`. For so few, a loop is faster than `set` or `copy`. */
+/** Copies a few bytes to `target[at...]`. For short inputs, a loop beats `set` and `copy`. */
 export function copyShort(
   source: Uint8Array,
   target: Uint8Array,

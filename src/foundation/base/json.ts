@@ -1,6 +1,6 @@
 /** Lenient readers of JSON. To check a whole document strictly, use the module `schema`. */
 
-/** Undefined if `text` is not JSON. */
+/** Parses `text`. Returns undefined if it is not valid JSON. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -5,7 +5,10 @@
 
 /** Largest request, before it is proposed (surface FR-03). If exceeded: `request is too large`. */
 export const REQUEST_BYTES_MAX = 1_572_864;
-/** Bytes allowed in a gRPC message beyond REQUEST_BYTES_MAX (FR-01). More: ResourceExhausted. */
+/**
+ * How many bytes a gRPC message may have beyond REQUEST_BYTES_MAX (FR-01). If exceeded:
+ * ResourceExhausted.
+ */
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 /** Operations in one level of a transaction (FR-09). If exceeded: `too many operations`. */
 export const TXN_OPS_MAX = 128;
@@ -20,7 +23,7 @@ export const ELECTION_MS_MAX = 50_000;
 /** The leader priority of a member that has none set. */
 export const PRIORITY_DEFAULT = 1;
 
-/** Returns `bytesMax`, or the memory budget if the member has one and it is smaller. */
+/** Returns the smaller of `bytesMax` and `budgetBytes`. An undefined budget means no limit. */
 export function withinBudget(bytesMax: number, budgetBytes: number | undefined): number {
   return Math.min(bytesMax, budgetBytes ?? bytesMax);
 }

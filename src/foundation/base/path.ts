@@ -6,9 +6,10 @@ export function parentOf(path: string): string {
 }
 
 /**
- * Why `text` is probably not the local path that the user meant, with the remedy; undefined if it
- * looks like one. Taken literally, a mistyped path would create a directory under the working
- * directory. The result never quotes `text`, which may be a URL with a secret.
+ * Checks whether `text` looks like a mistake rather than a local path. If so, returns a message
+ * with the remedy, and otherwise undefined. Taken literally, a mistyped path would create a
+ * directory under the working directory. The message never quotes `text`, which may be a URL with a
+ * secret.
  */
 export function mistypedPath(text: string): string | undefined {
   const problem = problemOf(text);

@@ -11,8 +11,8 @@ export class EncodingError extends Error {
 
 export interface TextOptions {
   /**
-   * Invalid bytes become U+FFFD instead of an error. For formats with comments, which may be in any
-   * encoding; the parser must reject U+FFFD elsewhere.
+   * Whether invalid bytes become U+FFFD instead of causing an error. Use it for formats whose
+   * comments may be in any encoding. The parser must then reject U+FFFD outside comments.
    */
   readonly replacesInvalid?: boolean;
 }

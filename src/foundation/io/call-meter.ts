@@ -10,10 +10,13 @@ export interface CallMeter {
   /** Records the time that the call spent in the member's queue. */
   waited(ms: number): void;
   sent(bytes: number): void;
-  /** The watch counts as open until `watchClosed` or `ended`. */
+  /** Records a new watch, which counts as open until `watchClosed` or `ended` is called. */
   watchOpened(id: WatchId, key: Key, rangeEnd: Key): void;
   watchClosed(id: WatchId): void;
-  /** Call before sending the events, so that their bytes are charged to the watch's prefix. */
+  /**
+   * Counts a watch's events. Call it before sending them, so that their bytes are charged to the
+   * watch's prefix.
+   */
   events(id: WatchId, count: number): void;
   /**
    * Records the end of the call; repeated calls are ignored. `code` is the gRPC status, 0 for

@@ -6,9 +6,9 @@ export interface CallTrace {
   enter(stage: CallStage): void;
   /** Ends the current stage without beginning another. */
   leave(): void;
-  /** The member begins to apply the call's log entry, which ends the stage `raft`. */
+  /** Records that the member is starting to apply the call's log entry. Ends the `raft` stage. */
   applying(index: number): void;
-  /** `code` is the gRPC status, 0 for success. Later calls of any method are ignored. */
+  /** Ends the trace with gRPC status `code` (0 for success). Later method calls are ignored. */
   ended(code: number): void;
 }
 
@@ -17,7 +17,10 @@ export interface CallTrace {
  * show when its log entry reached each stage.
  */
 export interface LogProgress {
-  /** These entries were handed to the WAL. They replace any earlier ones from `first` on. */
+  /**
+   * Called when entries `first` to `last` are handed to the WAL. They replace any previously
+   * written entries from `first` on.
+   */
   writing(first: number, last: number): void;
   /** The log is durable up to `index` on this member. */
   durable(index: number): void;

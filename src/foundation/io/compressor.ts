@@ -1,4 +1,4 @@
-/** zstd, off the main thread. The input must not change until the promise settles. */
+/** Runs zstd off the main thread. The input must not change until the promise settles. */
 export interface Compressor {
   /** Returns one zstd frame, which the caller owns. */
   compress(bytes: Uint8Array): Promise<Buffer>;

@@ -3,7 +3,7 @@
 export interface PasswordHasher {
   /** A bcrypt hash with a new salt. `password` has at most 72 bytes. */
   hash(password: Buffer): Promise<Buffer>;
-  /** False also when `hash` is not a bcrypt hash. */
+  /** Whether `password` matches `hash`. False if `hash` is not a valid bcrypt hash. */
   verify(password: Buffer, hash: Buffer): Promise<boolean>;
   /** How many bcrypt calls may run at once and still leave threads for disk I/O. */
   readonly concurrency: number;
@@ -26,7 +26,7 @@ export interface TokenSigner {
   /** A public fingerprint of the key. Two signers with the same ID accept each other's tokens. */
   readonly keyId: string;
   readonly ttlMs: number;
-  /** False when only a public key is configured. */
+  /** Whether tokens can be signed. False if only a public key is configured. */
   readonly canSign: boolean;
   sign(claims: TokenClaims): Promise<string>;
   /** Resolves to a TokenRejection if the token is malformed, expired or wrongly signed. */

@@ -53,7 +53,7 @@ export interface HttpStreamResponse {
   events: HttpStreamEvents | undefined;
   /** Sends a complete response. If the request body is still unread, closes the connection too. */
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
-  /** Begins a body that lasts until `end`: sends the head at once. */
+  /** Sends the status and headers at once, and starts a streamed body that lasts until `end`. */
   writeHead(status: number, headers: HttpHeaders): void;
   /** Responds with 101 and hands over the connection. Present only on upgrade requests. */
   readonly upgrade?: (accept: (connection: Connection) => void) => void;
@@ -84,7 +84,7 @@ export interface HttpClientRequest {
   readonly headers: HttpHeaders;
   /** The request body. A stream is read with back-pressure, and its errors fail the request. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
-  /** Called after the last chunk of a streamed body. */
+  /** Returns the trailers to send. Called after the last chunk of a streamed body. */
   readonly trailers?: () => HttpHeaders;
   /** Timeout for connecting, including the TLS handshake. */
   readonly connectTimeoutMs: number;

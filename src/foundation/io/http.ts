@@ -13,7 +13,7 @@ export interface HttpRequest {
   /** The request body. The receiver owns the buffer. */
   readonly body: Buffer;
   readonly peer: PeerInfo;
-  /** The client asks for a WebSocket. Status 101 with a `stream` accepts it. */
+  /** Whether the client requests a WebSocket. To accept, respond with 101 and a `stream`. */
   readonly isWebSocket: boolean;
   /**
    * For requests that wait without a time limit: calls `run` if the client disconnects (or already
@@ -28,9 +28,9 @@ export interface HttpRequest {
 export interface HttpChannel {
   /** Writing may resume after a `write` that returned false. */
   onDrain: (() => void) | undefined;
-  /** The connection is gone. May also follow `end` or `abort`. */
+  /** Called when the connection is gone, possibly even after `end` or `abort`. */
   onClose: (() => void) | undefined;
-  /** WebSocket only. Messages that were read already still arrive after `pause`. */
+  /** Called for each WebSocket message. Messages already read still arrive after `pause`. */
   onMessage: ((message: Buffer) => void) | undefined;
   /** Writes a chunk, or all or part of a WebSocket message. After false, wait for `onDrain`. */
   write(text: string, endsMessage?: boolean): boolean;
@@ -51,7 +51,7 @@ export interface HttpResponse {
    * has left (`onClose` then follows). Not called if a WebSocket handshake fails.
    */
   readonly stream?: (channel: HttpChannel) => void;
-  /** HTTP/1.1 only: the connection is closed, and nothing of this response is sent. */
+  /** If set, the connection is closed without sending this response. HTTP/1.1 only. */
   readonly hangsUp?: true;
 }
 

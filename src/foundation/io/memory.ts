@@ -1,6 +1,6 @@
 /** The memory of this process, as a control group's limit counts it. */
 export interface ProcessMemory {
-  /** Bytes that the kernel cannot reclaim: without the page cache and mapped files. */
+  /** The bytes in use that the kernel cannot reclaim. Excludes the page cache and mapped files. */
   usedBytes(): number;
   /**
    * Collects garbage and returns free memory to the system. Blocks until that is done. Takes

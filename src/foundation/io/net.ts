@@ -23,7 +23,7 @@ export function identityOfPeer(peer: PeerInfo): string {
 export interface ConnectionEvents {
   /** `chunk` belongs to the receiver and is never written to again. */
   onData(chunk: Buffer): void;
-  /** Everything written so far was handed to the kernel, after a `write` that returned false. */
+  /** Called after `write` has returned false, once all queued bytes have reached the kernel. */
   onDrain(): void;
   /** Called once. `error` is undefined after a clean close. */
   onClose(error?: Error): void;

@@ -3,15 +3,13 @@ import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";
 
 /**
- * How long one measurement of CPU waits is reused before a new one is started. A recent start is
- * more precise, but starting is slow. The short `alert` limit therefore applies only for ALERT_MS
- * after a slow sync.
+ * The age at which the running measurement of CPU waits is restarted before a sync. A fresh
+ * measurement is more precise, but restarting is expensive. The short `alert` age is therefore used
+ * only for ALERT_MS after a slow sync.
  */
 const AGE_MS_MAX = { usual: 10_000, alert: 50 };
 const ALERT_MS = 30_000;
-/**
- * If less than this share of a slow sync was a wait for a CPU, all of it is treated as disk time.
- */
+/** A slow sync's CPU wait is ignored if it is less than this share of the sync's duration. */
 const CPU_SHARE_MIN = 0.25;
 const BOUNDS = exponentialBounds(0.001, 2, 14);
 
@@ -54,7 +52,7 @@ export class SyncTimer {
     return totalMs;
   }
 
-  /** Returns how much of the sync was a wait for a CPU. */
+  /** Handles the end of a slow sync. Returns the milliseconds that it spent waiting for a CPU. */
   #endSlow(totalMs: number, nowMs: number): number {
     this.#alertUntilMs = nowMs + ALERT_MS;
     const waitMs = this.#cpuWaitMs?.();

@@ -1,7 +1,8 @@
 /**
- * Detects contention: a client with little load competing with clients with heavy load. During
- * contention the member uses short scheduler turns and small batches, to keep the light client's
- * latency low. They cost throughput, so they are not used under a uniform load.
+ * Detects contention, in which a client with little load competes with clients with heavy load.
+ * During contention the member shortens its scheduler turns and its batches, to keep the light
+ * client's latency low. This reduces throughput, so it is not done while all clients have a similar
+ * load.
  */
 import { Lane } from "./requester.ts";
 
@@ -9,8 +10,8 @@ const PERIOD_MS = 250;
 /** How long contention is assumed to last after a light client was seen among heavy clients. */
 const HOLD_MS = 2_000;
 /**
- * A flow (the small requests, or the other requests, of one connection) is light if the average
- * flow costs this many times as much.
+ * A flow is light if the average flow costs this many times as much. Each connection has two flows:
+ * its small requests, and all its other requests.
  */
 const LIGHT_RATIO = 8;
 

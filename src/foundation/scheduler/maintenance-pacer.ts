@@ -41,7 +41,7 @@ export interface ClientActivity {
 }
 
 export interface PacerMetrics {
-  /** Infinity if there is no limit. */
+  /** The current rate limit for maintenance tasks; Infinity if there is none. */
   readonly bytesPerSecond: number;
   readonly slowdowns: number;
   readonly pausedMs: number;
@@ -58,7 +58,7 @@ export interface MaintenanceStep {
   readonly pauseMsMin?: number;
 }
 
-/** One run of maintenance. After each step, call one of the two methods. */
+/** One run of a maintenance task. After each step, it must call `after` or await `rest`. */
 export interface PacedTask {
   /** Calls `next` when the next step is due, and never in this iteration of the event loop. */
   after(step: MaintenanceStep, next: () => void): Timer;
@@ -99,9 +99,7 @@ export class MaintenancePacer {
     return { bytesPerSecond, slowdowns: this.#slowdowns, pausedMs: this.#pausedMs };
   }
 
-  /**
-   * Starts a task. The rate limit applies to each task separately, and delays only faster tasks.
-   */
+  /** Starts pacing a task. Each task gets the full rate limit, and is delayed if it exceeds it. */
   begin(): PacedTask {
     let dueMs = this.#clock.monotonicMs();
     const after = (

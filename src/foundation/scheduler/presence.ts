@@ -1,6 +1,6 @@
 /** Tells whether a request's client is still waiting. A gRPC call implements this interface. */
 export interface Presence {
-  /** The call has ended. */
+  /** Whether the call has ended. */
   readonly isOver?: boolean;
   /** Monotonic time at which the client gives up. The call may end somewhat later. */
   readonly deadlineMs?: number;

@@ -35,7 +35,10 @@ const TIMED_MS_MIN = 0.25;
 const ESTIMATED_MS_PER_BYTE = 0.01 / 1_024;
 /** The memory charged for a waiting request in addition to its own bytes. */
 export const REQUEST_OVERHEAD_BYTES = 1_024;
-/** Bytes of waiting requests. If exceeded: `too many requests` for the heaviest client. */
+/**
+ * The limit on the total size of waiting requests. If it is exceeded, the heaviest client's
+ * requests fail with `too many requests`.
+ */
 export const WAITING_BYTES_MAX = 128 * 1024 * 1024;
 
 /** A unit of client work. Exactly one of its methods is called, once. Neither may throw. */
@@ -118,7 +121,7 @@ export class Scheduler {
     }
   }
 
-  /** Runs the next slice of long work in a later iteration of the event loop. Must not throw. */
+  /** Runs the next slice of long work in a later event-loop iteration. `run` must not throw. */
   later(requester: Requester, run: () => void): void {
     const job = { run, refuse: neverRefused };
     const sinceMs = this.#clock.monotonicMs();

@@ -81,7 +81,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   readonly #calls = new Map<number, ThreadCall>();
   #lastId = 0;
   #worker: Worker | undefined;
-  /** Set from a failure until the restart. */
+  /** The error with which the thread failed. Cleared when the thread is restarted. */
   #failure: ThreadLost | undefined;
   #failures = 0;
   /**
@@ -148,7 +148,8 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
       call.sendChunks(input, ownsInput).then(
         () => call.end(),
         (error: unknown) => {
-          // The method gets the error too, so that it can undo its work before the call ends.
+          // Reading the input failed. Send the error to the thread's method, so that it can undo
+          // its work before the call ends.
           inputError = toError(error);
           call.fail(error);
         },

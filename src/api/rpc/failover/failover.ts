@@ -21,7 +21,10 @@ import { Redirects, SETTLE_MS } from "./redirects.ts";
 import { retriesNoConnection } from "./retries.ts";
 import { type Reach, type CallRoute, routeOf, wantsPeer } from "./route.ts";
 
-/** Memory limit for calls that wait or are forwarded. Further calls get no failover, as in etcd. */
+/**
+ * Memory limit for calls that are waiting for a peer or being forwarded. Beyond it, calls are
+ * handled locally without failover, as in etcd.
+ */
 export const TAKEN_BYTES_MAX = 32 * 1024 * 1024;
 const TAKEN_CALL_BYTES = 4_096;
 /** The most watches and streams that move between members in one event-loop iteration. */
@@ -30,11 +33,14 @@ const MOVES_PER_SLICE = 500;
 /** A method's policy, and the handler that serves it on this member. */
 export interface LocalMethod {
   readonly policy: Policy;
-  /** A bidirectional stream has an empty `request`. */
+  /** Serves the call on this member. `request` is empty for a bidirectional stream. */
   serve(call: ServerStream, request: Buffer): void;
 }
 
-/** A bidirectional stream. It stays on this member, and gets its responses from here or a peer. */
+/**
+ * A bidirectional stream whose work can move between this member and a peer. The client stays
+ * connected to this member throughout.
+ */
 export interface MovableStream {
   /**
    * Moves the stream between this member and a peer if needed. Called periodically during and after
@@ -45,7 +51,7 @@ export interface MovableStream {
   readonly isForwarded: boolean;
 }
 
-/** A call that waits or is forwarded. */
+/** A call that failover has taken over: it is either waiting for a route or being forwarded. */
 interface Taken {
   readonly method: LocalMethod;
   readonly request: Buffer;
@@ -65,8 +71,8 @@ export class Failover {
   readonly #taken = new Map<ServerStream, Taken>();
   #takenBytes = 0;
   /**
-   * Caches the scope of queued calls. During a stall they are routed again at every heartbeat, and
-   * finding the scope means decoding the request.
+   * Caches the `Scope` of each call that is queued on this member. During a stall these calls are
+   * routed again at every heartbeat, and computing the scope means decoding the request.
    */
   readonly #admitted = new WeakMap<ServerCall, Taken>();
   readonly #streams = new Map<ServerCall, MovableStream>();
@@ -147,8 +153,9 @@ export class Failover {
   }
 
   /**
-   * See `Redirects.redirectStream`. Applies only if this member is stalled and can reach neither a
-   * serving peer nor a quorum.
+   * Tries to end a stream so that its client reopens it on another member. Does nothing unless this
+   * member is stalled and can reach neither a serving peer nor a quorum. For `isHarmless`, see
+   * `Redirects.redirectStream`.
    */
   redirectStream(call: ServerCall, isHarmless: boolean): void {
     if (!isStall(this.#options.member.serving.state) || this.#reachOf(call) !== "nobody") return;
@@ -246,9 +253,10 @@ export class Failover {
   #updateSearch(): void {
     const { member } = this.#options;
     const { state } = member.serving;
-    // A learner that an operator added serves no clients, as in etcd. A slow replica does not
-    // forward: its clients would see newer revisions than its store has, and it could then not
-    // serve them if its link failed completely.
+    // Search for a peer only if this member has client calls to forward. An ordinary learner serves
+    // no clients, as in etcd. A read replica does, but must not forward while it is merely slow.
+    // Its clients would see revisions that its store lacks, and it could no longer serve those
+    // clients if its link then failed completely.
     const hasClients = (): boolean =>
       !member.isLearner ||
       (member.replica.isServing && state !== "slow") ||

@@ -22,10 +22,10 @@ import { decodeNote, encodeNote, type WatchNote } from "./protocol.ts";
 export interface ForwardedSink
   extends Pick<WatchSink, "created" | "events" | "progress" | "refused"> {
   canceled(watchId: WatchId, revision: number, compactRevision: number, reason: string): boolean;
-  /** The serving member has allowed the watch that is being created. */
+  /** Called when the serving member has authorized the watch that is being created. */
   allowed(watcher: Watcher): void;
   watcherOf(watchId: WatchId): Watcher;
-  /** The serving member has ended the stream, or the link has broken. */
+  /** Called when the serving member has ended the stream, or the link has broken. */
   lost(message: string): void;
 }
 
@@ -40,7 +40,9 @@ export class ForwardedWatches {
   readonly #remote: WatchRemote;
   readonly #sink: ForwardedSink;
   readonly #onRevision: (revision: number) => void;
-  /** `startRevision` is each watch's cursor. */
+  /**
+   * The create request of each watch, with `startRevision` updated to the watch's next revision.
+   */
   readonly #watches = new Map<WatchId, WatchCreateRequest>();
   #creating: WatchCreateRequest | undefined;
   #nextId = 0;

@@ -29,7 +29,10 @@ const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
  * limit. Every valid token fits.
  */
 const FIELD_BYTES_MAX = 16 * 1024;
-/** The most clients to track. Beyond it, all are assumed to have seen forwarded responses. */
+/**
+ * The most clients that are tracked as having seen forwarded responses. Beyond this limit, every
+ * client is assumed to have seen them.
+ */
 const CLIENTS_MAX = 10_000;
 
 export class Forwarder {
@@ -38,7 +41,7 @@ export class Forwarder {
   readonly #options: RpcOptions;
   /** The highest revision in a forwarded response. */
   #revision = 0;
-  /** The certificates or hosts of the clients that may have seen `#revision`. */
+  /** The clients that may have seen `#revision`, identified by certificate or by host. */
   readonly #clients = new Set<string>();
 
   constructor(options: RpcOptions) {
@@ -56,7 +59,10 @@ export class Forwarder {
     return originOf(call)?.revision ?? (isAmong ? this.#revision : 0);
   }
 
-  /** Forgets the clients once the store has caught up. No forwarded call may be in progress. */
+  /**
+   * Clears the tracked clients if the local store has reached the highest forwarded revision. Call
+   * it only while no forwarded call is in progress.
+   */
   forgetClientsIfCurrent(): void {
     const isCurrent = this.#options.member.currentRevision >= this.#revision;
     if (isCurrent && this.#clients.size > 0) this.#clients.clear();
@@ -113,7 +119,7 @@ export class Forwarder {
     const remote = this.open(link, call);
     const responses = new ResponseRelay(call, member.id, this.sawRevision);
     addIncarnation(this.#options, call);
-    // The serving member writes the call's line in the audit log.
+    // Detach the audit hook here, because the serving member writes the call's audit line.
     const { onStatus } = call;
     call.onStatus = undefined;
     call.onDrain = () => remote.resumeMessages();

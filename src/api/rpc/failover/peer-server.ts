@@ -28,7 +28,9 @@ import {
 const DELAY_ELECTION_TIMEOUTS_MAX = 2;
 /** A member that answers no ping within this many election timeouts loses its connection. */
 const KEEPALIVE_ELECTION_TIMEOUTS = 5;
-/** Once in this many calls of `check`, unread responses that block other clients are reset. */
+/**
+ * How often, in calls of `check`, to reset the streams whose unread responses block other clients.
+ */
 const UNREAD_CHECKS = 5;
 
 interface Forwarding extends CallingPeer {

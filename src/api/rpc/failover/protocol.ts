@@ -41,10 +41,11 @@ export const ORIGIN = object({
   identity: string,
   session: SESSION.optional(),
   /**
-   * The call is part of a lock or election call, which was already counted toward the rate limit.
+   * Whether the call is an internal step of a lock or election call. Steps are not rate-limited,
+   * because the outer call was already counted.
    */
   isStep: boolean,
-  /** The client may have seen this revision. */
+  /** The highest revision that the client may already have seen. */
   revision: count,
   /** `sentMs` of the last status received. The serving member uses it to detect a delayed call. */
   statusMs: number,
@@ -59,7 +60,7 @@ export interface ForwardedPeer extends PeerInfo {
 /** A call as it came from the forwarding member. */
 export class ForwardedCall extends LocalCall {}
 
-/** Undefined unless another member has forwarded this call. */
+/** Returns who made a forwarded call, or undefined if the call was not forwarded. */
 export function originOf({ peer }: { readonly peer: PeerInfo }): Origin | undefined {
   return (peer as Partial<ForwardedPeer>).origin;
 }

@@ -51,7 +51,7 @@ export class Redirects {
   readonly #clients = new WeakMap<CallConnection, Client>();
   readonly #refusals = new Refusals<Client>();
   readonly #staying = new WeakSet<ServerCall>();
-  /** During `inOnePass`: the calls that a GOAWAY is to refuse, with their requests. */
+  /** Set during `inOnePass`: the calls collected to be refused by a GOAWAY, with their requests. */
   #batch: Map<ServerCall, Buffer> | undefined;
 
   constructor(serving: Pick<MemberServing, "age" | "state">, clock: Clock) {
@@ -109,8 +109,9 @@ export class Redirects {
       this.#batch?.set(call, request);
       return "later";
     }
-    // Track the call only if its retry is informative. After the handshake delay, the client may
-    // have reconnected here, so a retry would not show that it has no other member.
+    // Remember the call only if a retry here would prove that the client knows no other member.
+    // Once the handshake delay has passed, the client may have reconnected to this member anyway,
+    // and a retry would prove nothing.
     if (means === "reset" || nowMs - client.goAwayMs < HANDSHAKE_DELAY_MS) {
       this.#remember(call, request, client);
     }

@@ -20,7 +20,7 @@ const REFUSALS_MAX = 50_000;
 
 type Call = Pick<ServerCall, "deadlineMs" | "path" | "peer">;
 
-/** Equal calls that were refused on one connection. */
+/** A group of identical calls that were refused on one connection. */
 interface Refused {
   readonly deadlineMinMs: number;
   readonly deadlineMaxMs: number;
@@ -53,7 +53,7 @@ export class Refusals<Connection> {
     });
   }
 
-  /** The connections on which this call may have been refused. */
+  /** Returns the connections on which an earlier attempt of this call may have been refused. */
   connectionsOf(call: Call, request: Buffer): Connection[] {
     if (this.#size === 0) return [];
     const fits = ({ deadlineMinMs, deadlineMaxMs }: Refused): boolean =>

@@ -21,10 +21,10 @@ export class ResponseRelay {
   readonly #onRevision: (revision: number) => void;
   /** The first bytes of a message, until there are enough to read its header. */
   #head = EMPTY;
-  /** What is still to come of a message that has begun. */
+  /** How many bytes of the current message have not been relayed yet. */
   #bytesLeft = 0;
 
-  /** `onRevision` is called before the client can see that revision. */
+  /** `onRevision` is called with each response's revision, before the client gets the response. */
   constructor(call: Target, memberId: bigint, onRevision: (revision: number) => void) {
     this.#call = call;
     this.#memberId = memberId;

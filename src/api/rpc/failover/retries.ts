@@ -3,7 +3,10 @@ import type { ServerCall } from "#grpc";
 import { InternalCall } from "../caller-client.ts";
 import { originOf } from "./protocol.ts";
 
-/** gRPC keeps 256 KiB of a call for a retry, unless it is configured otherwise. */
+/**
+ * The largest request that gRPC is assumed to retry. By default, its retry buffer holds 256 KiB per
+ * call.
+ */
 const RETRIED_BYTES_MAX = 250 * 1024;
 
 /** A reset with REFUSED_STREAM, or a GOAWAY whose last stream ID is below the call's. */

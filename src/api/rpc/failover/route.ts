@@ -21,9 +21,9 @@ export interface RouteFacts {
   readonly state: ServingState;
   readonly reach: Reach;
   readonly scope: Scope;
-  /** The store is older than a forwarded response that the client may have seen. */
+  /** Whether the local store is behind a forwarded response that the client may have seen. */
   readonly isBehind: boolean;
-  /** The client may have another member to turn to. */
+  /** Whether the call may be redirected, because its client may know another member. */
   readonly mayMove: boolean;
 }
 

@@ -25,7 +25,7 @@ const SILENT_AGE_MAX = 30;
 
 export interface MovingSink extends ForwardedSink, Omit<WatchSink, "canceled"> {
   canceled(...response: [...Parameters<WatchSink["canceled"]>, reason?: string]): boolean;
-  /** The last fragment of a response is still to come. */
+  /** Whether a fragmented response is being sent, and its last fragment is still to come. */
   readonly isInFragments: boolean;
   /** Called after the stream has moved. A pending create request must be sent to the new source. */
   moved(): void;
@@ -36,7 +36,7 @@ export class WatchSource implements MovableStream {
   readonly #context: RpcContext;
   readonly #call: ServerStream;
   readonly #sink: MovingSink;
-  /** Undefined while this member serves the stream. */
+  /** The link to the peer that serves the stream. Undefined while this member serves it. */
   #link: PeerLink | undefined;
   /** After a peer has ended the stream, the stream is not forwarded again before this time. */
   #retryMs = 0;
@@ -63,15 +63,18 @@ export class WatchSource implements MovableStream {
   }
 
   /**
-   * Moves the stream to the member that should serve it now. `hasRequest` is true if the client is
-   * waiting for a response.
+   * Moves the stream to the member that should serve it now, and returns how many watches moved.
+   * `hasRequest` is true if the client is waiting for a response.
    */
   follow(hasRequest: boolean): number {
     const link = this.#choose(hasRequest);
     return link === this.#link ? 0 : this.#move(link);
   }
 
-  /** The peer has ended the stream. */
+  /**
+   * Takes the stream back after the peer has ended it. Fails the call instead if a fragmented
+   * response was cut short.
+   */
   lost(): void {
     const { clock, heartbeatMs } = this.#context;
     if (this.#sink.isInFragments) return failCall(this.#call, errors.TimeoutDueToConnectionLost);

@@ -76,7 +76,8 @@ async function isInDns(
   };
   const exact = dnsNames.filter((name) => !name.startsWith("*."));
   const suffixes = dnsNames.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
-  // The first match decides: one name that is slow to resolve must not hold up the others.
+  // Look up all names in parallel and stop at the first match, so that a slow lookup does not delay
+  // the result.
   const isForwardMatch = await new Promise<boolean>((resolve) => {
     const lookups = exact.map(async (name) => {
       if ((await resolver.addressesOf(name).catch(orNothing)).includes(address)) resolve(true);

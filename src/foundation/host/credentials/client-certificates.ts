@@ -23,7 +23,7 @@ interface ClientSocket {
 }
 
 export class ClientCertificates {
-  /** One entry per open connection, so the port's connection limit bounds the size. */
+  /** The certificate of each open connection. The port's connection limit bounds this set. */
   readonly #open = new Set<ClientCertificate & { readonly warnsFromMs: number }>();
 
   /** Keeps a verified certificate until its connection closes. */

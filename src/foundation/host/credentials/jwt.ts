@@ -25,7 +25,10 @@ interface Keys {
   readonly verifying: KeyObject | Uint8Array;
 }
 
-/** Rejects with a HostError when a key cannot be read or does not fit the method. */
+/**
+ * Loads the keys for signing and verifying tokens. Rejects with a HostError if a key cannot be read
+ * or does not fit the signing method.
+ */
 export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   const { method, ttlMs } = options;
   const jose = await import("jose");

@@ -72,7 +72,7 @@ class Reopened {
   }
 
   async close(): Promise<void> {
-    // A failed open was already reported to the writer.
+    // Wait for a pending open, and ignore its error, which the caller of `open` has received.
     await this.#opening?.catch(() => undefined);
     if (this.descriptor >= 0)
       await settle(this.#paths[1], (done) => fs.close(this.descriptor, done));
@@ -144,7 +144,7 @@ class HostFile implements OpenFile {
       await this.#uncachedReads.open();
       return await this.#readAll(this.#uncachedReads.descriptor, into, offset);
     } catch (error) {
-      // O_DIRECT is unsupported, or the file does not end with a whole page.
+      // Fall back to a cached read if O_DIRECT is unsupported or the file ends mid-page.
       if ((error as NodeJS.ErrnoException).code === "EINVAL") return this.read(into, offset);
       throw error;
     }

@@ -110,7 +110,8 @@ function isFullyAccessible(path: string): boolean {
     accessSync(path, R_OK | W_OK | (statSync(path).isDirectory() ? X_OK : 0));
     return true;
   } catch (error) {
-    // Only EACCES is about this path's permissions; a read-only mount, for example, is not.
+    // Only EACCES means that permission is missing. Other errors, such as a read-only mount, have
+    // nothing to do with this path's permissions.
     return (error as NodeJS.ErrnoException).code !== "EACCES";
   }
 }

@@ -78,7 +78,10 @@ export function checkMemberAccess({ dataDirectory, walDirectory }: MemberDirecto
   }
 }
 
-/** The WAL directory, unless the data directory's own lock covers it. */
+/**
+ * Returns the WAL directory if it needs a separate lock, or undefined if the data directory's lock
+ * covers it.
+ */
 function separateWal({ dataDirectory, walDirectory }: MemberDirectories): string | undefined {
   if (walDirectory === undefined) return undefined;
   const [data, wal] = [canonical(dataDirectory), canonical(walDirectory)];

@@ -12,7 +12,7 @@ import { failureOf, HostError } from "../system/host-error.ts";
 /** The most symbolic links that are followed for one path, as in the kernel. */
 const LINKS_MAX = 40;
 const GROUP_BITS = 0o070;
-/** Sticky and writable by all, as /tmp is. */
+/** The mode bits of a shared directory such as /tmp: sticky, and writable by all users. */
 const SHARED_DIRECTORY = 0o1002;
 
 export interface DraftOptions {

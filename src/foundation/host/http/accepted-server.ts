@@ -9,7 +9,7 @@ export interface AcceptedServerOptions {
   readonly headersTimeoutMs: number;
   /** Timeout for a whole request. 0 disables it. */
   readonly requestTimeoutMs: number;
-  /** Still respond to a client that half-closes after its request, as `printf ... | nc` does. */
+  /** Whether to respond to a client that half-closes after its request, like `printf ... | nc`. */
   readonly allowsHalfOpen: boolean;
   /** Handles requests to upgrade to `protocol`. Other `Upgrade` headers are ignored. */
   readonly upgrade: {

@@ -149,7 +149,7 @@ class StreamResponse implements HttpStreamResponse {
     answer.socket?.on("drain", () => this.events?.onDrain());
   }
 
-  /** Bypasses node:http, which would buffer the write until the current callback has finished. */
+  /** Writes directly to the socket. node:http would delay the write until the callback ends. */
   write(bytes: Buffer): boolean {
     const { socket } = this.#answer;
     return socket !== null && socket.writable && socket.write(bytes);

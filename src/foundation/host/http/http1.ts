@@ -15,12 +15,12 @@ import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "../net/socket-connection.ts";
 import type { Upgrade } from "./websocket.ts";
 
-/** Leaves space for the largest request as JSON, which base64 makes about 4/3 as large. */
+/** The default body size limit. It fits the largest request as JSON, where base64 adds a third. */
 const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
 /**
- * A client that has sent a FIN is assumed to be waiting for its response until the request is this
- * old. It may have only half-closed, as `printf ... | nc` does, which looks the same as a
- * disconnect.
+ * For this long after a request arrives, a FIN from the client is not treated as a disconnect. The
+ * client may have only half-closed and still be waiting, as with `printf ... | nc`, and the server
+ * cannot tell the difference.
  */
 const HALF_CLOSED_MS_MAX = 500;
 const EMPTY = Buffer.alloc(0);

@@ -20,9 +20,15 @@ import { acceptTls } from "../tls/tls-handshake.ts";
 import { type TlsMaterial } from "../tls/tls-material.ts";
 import { asksForSecret, type PortTransition } from "../tls/tls-transition.ts";
 
-/** The same timeout as etcd's (FR-12). It also limits the wait for a connection's first bytes. */
+/**
+ * The timeout for a request's headers, as in etcd (FR-12). It also limits the wait for a
+ * connection's first bytes.
+ */
 export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
-/** A TLS handshake takes few round trips; a slower client only ties up a connection (FR-12). */
+/**
+ * The TLS handshake timeout. It is short, so that stalled clients do not use up connections
+ * (FR-12).
+ */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_DELAY_MS = 30_000;
 const BACKLOG = 4096;
@@ -38,11 +44,17 @@ export interface ListenOptions {
   readonly transition?: PortTransition | undefined;
   /** Records each connection's verified client certificate, for expiry warnings. */
   readonly certificates?: ClientCertificates;
-  /** Resolves when the revocations are known. Client certificates are not checked until then. */
+  /** Resolves once the revoked certificates are known. Client certificate checks wait for it. */
   readonly revocationsKnown?: Promise<void> | undefined;
-  /** Takes HTTP/2 connections and sets their `events`; without it they are closed. */
+  /**
+   * Receives each HTTP/2 connection, and must set its `events`. If unset, HTTP/2 connections are
+   * closed.
+   */
   readonly onConnection?: (connection: Connection) => void;
-  /** Answers HTTP/1.1; without it such connections are closed. */
+  /**
+   * The handler for HTTP/1.1 requests. If neither this nor `streams` is set, HTTP/1.1 connections
+   * are closed.
+   */
   readonly http?: HttpHandler;
   /** Largest request body that `http` is given. */
   readonly httpBodyBytesMax?: number;
@@ -51,7 +63,7 @@ export interface ListenOptions {
   readonly gate: ConnectionGate;
   readonly logger: Logger;
   readonly reusePort?: boolean;
-  /** A TLS client that offers both protocols gets HTTP/1.1. By default it gets HTTP/2. */
+  /** Whether a TLS client that offers both HTTP/1.1 and HTTP/2 gets HTTP/1.1. Default: HTTP/2. */
   readonly prefersHttp1?: boolean;
   readonly headersTimeoutMs?: number;
   /** The timeout for a connection's first bytes. Defaults to the header timeout. */
@@ -59,7 +71,7 @@ export interface ListenOptions {
   readonly handshakeTimeoutMs?: number;
 }
 
-/** URLs that share one address, and so one socket. */
+/** A listening address and the URLs that share its socket. */
 interface Binding {
   readonly address: ListenAddress;
   readonly urls: string[];
@@ -129,7 +141,8 @@ class Acceptor {
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
       pauseOnConnect: true,
-      // A Raft stream's body ends only with its connection, so a FIN must close the connection.
+      // Disallow half-open connections on the peer port. A Raft stream ends only when its
+      // connection closes, so a FIN from the peer must close the connection.
       allowHalfOpen: this.#options.streams === undefined,
     });
     server.on("connection", (socket) =>

@@ -1,6 +1,7 @@
 /**
- * `node:http` without the cost of importing it. An import reads every export, and one of them loads
- * all of fetch: 38 ms of CPU time and 14 MB in a bare process (Node 24.21), 4 MB in a member.
+ * Loads `node:http` without an `import`. Importing it reads every export, and one export loads
+ * Node's whole fetch implementation. That costs 38 ms of CPU time and 14 MB in a bare process (Node
+ * 24.21), or 4 MB in a member.
  */
 const http = process.getBuiltinModule("node:http");
 

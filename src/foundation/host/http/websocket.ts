@@ -46,7 +46,7 @@ class SocketChannel implements HttpChannel {
     socket.on("ping", (data) => {
       if (socket.bufferedAmount < BUFFERED_BYTES_HIGH) socket.pong(data, false, this.#onSent);
     });
-    // The library has told the client what was wrong and is closing the connection.
+    // Treat an error as a close: `ws` has already sent the client the reason, and is disconnecting.
     socket.on("error", () => this.#closed());
     socket.on("close", () => this.#closed());
   }

@@ -43,7 +43,7 @@ export class LineWriter implements LineSink {
   #batch: Buffer = Buffer.alloc(0);
   /** Settles when nothing is left to write. Undefined while idle. */
   #writing: Promise<void> | undefined;
-  /** When a line was last written or, if later, when the backlog stopped being empty. */
+  /** Used to detect a stall: when a line was last written, or was added to an empty backlog. */
   #progressMs = 0;
   #isClosed = false;
   #isReopenDue = false;

@@ -38,8 +38,8 @@ export class LogFile {
   }
 
   /**
-   * Opens the file before the first write does. Rejects if it cannot be opened. Resolves with false
-   * if its file system does not respond, in which case writes wait for it.
+   * Opens the file now instead of at the first write, and rejects if that fails. Resolves to false
+   * if the file system does not respond in time. Writes then wait until the file is open.
    */
   open(): Promise<boolean> {
     return respondsInTime(this.#openOnce());
@@ -140,7 +140,10 @@ export class LogFile {
     }
   }
 
-  /** Reports only the first failure in a row, since logging it may cause another failure. */
+  /**
+   * Records a failed step. Repeated failures are reported only once, because logging the report
+   * writes to this file and may fail again.
+   */
   #fail(step: "rotate" | "reopen" | "tidy", error: Error): void {
     const isNew = !this.#errors.has(step);
     this.#errors.set(step, error);

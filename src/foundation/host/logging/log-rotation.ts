@@ -123,7 +123,7 @@ export async function tidyBackups(target: string, rotation: LogRotation): Promis
   }
 }
 
-/** Undefined if there is no such file. */
+/** Returns the file's stats, or undefined if it does not exist. */
 export function statOf(path: string): Promise<Stats | undefined> {
   return stat(path).catch(ignoring("ENOENT"));
 }

@@ -33,7 +33,7 @@ export interface HostLogger extends Logger {
   open(): Promise<string[]>;
   /** Resolves when all lines are written, or after half a second. Never rejects. */
   flush(): Promise<void>;
-  /** As `flush`, but drops all later lines, so that the reason for an exit stays the last one. */
+  /** Like `flush`, but drops all later lines, so that the exit reason is the log's last line. */
   end(): Promise<void>;
   /** Whether lines come out on stderr. */
   readonly isOnStderr: boolean;
@@ -194,7 +194,7 @@ export function openLog(options: LogOptions): HostLogger {
     {
       base: null,
       level: options.level,
-      // Lines carry `msg` as their first field; pino's own message is not used.
+      // Rename pino's unused message key, because this logger passes `msg` as an ordinary field.
       messageKey: "message",
       errorKey: "",
       serializers: { error: (value: unknown) => (value instanceof Error ? value.message : value) },

@@ -5,8 +5,9 @@ export const STDOUT = 1;
 export const STDERR = 2;
 
 /**
- * Makes a write to a full pipe or socket on stdout or stderr fail instead of wait. Node sets that
- * mode when it creates its stream for the descriptor, and restores the old one at the exit.
+ * Puts stdout or stderr in non-blocking mode, so that a write to a full pipe or socket fails
+ * instead of waiting. Reading `process.stdout` or `process.stderr` is enough: Node sets the mode
+ * when it creates the stream, and restores it at exit.
  */
 export function unblockOutput(descriptor: number): void {
   if (descriptor === STDOUT) void process.stdout;

@@ -21,7 +21,7 @@ const CONNECT_TIMEOUT_MS = 5_000;
 /** One DNS cache for all connections: the system resolver runs only a few lookups at a time. */
 const names = new NameLookup();
 
-/** Building a context parses every trusted certificate, so it is done once per set of options. */
+/** Caches a TLS context per options object. Building one parses every trusted certificate. */
 const contexts = new WeakMap<ConnectionOptions, SecureContext>();
 const NO_OPTIONS: ConnectionOptions = {};
 

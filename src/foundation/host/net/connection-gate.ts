@@ -6,7 +6,7 @@ import { holdingTimers } from "../system/timers.ts";
 
 /** File descriptors reserved for files, threads, listeners and connections to other members. */
 const DESCRIPTORS_RESERVED = 80;
-/** Connections kept waiting, unread, at the connection limit. Further ones are closed at once. */
+/** At the connection limit, this many more connections may wait unread. The rest are closed. */
 const WAITING_MAX = 64;
 /** Minimum interval between log lines about rejected connections. */
 const WARN_INTERVAL_MS = 1_000;
@@ -23,7 +23,7 @@ export function descriptorLimit(): number {
   }
 }
 
-/** Connection limits for one kind of listener. Open and waiting ones each take a descriptor. */
+/** Connection limits for one kind of listener. A waiting connection uses a descriptor too. */
 export interface ConnectionShare {
   readonly open: number;
   readonly waiting: number;
@@ -31,7 +31,10 @@ export interface ConnectionShare {
 
 export type ConnectionShares = Readonly<Record<"clients" | "peers" | "metrics", ConnectionShare>>;
 
-/** Divides the limit of open files, so that no kind of listener can starve another or the store. */
+/**
+ * Divides the process's open file limit among the kinds of listener, so that none of them can use
+ * up the descriptors that other listeners or the store need.
+ */
 export function connectionsMaxOf(limit: number): ConnectionShares {
   const peers = shareOf(Math.min(1_024, Math.max(32, Math.floor(limit / 16))));
   const metrics = shareOf(Math.min(256, Math.max(8, Math.floor(limit / 64))));

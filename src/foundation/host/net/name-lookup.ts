@@ -1,8 +1,10 @@
 /**
- * Host name lookups for connections that are redialed repeatedly.
- * The system resolves few names at a time, and an unanswered lookup far outlasts a dial timeout. So
- * each name has at most one lookup in flight, and its last result is used if the lookup is slow or
- * fails temporarily. Unresolvable names then cannot block the others.
+ * Resolves host names for connections that are redialed repeatedly.
+ *
+ * The system resolver runs only a few lookups at a time, and an unanswered lookup lasts much longer
+ * than a dial timeout. Redialing one unresolvable name could therefore block all lookups. To
+ * prevent that, each name has at most one lookup in flight. If a lookup is slow or fails
+ * temporarily, the name's previous addresses are used.
  */
 import type { LookupAddress, LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";

@@ -13,8 +13,9 @@ const UNSUPPORTED = ["ENOPROTOOPT", "ENOTSUP", "ENOSYS", "EINVAL", "EPERM", "EAC
 const info = new Uint8Array(8);
 
 /**
- * The retransmission timeouts since data was last acknowledged. A peer that is only slow to read
- * causes none. Always 0 for a unix socket, and where the system does not report the count.
+ * Returns how many TCP retransmission timeouts have occurred since data was last acknowledged. A
+ * peer that merely reads slowly does not cause any. Returns 0 for a unix socket, or if the system
+ * does not report the count.
  */
 export function retransmissionsOf(socket: Socket): number {
   const fd = (socket as Socket & { _handle?: { fd?: number } | null })._handle?.fd ?? -1;

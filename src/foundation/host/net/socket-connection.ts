@@ -15,7 +15,7 @@ const IPV4_IN_IPV6 = "::ffff:";
 
 const NOT_OWNED: ConnectionEvents = { onData() {}, onDrain() {}, onClose() {} };
 
-/** Cached per socket, because reading a certificate costs more than serving a small request. */
+/** Caches each socket's PeerInfo. Reading a certificate costs more than a small request. */
 const peers = new WeakMap<Socket, PeerInfo>();
 
 /** Who is at the other end of a connected socket (and, with TLS, after the handshake). */
@@ -25,7 +25,7 @@ export function peerOf(socket: Socket): PeerInfo {
   return peer;
 }
 
-/** Checks a property instead of the class, so that programs without TLS need not load node:tls. */
+/** Whether the socket uses TLS. It avoids `instanceof`, which would require loading node:tls. */
 function isTlsSocket(socket: Socket): socket is TLSSocket {
   return (socket as TLSSocket).encrypted === true;
 }
@@ -56,8 +56,8 @@ export class SocketConnection implements Connection {
   #isPausedByOwner = false;
 
   /**
-   * `isDialled` is true if this side opened the connection. A client has no responses outstanding
-   * when it calls `end`.
+   * `isDialled` is true if this side opened the connection. `end` then does not wait for the peer
+   * to close, because a client expects no more responses by the time it calls `end`.
    */
   constructor(socket: Socket, isDialled = false) {
     this.#socket = socket;

@@ -28,13 +28,14 @@ const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:
 const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
 
 /**
- * The first byte of a serial number. A certificate is "issued" if it was written to files, and
- * "transient" if a holder of the secret made it for itself. The next two bytes hold how often the
- * name had been revoked (`SecretFile.revokedNames`), and the other 13 are random.
+ * The first byte of a serial number, which gives the certificate's kind: "issued" if it was written
+ * to files, or "transient" if a process that has the secret made it for its own use. The next two
+ * bytes hold how often the certificate's name had been revoked (`SecretFile.revokedNames`). The
+ * remaining 13 bytes are random.
  */
 const SERIAL_KINDS = { issued: 0x11, transient: 0x12 } as const;
 
-/** Whether `holdfast pki client` can have given out this serial number, in lower-case hex. */
+/** Whether `serial` (lower-case hex) has the form that `holdfast pki client` issues. */
 export function isIssuedSerial(serial: string): boolean {
   return /^[\da-f]{32}$/.test(serial) && serial.startsWith(SERIAL_KINDS.issued.toString(16));
 }
@@ -60,7 +61,10 @@ export interface Holder {
   readonly name: string;
   /** The certificate's serial number, in lower-case hex. */
   readonly serial: string;
-  /** True if `holdfast pki client` made the certificate. A secret rotation does not renew those. */
+  /**
+   * Whether `holdfast pki client` made the certificate. If so, rotating the secret does not renew
+   * it.
+   */
   readonly isIssued: boolean;
   readonly expiresAtMs: number;
 }

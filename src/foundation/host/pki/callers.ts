@@ -24,7 +24,7 @@ interface Use {
 }
 
 export class Callers {
-  /** One entry per open connection, so the port's connection limit bounds the size. */
+  /** The certificate in use on each open connection. The port's connection limit bounds it. */
   readonly #open = new Map<Socket, Use>();
   /** The last use of each issued certificate, by serial number, oldest first. */
   readonly #recent = new Map<string, Use>();

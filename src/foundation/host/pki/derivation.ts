@@ -11,7 +11,10 @@ export type Port = "client" | "peer";
 
 const SALT = "holdfast cluster secret v1";
 const P256_ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
-/** 128 bits longer than the curve's order, which makes the modulo bias negligible. */
+/**
+ * The length of a CA key's seed. It is 128 bits longer than the curve's order, which makes the
+ * modulo bias negligible.
+ */
 const SEED_BYTES = 48;
 const ID_BYTES = 4;
 

@@ -2,7 +2,10 @@
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 
-/** A Kubernetes node can have an address for each Service, and a certificate must stay small. */
+/**
+ * The most interface addresses to put in a certificate. A Kubernetes node can have an address for
+ * each Service, which would make the certificate too large.
+ */
 const INTERFACE_ADDRESSES_MAX = 64;
 const DNS_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
 const WILDCARD_ADDRESSES = ["0.0.0.0", "::"];
@@ -17,7 +20,10 @@ export function certificateHostOf(given: string): string | undefined {
   return WILDCARD_ADDRESSES.includes(host) ? undefined : host;
 }
 
-/** `configured`, loopback, the host name and the interfaces' addresses, each once. */
+/**
+ * Returns the hosts for this machine's certificate, without duplicates: `configured`, loopback, the
+ * host name, and the addresses of the network interfaces.
+ */
 export function ownHosts(configured: readonly string[]): string[] {
   const all = [...configured, "localhost", "127.0.0.1", "::1", hostname(), ...interfaceAddresses()];
   return [...new Set(all.flatMap((host) => certificateHostOf(host) ?? []))];
@@ -30,7 +36,7 @@ function interfaceAddresses(): string[] {
       .filter((address) => !address.startsWith("fe80:"))
       .slice(0, INTERFACE_ADDRESSES_MAX);
   } catch (error) {
-    // A sandbox may forbid netlink sockets. The configured hosts are then all that is known.
+    // Listing interfaces needs a netlink socket, which a sandbox may forbid. Do without them then.
     if ((error as NodeJS.ErrnoException).code === "ERR_SYSTEM_ERROR") return [];
     throw error;
   }

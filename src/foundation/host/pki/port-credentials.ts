@@ -131,7 +131,10 @@ export class PortCredentials {
     return this.#authority.refusalOf(holder, this.#options.secret.learned);
   }
 
-  /** Whether an admitted certificate is one that a holder of the secret made for itself. */
+  /**
+   * Whether an accepted certificate is renewed automatically, because its process made it from the
+   * secret. False for a certificate from `holdfast pki client`.
+   */
   renewsItself(leaf: X509Certificate): boolean {
     return !isIssuedSerial(leaf.serialNumber.toLowerCase());
   }

@@ -6,7 +6,7 @@ import { failureOf, HostError } from "../system/host-error.ts";
 import { FileDraft } from "../files/replace-file.ts";
 import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";
 
-/** The limit of a Kubernetes Secret, and enough for 20 000 revocations. */
+/** The largest secret file. It matches a Kubernetes Secret, and fits 20 000 revocations. */
 const FILE_BYTES_MAX = 1024 * 1024;
 /** Docker and Podman mount secrets here with mode 0444, for one container's processes only. */
 const CONTAINER_SECRETS = "/run/secrets/";

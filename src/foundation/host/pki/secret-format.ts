@@ -22,8 +22,9 @@ export interface SecretFile {
    */
   readonly revokedNames: ReadonlyMap<string, number>;
   /**
-   * The client CAs of past rotations, each signed by the one that it replaced, the newest first, as
-   * DER in base64. They are public, and let a client that trusts a dropped CA verify the hosts.
+   * The cross-signed client CA certificates from past rotations, newest first, as DER in base64.
+   * Each is signed by the CA that it replaced, so a client that trusts only a dropped CA can still
+   * verify the hosts. They are not secret.
    */
   readonly crossSigned?: readonly string[];
 }

@@ -10,8 +10,9 @@ const MOUNT = "/sys/fs/cgroup";
 type Read = (path: string) => string | undefined;
 
 /**
- * The lowest limit of the group and its ancestors; undefined if none is below the host's memory.
- * `process.constrainedMemory()` would miss the limit of a systemd slice or of a pod.
+ * Returns the lowest memory limit, in bytes, of this process's cgroup and its ancestors. Undefined
+ * if no limit is below the host's memory. `process.constrainedMemory()` is not used, because it
+ * misses the limit of a systemd slice or a pod.
  */
 export function cgroupMemoryLimit(
   read: Read = IS_LINUX ? readIfPresent : () => undefined,
@@ -41,7 +42,7 @@ function limitsOf(line: string, read: Read): (string | undefined)[] {
   if (!controllers.split(",").includes("memory")) return [];
   return directoriesOf(`${MOUNT}/memory`, group, read).flatMap((directory) => [
     read(`${directory}/memory.limit_in_bytes`),
-    // This covers the ancestors that a container cannot see, such as its pod.
+    // The hierarchical limit includes ancestor groups that a container cannot see, such as its pod.
     /^hierarchical_memory_limit (\d+)$/m.exec(read(`${directory}/memory.stat`) ?? "")?.[1],
   ]);
 }
@@ -67,7 +68,7 @@ function readIfPresent(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    // Not Linux, no cgroup file system, or a group without the memory controller.
+    // A file system error is expected without Linux, cgroups or the memory controller.
     if ((error as NodeJS.ErrnoException).code === undefined) throw error;
     return undefined;
   }

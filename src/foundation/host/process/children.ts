@@ -32,7 +32,7 @@ export type ChildEvent =
   | { readonly kind: "stopped"; readonly pid: number; readonly signal: number }
   | { readonly kind: "continued"; readonly pid: number };
 
-/** Orphaned descendants become children of this process instead of init. See `reapChildren`. */
+/** Makes this process, instead of init, adopt its orphaned descendants. See `reapChildren`. */
 export function becomeSubreaper(): void {
   call("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
 }
@@ -95,7 +95,7 @@ export function isWritable(descriptor: number, waitMs: number): boolean {
   }
 }
 
-/** Sets the soft limit on open files, which Node raises to the hard one when it starts. */
+/** Sets the soft limit on open files. At startup, Node raises it to the hard limit. */
 export function setOpenFilesLimit(soft: number): void {
   const limits = new BigUint64Array(2);
   call("getrlimit", RLIMIT_NOFILE, limits);

@@ -9,7 +9,10 @@ import { call } from "../system/libc.ts";
 import type { TrimmableMemory } from "./trim-memory.ts";
 
 const STATUS = "/proc/self/status";
-/** Matches anonymous memory and page tables. A mapped store needs 2 MB of tables per GB read. */
+/**
+ * Matches the sizes of anonymous memory and of page tables in /proc's status file. Page tables
+ * matter because the memory-mapped store needs 2 MB of them for each GB that is read.
+ */
 const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
 
 /**

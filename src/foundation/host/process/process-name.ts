@@ -4,7 +4,8 @@ import { isSea } from "node:sea";
 import { IS_LINUX } from "#native";
 
 /**
- * Names the process after the launcher's command name. Only the server passes `serverArguments`.
+ * Sets the process name to the command name that the launcher script was run as. The server passes
+ * its `serverArguments`, which stay visible in `ps` when the title is replaced.
  */
 export function nameProcess(serverArguments?: readonly string[]): void {
   const name = process.env["HOLDFAST_PROCESS_NAME"] || "holdfast";
@@ -19,6 +20,6 @@ export function nameProcess(serverArguments?: readonly string[]): void {
   try {
     writeFileSync("/proc/self/comm", name, { flag: "r+" });
   } catch {
-    // Without a writable /proc the process keeps its name, which nothing here depends on.
+    // Ignore the error: /proc may not be writable, and Holdfast does not depend on the name.
   }
 }

@@ -9,7 +9,7 @@ export function orNaN(read: () => number): number {
   try {
     return read();
   } catch (error) {
-    // No /proc is mounted, or no descriptor is left to read it with.
+    // A system error is expected if /proc is not mounted or the process is out of descriptors.
     if ((error as NodeJS.ErrnoException).code === undefined) throw error;
     return Number.NaN;
   }
@@ -29,6 +29,6 @@ export function virtualMemoryBytes(): number {
 
 /** Like `openDescriptors`, but off the event loop, since there may be very many. */
 export async function countDescriptors(): Promise<number> {
-  // No /proc is mounted, or no descriptor is left to read it with.
+  // Return NaN if /proc is not mounted, or if the process is out of file descriptors.
   return (await readdir(DESCRIPTORS).catch(() => undefined))?.length ?? Number.NaN;
 }

@@ -15,7 +15,7 @@ export class SystemdNotifier {
   readonly #onError: (message: string) => void;
   #isFailing = false;
 
-  /** `onError` is called once for each series of failures. */
+  /** `onError` is called when sending fails, but not again until a send has succeeded. */
   constructor(environment: Environment, pid: number, onError: (message: string) => void) {
     this.#address = environment["NOTIFY_SOCKET"] ?? "";
     this.#onError = onError;

@@ -5,9 +5,9 @@ import type { Clock } from "#io";
 let offsetMs = Number.NEGATIVE_INFINITY;
 
 /**
- * A clock whose monotonic time is the time since boot, suspend included, and so the same in every
- * process of a host. The kernel's uptime has steps of 10 ms; `performance.now`, which stands still
- * during suspend, interpolates between the steps.
+ * A clock whose monotonic time is the time since boot, including suspend. All processes on a host
+ * therefore see the same value. It is based on the kernel's uptime, which has a resolution of 10
+ * ms, and interpolates with `performance.now`, which alone would miss a suspend.
  */
 export const bootClock: Clock = {
   wallMs: () => Date.now(),

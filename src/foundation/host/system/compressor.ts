@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import zlib from "node:zlib";
 import type { Compressor } from "#io";
 
-/** A frame that asks for a larger window is refused. Level 1 uses 512 KiB. */
+/** The largest zstd window accepted for decompression, as a power of two. Level 1 uses 512 KiB. */
 const WINDOW_LOG_MAX = 21;
 const OUTPUT_BYTES = 64 * 1024;
 

@@ -8,8 +8,8 @@ import type { Timer } from "#io";
 /** Timers fire only at multiples of this interval, so that they share wake-ups. */
 export const GRID_MS = 50;
 /**
- * A timer whose period is a multiple of this interval fires only at multiples of it. That is the
- * case for a member's timers with default settings.
+ * If a timer's period is a multiple of this longer interval, the timer is aligned to it instead of
+ * to `GRID_MS`. With default settings, that applies to a member's timers.
  */
 const COARSE_GRID_MS = 2 * GRID_MS;
 

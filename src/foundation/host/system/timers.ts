@@ -1,7 +1,7 @@
 import type { Timer, Timers } from "#io";
 import { GRID_MS, PeriodicTimers } from "./periodic-timers.ts";
 
-/** About 24 days. Node treats a longer delay as 1 ms. */
+/** The longest delay of a Node timer, about 24 days. Node treats a longer delay as 1 ms. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 class TimeoutTimer implements Timer {

@@ -45,7 +45,8 @@ function expiresBefore(pem: Buffer, timeMs: number): boolean {
   try {
     return Date.parse(new X509Certificate(pem).validTo) < timeMs;
   } catch {
-    // A damaged file is left alone. Loading it reports the damage with the file's name.
+    // Do not replace an unparsable certificate. Loading it later fails with an error that gives the
+    // file's name.
     return false;
   }
 }

@@ -20,7 +20,10 @@ import { nodeTls } from "./node-tls.ts";
 
 export interface HandshakeOptions {
   readonly material: TlsMaterial;
-  /** Present `material`'s certificate, but accept clients of the cluster secret too. */
+  /**
+   * If set, certificates from the cluster secret are accepted too. The server still presents
+   * `material`'s certificate.
+   */
   readonly transition?: PortTransition | undefined;
   readonly certificates?: ClientCertificates | undefined;
   /** No client's certificate is checked before this resolves. The wait has no timeout. */
@@ -109,7 +112,7 @@ async function verifyClient(
 ): Promise<string | undefined> {
   const internals = socket as unknown as TlsInternals;
   internals._releaseControl();
-  // A renegotiation could swap the certificate after it was checked.
+  // Forbid renegotiation, with which a client could swap its certificate after the check.
   socket.disableRenegotiation();
   if (!own.asksForCertificate && transition === undefined) return undefined;
   const failure = internals._handle.verifyError();

@@ -238,7 +238,7 @@ export class TlsMaterial {
     return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);
   }
 
-  /** Our own certificate, if it has expired or soon will. */
+  /** Returns our certificate's file and expiry time, if it has expired or soon will. */
   expiring(nowMs: number): { readonly file: string; readonly expiresAtMs: number } | undefined {
     if (this.secret !== undefined) return this.#presented?.expiring(nowMs);
     const leaf = this.#loaded.chain[0] as X509Certificate;
@@ -316,7 +316,10 @@ export function revocationBy(
   return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
 }
 
-/** The certificates that the other side sent, leaf first. Node yields the chain only once. */
+/**
+ * Returns the certificates that the remote side sent, leaf first. Call it only once per socket,
+ * because Node does not return the chain a second time.
+ */
 export function presentedChain(socket: TLSSocket): X509Certificate[] {
   const chain: X509Certificate[] = [];
   for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate) {
