@@ -14,7 +14,7 @@ export const BACKUP_ACCESS_FLAGS: readonly FlagSpec[] = [
   switchFlag("instance-metadata", "let a bucket's credentials come from EC2 instance metadata"),
 ];
 
-/** The access options of `openLocation`. */
+/** Reads the flags that give access to a backup location, as options for `openLocation`. */
 export function readBackupAccess(flags: Flags, { env = {} }: Pick<CliOutput, "env">) {
   return {
     identityFiles: flags.repeated("identity"),

@@ -9,7 +9,7 @@ export const Exit = {
   INVALID_INPUT: 3,
   /** A valid flag with an unsupported value. */
   BAD_FEATURE: 4,
-  /** Also used when the cluster is unhealthy. */
+  /** The command was interrupted, or the cluster is unhealthy. */
   INTERRUPTED: 5,
   IO: 6,
   /** `undo` finished, but left some keys as they are. */
@@ -22,7 +22,10 @@ export function exitCodeOfSignal(signal: "SIGINT" | "SIGTERM"): number {
   return signal === "SIGINT" ? 130 : 143;
 }
 
-/** Ends the command with `Error: <message>` on stderr and a code. `cause`: the client's error. */
+/**
+ * Ends the command with `Error: <message>` on stderr and an exit code. `cause` is the underlying
+ * error from the client library, if any.
+ */
 export class CliError extends Error {
   readonly exitCode: number;
 

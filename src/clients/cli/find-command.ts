@@ -12,7 +12,10 @@ interface Candidate<Context> {
   readonly names: string[][];
 }
 
-/** The command that the leading words name; flags may come between them. */
+/**
+ * Finds the command whose name starts the command line. Flags may come between the words of the
+ * name.
+ */
 export function findCommand<Context>(
   program: Program<Context>,
   words: readonly string[],

@@ -1,6 +1,9 @@
 /** Declarations of flags, and shorthands for the common kinds. */
 
-/** `list` splits its value at commas; `repeated` keeps each occurrence whole. */
+/**
+ * The type of a flag's value. `list` and `repeated` both collect several values, but only `list`
+ * splits them at commas.
+ */
 export type FlagKind = "bool" | "string" | "int" | "duration" | "list" | "repeated";
 
 export interface FlagSpec {
@@ -15,9 +18,9 @@ export interface FlagSpec {
   readonly values?: readonly string[];
   /** The value's placeholder in help, if the default for its kind does not fit. */
   readonly valueName?: string;
-  /** The value is a path: help says so, and shells complete file names. */
+  /** Whether the value is a path. If so, help shows it as a path and shells complete file names. */
   readonly isPath?: boolean;
-  /** The command fails if this flag is missing. */
+  /** Whether the command fails if this flag is missing. */
   readonly isRequired?: boolean;
   /**
    * Whether a second, different value is an error. Otherwise the last value wins, or is appended if
@@ -60,7 +63,7 @@ export function singleFlag(flag: FlagSpec): FlagSpec {
   return { ...flag, isSingle: true };
 }
 
-/** `initial` is a duration such as "5s". */
+/** A flag that takes a duration. `initial` is its default, such as "5s". */
 export function durationFlag(name: string, initial: string, help: string): FlagSpec {
   return { name, kind: "duration", initial, help };
 }

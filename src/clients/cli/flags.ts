@@ -67,7 +67,8 @@ export class Flags {
   }
 
   /**
-   * Throws if `text` is invalid for the flag's kind, or is a second value for an `isSingle` flag.
+   * Parses `text` and sets the flag to it. Throws if `text` is invalid for the flag's kind, or is a
+   * second value for an `isSingle` flag.
    */
   set(spec: FlagSpec, text: string): void {
     const value = read(spec, text);

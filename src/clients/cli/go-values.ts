@@ -13,7 +13,10 @@ export function parseBool(text: string): boolean {
 const INT64_MAX = (1n << 63n) - 1n;
 const UINT64_MAX = (1n << 64n) - 1n;
 
-/** With base 0, the prefix (0x, 0o, 0b or 0) selects the base. Throws for invalid text. */
+/**
+ * Parses a signed 64-bit integer, or throws. With base 0, the prefix (0x, 0o, 0b or 0) selects the
+ * base.
+ */
 export function parseInt64(text: string, base: 0 | 10 | 16): bigint {
   const [, sign = "", rest = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   const magnitude = magnitudeOf(rest, base);
@@ -23,7 +26,7 @@ export function parseInt64(text: string, base: 0 | 10 | 16): bigint {
   return sign === "-" ? -magnitude : magnitude;
 }
 
-/** As parseInt64, for ids of members and clusters. */
+/** Parses an unsigned 64-bit integer, such as a member or cluster ID, or throws. */
 export function parseUint64(text: string, base: 10 | 16): bigint {
   const value = magnitudeOf(text, base);
   if (value === undefined) throw notANumber(text, base);
@@ -91,7 +94,8 @@ function durationIn(unitsNs: ReadonlyMap<string, number>, text: string): number 
     }
     ns += Number(count) * unitNs;
   } while (PART.lastIndex < rest.length);
-  // Go counts nanoseconds in 64 bits.
+  // Reject a duration that would overflow in Go, which stores nanoseconds in a signed 64-bit
+  // integer.
   if (ns > 2 ** 63) throw invalid();
   return (sign === "-" ? -ns : ns) / 1e6;
 }

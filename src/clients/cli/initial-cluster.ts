@@ -9,7 +9,9 @@ export interface InitialMember {
   readonly peerUrls: readonly string[];
 }
 
-/** Sorted by name, and each member's URLs sorted. Throws FlagError. */
+/**
+ * Parses `--initial-cluster` into members sorted by name, each with sorted URLs. Throws FlagError.
+ */
 export function parseInitialCluster(text: string): InitialMember[] {
   const urlsByName = new Map<string, string[]>();
   for (const part of text.split(",").map((item) => item.trim())) {

@@ -44,6 +44,8 @@ export interface Child {
 
 export interface ChildEnd {
   readonly exitCode: number;
-  /** Worded as in Go: `exit status 1`, `signal: killed`. Undefined on success. */
+  /**
+   * How the child failed, in Go's words: `exit status 1`, `signal: killed`. Undefined on success.
+   */
   readonly error: string | undefined;
 }

@@ -63,7 +63,7 @@ async function readStdin(): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** Without a terminal the first line of stdin is the password. */
+/** Prompts for a password. If stdin is not a terminal, reads its first line instead. */
 async function readPassword(prompt: string): Promise<string> {
   if (!process.stdin.isTTY) return firstLine();
   write(STDERR, prompt);
@@ -136,7 +136,7 @@ function onInterrupt(handle: (signal: "SIGINT" | "SIGTERM") => void): () => void
   };
 }
 
-/** `outputs` as in Node's `stdio`: where the child's stdout and stderr go. */
+/** Starts a child process. `outputs` says where its stdout and stderr go, as in Node's `stdio`. */
 export function startChild(
   words: readonly string[],
   env: Readonly<Record<string, string>>,

@@ -27,9 +27,12 @@ export interface Command<Context = Invocation> {
   readonly flags: readonly FlagSpec[];
   /** The minimum and maximum number of arguments. If unset, the command checks the count itself. */
   readonly arity?: readonly [min: number, max: number];
-  /** The exit code for an invalid command line, if it is not the program's. */
+  /** The exit code for an invalid command line. Default: the program's `usageExitCode`. */
   readonly usageExitCode?: number;
-  /** Fails by throwing: a CliError sets the exit code, any other error exits with 1. */
+  /**
+   * Runs the command, and throws on failure. A CliError sets the exit code; any other error exits
+   * with 1.
+   */
   readonly run: (context: Context, args: readonly string[], flags: Flags) => Promise<void>;
 }
 
@@ -41,9 +44,9 @@ export interface CommandEntry<Context = Invocation> {
   /** The heading that help lists it under: one of the program's `groups`. */
   readonly group?: string;
   readonly summary: string;
-  /** Runs when the command line names no other command. */
+  /** Whether this command runs when the command line specifies no command. */
   readonly isDefault?: boolean;
-  /** Left out of help and completion. */
+  /** Whether the command is left out of help and completion. */
   readonly isHidden?: boolean;
   readonly load: () => Promise<Command<Context>>;
 }

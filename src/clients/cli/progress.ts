@@ -14,7 +14,7 @@ const BAR_COLUMNS = 24;
 export interface ProgressOptions {
   /** What is being done: `fetching snapshot`. */
   readonly what: string;
-  /** 0 = unknown, in which case the elapsed time is shown. */
+  /** The total amount of work, in `unit`. If 0 (unknown), the elapsed time is shown instead. */
   readonly total: number;
   readonly unit: "bytes" | "things";
   /** A monotonic clock in milliseconds. */

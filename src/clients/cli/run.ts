@@ -32,7 +32,10 @@ export interface Resolved<Context, Io> {
   readonly invocation: Invocation<Io>;
 }
 
-/** `words` follow the program's name. Resolves with the exit code; never rejects. */
+/**
+ * Runs the command selected by `words`, the arguments after the program's name. Resolves with the
+ * exit code; never rejects.
+ */
 export async function runProgram<Io extends CliOutput>(
   program: Program<Invocation<Io>>,
   words: readonly string[],
@@ -135,7 +138,10 @@ function checkRequired(command: Command<never>, flags: Flags, args: readonly str
   if (args.length > max) throw new FlagError(`unexpected argument "${args[max]}"`);
 }
 
-/** Help for a command line that names no command: of the program, a group, or `help <topic>`. */
+/**
+ * Returns the help text for a command line that selects no command: help on the program, on a
+ * command group, or on the topic of `help <topic>`.
+ */
 async function helpFor(
   program: Program<never>,
   words: readonly string[],

@@ -59,8 +59,9 @@ export async function pause(timers: Timers, delayMs: number, signal?: AbortSigna
 }
 
 /**
- * Makes `aborted` and `throwIfAborted` call `check` first. After a pause of the process or a
- * blocked event loop, a lock holder's code may run before the timer that would abort its signal.
+ * Makes the signal's `aborted` and `throwIfAborted` first call `check`, which may abort the signal.
+ * A timer alone is not enough: after a pause of the process or a blocked event loop, a lock
+ * holder's code may run before the timer fires.
  */
 export function checkedOnRead(signal: AbortSignal, check: () => void): AbortSignal {
   const isAborted = (): boolean => {

@@ -14,7 +14,7 @@ import { Proximity } from "./proximity.ts";
 export interface Waiter {
   /** If set, the call is pinned to this endpoint, which need not be a configured one. */
   readonly endpoint: string | undefined;
-  /** Fail as soon as every candidate endpoint has failed to connect. */
+  /** Whether the call fails as soon as every endpoint that it may use has failed to connect. */
   readonly failFast: boolean;
   /** At most one of `connected` and `failed` is called for each wait. */
   connected(link: Link): void;
@@ -110,9 +110,11 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Returns the next connected link, or the link to `endpoint`; undefined if not connected. A
-   * stream cannot move once it is open, so for streams an endpoint is avoided as soon as it seems
-   * far away, even with few latency samples.
+   * Picks a connected link for a call: the link to `endpoint` if given, otherwise the next link in
+   * turn. Returns undefined if no such link is connected.
+   *
+   * A stream cannot move once it is open, so streams avoid an endpoint as soon as it seems far
+   * away, even with few latency samples.
    */
   pick(endpoint?: string, prefersNearest = true, isStream = false): Link | undefined {
     if (endpoint !== undefined) {
@@ -160,9 +162,9 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Warns once if two connected endpoints report different cluster IDs. Both stay in use, because
-   * the client cannot tell which is right: the new cluster after a recovery, but the old cluster
-   * after a test restore.
+   * Records the cluster ID that an endpoint reported, and warns once if another connected endpoint
+   * reports a different ID. Both stay in use, because the client cannot tell which is right: the
+   * new cluster after a recovery, but the old cluster after a test restore.
    */
   noteCluster(link: Link, clusterId: bigint): void {
     if (link.clusterId === clusterId || link.client === undefined) return;
@@ -241,12 +243,13 @@ export class Balancer implements LinkEvents {
 
   linkReady(link: Link): void {
     this.#proximity.connected(link);
-    // An extra endpoint may belong to another cluster, so only calls pinned to it may use it.
+    // An endpoint that is not configured may belong to another cluster, so give its link only to
+    // calls that are pinned to it.
     const isOwn = this.#links.includes(link);
     for (const waiter of this.#waiters) {
       if (waiter.endpoint === undefined ? !isOwn : waiter.endpoint !== link.endpoint) continue;
       this.#waiters.delete(waiter);
-      // Other endpoints may have connected in the meantime.
+      // Pick again, because other endpoints may have connected in the meantime.
       waiter.connected(this.pick(waiter.endpoint) ?? link);
     }
   }

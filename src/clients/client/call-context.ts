@@ -31,7 +31,10 @@ export interface CallContext {
   readonly isClosed: boolean;
   readonly needsLogin: boolean;
   metadata(options: CallOptions, seeksLeader?: boolean): HeaderList;
-  /** Increases with each new token. A call records it, to identify the token if it is refused. */
+  /**
+   * A counter that increases with each new auth token. A call records it when it is sent, so that a
+   * refusal discards only the token that the call used.
+   */
   readonly tokenNumber: number;
   meaningOf(error: unknown): Meaning;
   login(connected?: string): Promise<void>;

@@ -16,14 +16,20 @@ import { assert } from "#base";
 export interface Claim {
   readonly state: "free" | "waiting" | "held";
   readonly waiters: number;
-  /** Revision of the calls' last write to the key. 0 = none. */
+  /**
+   * The revision at which the session last wrote the key: 0 if it has not, "unknown" if the write
+   * got no response.
+   */
   readonly modRevision: number | "unknown";
   readonly createRevision: number;
-  /** Whether these calls, rather than another user of the lease, may have created the key. */
+  /** Whether this session, rather than another user of its lease, may have created the key. */
   readonly isCreator: boolean;
 }
 
-/** `replaces` is the mod revision that a write expected: 0 if it was to create the key. */
+/**
+ * An event that changes a claim. `replaces` is the mod revision that a write expected the key to
+ * have, or 0 if the write was to create the key.
+ */
 export type ClaimEvent =
   | { kind: "entered" | "granted" | "gaveUp" }
   | { kind: "wrote"; sentIn: Claim; replaces: number; modRevision: number; createRevision: number }
@@ -39,7 +45,8 @@ export const FREE: Claim = {
 };
 
 /**
- * The claim after `event`. A claim that has just become free still describes the key to withdraw.
+ * Returns the claim after `event`. A claim that has just become free keeps the key's revisions,
+ * which the caller needs to delete the key.
  */
 export function nextClaim(claim: Claim, event: ClaimEvent): Claim {
   const needsWaiter = event.kind !== "entered" && event.kind !== "released";
@@ -74,7 +81,7 @@ function changeOf(claim: Claim, event: ClaimEvent): Partial<Claim> {
       return { modRevision, createRevision, isCreator: isCreator && !isForeign };
     }
     case "released":
-      // A later call may have created the key again before this response arrived.
+      // Ignore the release if a later call created the key again before this response arrived.
       if (event.createRevision !== claim.createRevision) return {};
       return { state: waiters > 0 ? "waiting" : "free" };
   }

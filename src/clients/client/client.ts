@@ -57,7 +57,10 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number | undefined;
   /** Detects dead connections by pinging a server that is silent while a call is open. */
   readonly keepalive?: {
-    /** The silence before a ping. Default 6 000. Servers reject less than 5 000. */
+    /**
+     * How long the server may be silent before a ping. Default 6 000. Servers reject less than 5
+     * 000.
+     */
     readonly timeMs?: number | undefined;
     /** How long to wait for a reply before dropping the connection. Default 3 000. */
     readonly timeoutMs?: number | undefined;
@@ -113,7 +116,7 @@ export interface ClientSeams {
   readonly bootClock?: Clock;
   /** Timers for deadlines and retries. They should keep the process alive while pending. */
   readonly timers: Timers;
-  /** For periodic work on open connections. These need not keep the process alive. */
+  /** Timers for periodic work on open connections. They need not keep the process alive. */
   readonly backgroundTimers: Timers;
   /** The source of random bytes. */
   readonly entropy: Entropy;
@@ -190,7 +193,7 @@ export class Client {
 
   /**
    * Returns the client's password or token as HTTP headers for a request to a member at `url`.
-   * Returns none for a URL without TLS, unless the client itself uses such an endpoint.
+   * Returns no headers for an http:// URL, unless the client itself has an http:// endpoint.
    */
   credentialHeaders(url: string): Record<string, string> {
     const { credentials, token } = this.#core.options;
@@ -294,8 +297,8 @@ export class Client {
    */
   guard(options: GuardOptions): Promise<Guard> {
     if (this.#core.isClosed) return Promise.reject(closing());
-    // Switchovers are unaware of namespaces, so give the guard full keys and a client that does not
-    // add the namespace.
+    // Give the guard full keys and a client that does not add the namespace. The switchovers of
+    // `holdfast guard` find guards by key, and are unaware of namespaces.
     const core = this.#core;
     const client = {
       get endpoints() {
@@ -325,8 +328,8 @@ export class Client {
    */
   close(): void {
     this.#core.close();
-    // The core is closed first, so the guards cannot revoke their leases. That is intended: their
-    // work may still be running.
+    // Close the guards after the connections, so that the guards cannot revoke their leases: the
+    // guarded work may still be running.
     for (const guard of this.#guards) void guard.close();
   }
 

@@ -56,8 +56,8 @@ export class Contender {
   readonly #checkAhead: ((pair: KeyValue) => void) | undefined;
 
   /**
-   * `checkAhead` is called with a key that is ahead in the queue, before waiting for that key. It
-   * may throw to leave the queue.
+   * Creates a contender for the lock or election `name`. Before it waits for a key that is ahead in
+   * the queue, it passes that key to `checkAhead`, which may throw to leave the queue.
    */
   constructor(
     client: RecipeClient,
@@ -74,8 +74,8 @@ export class Contender {
   }
 
   /**
-   * Joins the queue and resolves at its head. On failure it leaves the queue. Without a `value`, an
-   * existing key keeps its value.
+   * Joins the queue, and resolves once this contender is first in it. On failure it leaves the
+   * queue. If `value` is undefined and the key already exists, the key keeps its value.
    */
   async acquire(
     value: Bytes | undefined,
@@ -182,7 +182,10 @@ export class Contender {
     }
   }
 
-  /** Writes the key unless it changed since `found`. */
+  /**
+   * Writes the contender's key, provided that it is still as last read. `found` is the pair that
+   * was read, or undefined if the key is expected to be missing.
+   */
   async #write(found: KeyValue | undefined, value: Bytes | undefined): Promise<TxnResponse> {
     const replaces = found?.modRevision ?? 0;
     const ignoreValue = found !== undefined && value === undefined;
@@ -255,7 +258,8 @@ export class Contender {
     try {
       if (modRevision === "unknown") {
         const { kvs } = await this.#client.kv.get(this.key, options);
-        // A later call on this session may have written the key that was read, so do not delete it.
+        // Keep the key if a later call on this session has claimed it, since that call may have
+        // written the pair that was just read.
         if (claimsOf(this.session).has(this.#id)) return;
         modRevision = kvs[0]?.modRevision ?? 0;
         createRevision = kvs[0]?.createRevision ?? 0;

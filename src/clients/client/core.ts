@@ -18,7 +18,7 @@ import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
 
 const LEADER_FIELD = ["hasleader", "true"];
 const NO_FIELDS: HeaderList = [];
-/** The result of a login while authentication is off. */
+/** The token that a login stores if the cluster has authentication disabled. */
 const NO_TOKEN = "";
 
 export class Core implements CallContext {
@@ -146,9 +146,9 @@ export class Core implements CallContext {
   }
 
   /**
-   * Fetches an auth token if there is none. Concurrent callers share one request, so it goes to any
-   * connected endpoint. If no configured endpoint is connected, it uses `connected`, the caller's
-   * endpoint.
+   * Fetches an auth token if the client has none. Concurrent callers share one request, which may
+   * go to any configured endpoint. If none is connected, the request goes to `connected`, the
+   * endpoint that the caller has a connection to.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {

@@ -13,7 +13,10 @@ import type { StreamMethod } from "./method.ts";
 import type { CallOptions, Duplex } from "./types.ts";
 
 export interface StreamOptions extends CallOptions {
-  /** The caller can resume the stream on another endpoint, so end it if its server goes silent. */
+  /**
+   * Whether the caller can resume the stream on another endpoint. If so, the stream is ended when
+   * its server goes silent.
+   */
   readonly isResumed?: boolean;
 }
 
@@ -122,7 +125,9 @@ interface Reader<R> {
 
 export class DuplexCall<Q, R> implements Duplex<Q, R> {
   readonly endpoint: string;
-  /** Which of the client's tokens the stream was opened with. */
+  /**
+   * The client's `tokenNumber` when the stream was opened, which identifies the auth token used.
+   */
   readonly tokenNumber: number;
   readonly #clock: Clock;
   readonly #call: ClientCall;

@@ -10,7 +10,7 @@ import { Code, errors, PREFIX_QUOTA_EXCEEDED, RATE_QUOTA_EXCEEDED } from "#error
 import { ClientError } from "./error.ts";
 
 export type Remedy =
-  /** Get a new token, and send the request again. A call gives up if new ones are refused too. */
+  /** Get a new token, and send the request again. A call fails after LOGINS_MAX such logins. */
   | "login"
   /** Like "login", but without a retry limit, since any user or role change outdates a token. */
   | "refresh"
@@ -18,10 +18,14 @@ export type Remedy =
   | "failover"
   /** Wait, and send the request again. */
   | "wait"
-  /** Calls fail, to avoid adding load. Watches and patterns try again after a pause. */
+  /**
+   * The server or client is overloaded. A single call fails, to avoid adding load. Watches and
+   * patterns such as locks try again after a pause.
+   */
   | "later"
   /**
-   * A call or `withLock` fails. Long-running operations retry, since an operator may fix the cause.
+   * Report the error to the caller of a single call or `withLock`. Long-running operations retry
+   * instead, since an operator may fix the cause.
    */
   | "report"
   /** Never retry: the request or its user is at fault, or the caller has canceled it. */
@@ -41,10 +45,10 @@ const BY_TEXT: readonly (readonly [string, Meaning])[] = [
   [errors.InvalidAuthToken.message, refused("login")],
   [errors.UserEmpty.message, refused("login")],
   [errors.AuthOldRevision.message, refused("refresh")],
-  // Early releases of etcd 3.4 and 3.5 send this one untranslated, as UNKNOWN.
+  // Early releases of etcd 3.4 and 3.5 send this internal error text as is, with code UNKNOWN.
   ["auth: revision in header is old", refused("refresh")],
 
-  // UNAVAILABLE in etcd 3.4 and 3.5, and FAILED_PRECONDITION since.
+  // This error has code UNAVAILABLE in etcd 3.4 and 3.5, and FAILED_PRECONDITION in later releases.
   [errors.NotSupportedForLearner.message, refused("failover")],
   // etcd sends these as UNKNOWN, while the leader changes.
   ["raft proposal dropped", refused("failover")],
@@ -58,7 +62,7 @@ const BY_TEXT: readonly (readonly [string, Meaning])[] = [
   ["server closed the stream without sending trailers", unknown("failover")],
 
   [RATE_QUOTA_EXCEEDED, refused("wait")],
-  // etcd sends this one as UNKNOWN.
+  // etcd sends "too many requests" with code UNKNOWN.
   [errors.TooManyRequests.message, refused("later")],
   ["holdfast: the member is near its memory limit", refused("later")],
   // The client's own queues are full.

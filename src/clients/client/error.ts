@@ -15,7 +15,8 @@ export function shareAcrossCopies(type: abstract new (...all: never[]) => Error,
   Object.defineProperty(type.prototype, mark, { value: true });
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: typeof type, value: unknown): boolean {
-      // Subclasses inherit this method, and must not accept each other's errors.
+      // For a subclass, which inherits this method, use the ordinary `instanceof`. Otherwise every
+      // subclass would match the errors of every other subclass.
       if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
       return typeof value === "object" && value !== null && mark in value;
     },

@@ -60,7 +60,7 @@ class Keeper implements LeaseKeeper {
   deadlineMs: number;
   /** How often the lease must be checked, so that a short TTL leaves time for its renewal. */
   tickMs: number;
-  /** A renewal was sent on the current stream and has no response yet. */
+  /** Whether a renewal was sent on the current stream and has no response yet. */
   isOwed = false;
   readonly #lost = new AbortController();
   readonly #remove: (keeper: Keeper) => void;
@@ -129,18 +129,21 @@ export class KeepAliveHub {
   #abort = new AbortController();
   #ticker: Timer | undefined = undefined;
   #tickMs = LEASE_TICK_MS;
-  /** Why the last stream failed, until a renewal succeeds. */
+  /** Why the last stream failed. Cleared when a renewal succeeds. */
   #failure: ClientError | undefined = undefined;
   #isRunning = false;
 
-  /** `clock` should count time in system suspend, as the server's does. */
+  /**
+   * `clock` should keep counting while this machine is suspended, because leases keep expiring on
+   * the server.
+   */
   constructor(core: Core, clock = core.clock) {
     this.#clock = clock;
     this.#core = core;
     this.#backoff = core.backoff();
   }
 
-  /** `fromMs` is the monotonic time from which the TTL counts. */
+  /** Starts renewing a lease. `fromMs` is the monotonic time from which its TTL counts. */
   keep(id: bigint, options: KeepAliveOptions, fromMs = this.#clock.monotonicMs()): LeaseKeeper {
     const keeper = new Keeper(id, options, fromMs, this.#clock, (gone) => this.#remove(gone));
     if (this.#core.isClosed) {
@@ -196,8 +199,8 @@ export class KeepAliveHub {
     while (this.#keepers.size > 0) {
       await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
-      // A stream error does not lose a lease. It is lost only when its TTL ends, or when the server
-      // reports it missing.
+      // Retry with a new stream. A lease is lost only when its TTL ends or the server reports it
+      // missing, not when a stream fails.
       if (this.#keepers.size === 0) break;
       await this.#backoff.take(this.#abort.signal);
     }

@@ -144,7 +144,10 @@ export function deleteRequestOf(
 
 /* Responses */
 
-/** The value is a view into `bytes`. `strip` is the length of the namespace to remove. */
+/**
+ * Decodes a key-value pair, and removes the first `strip` bytes (the namespace) from its key. The
+ * value is a view into `bytes`.
+ */
 export function keyValueOf(bytes: EncodedKeyValue, strip = 0): KeyValue {
   const kv = decodeKeyValue(bytes);
   return {

@@ -94,8 +94,8 @@ export class Kv {
   /** Creates a key, or replaces its value. */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
     if (options.ttlSeconds !== undefined) {
-      // Copy the key and value: they are sent only after the grant, when the caller may have reused
-      // its buffers.
+      // Copy the key and value: they are sent only after a lease is granted, and the caller may
+      // have reused its buffers by then.
       const [name, bytes] = [Buffer.from(valueOf(key)), Buffer.from(valueOf(value))];
       return putExpiring(this.#context, name, options, (leased) => this.put(name, bytes, leased));
     }

@@ -16,8 +16,8 @@ export const SUSPECT_MS = 3_000;
 /** An endpoint that leaves its pending calls unanswered for this long is avoided. */
 export const SILENT_MS = 1_000;
 /**
- * An endpoint is far if its round-trip time exceeds the nearest one's times the factor, plus the
- * margin. The margin is above what load adds on a local network.
+ * An endpoint is far if its round-trip time exceeds NEAR_FACTOR times the shortest round-trip time,
+ * plus NEAR_MARGIN_MS. The margin is larger than the delay that load adds on a local network.
  */
 export const NEAR_FACTOR = 1.5;
 export const NEAR_MARGIN_MS = 10;
@@ -56,8 +56,8 @@ export const LEADER_SEARCH_ROUNDS_MAX = 4;
 export const SEND_BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
 export const SEND_BYTES_SMALL = 1024;
 /**
- * Calls that wait for a connection, for their turn on one, or for the client's earlier updates. If
- * exceeded: RESOURCE_EXHAUSTED.
+ * Calls in one queue: waiting for a connection, for their turn to send, or for the client's earlier
+ * `kv.update` calls. If exceeded: RESOURCE_EXHAUSTED.
  */
 export const WAITING_CALLS_MAX = 100_000;
 /**
@@ -71,8 +71,9 @@ export const STREAM_MESSAGES_MAX = 16;
 export const SEND_BYTES_MAX_DEFAULT = 2 * 1024 * 1024;
 export const RECEIVE_BYTES_MAX_DEFAULT = 0x7fff_ffff;
 /**
- * Silence after which a server with open calls is pinged. With the ping timeout this is less than
- * TIMEOUT_MS_DEFAULT, so a read can still be retried elsewhere. Servers allow one ping per 5 s.
+ * How long a server with open calls may be silent before it is pinged. This time plus the ping
+ * timeout is less than TIMEOUT_MS_DEFAULT, so a read can still be retried elsewhere. Servers allow
+ * one ping per 5 s.
  */
 export const KEEPALIVE_TIME_MS_DEFAULT = 6_000;
 export const KEEPALIVE_TIMEOUT_MS_DEFAULT = 3_000;
@@ -103,7 +104,7 @@ export const INCARNATION_POLL_MS = 250;
 /** Backoff of an update after a conflict, doubling from minimum to maximum. */
 export const CONFLICT_MS_MIN = 2;
 export const CONFLICT_MS_MAX = 100;
-/** Increments in one transaction. If exceeded: further ones wait for the next. */
+/** Increments merged into one transaction. If exceeded: the rest wait for the next transaction. */
 export const INCREMENTS_MERGED_MAX = 100_000;
 /** Default TTL of the lease behind `withLock` and `lead`. */
 export const HOLD_TTL_SECONDS_DEFAULT = 15;

@@ -51,9 +51,9 @@ export interface LinkEvents {
 }
 
 export class Link {
-  /** With its scheme: "http://127.0.0.1:2379". */
+  /** The endpoint's URL, including its scheme: "http://127.0.0.1:2379". */
   readonly endpoint: string;
-  /** Set while calls can be made. */
+  /** The gRPC client of the current connection; undefined while no connection is ready. */
   client: GrpcClient | undefined = undefined;
   /** The last connection error; "" before any failure and after a successful connect. */
   failure = "";
@@ -97,7 +97,7 @@ export class Link {
     this.#calls += 1;
   }
 
-  /** `isAnswered` is false if the call timed out or was cancelled. */
+  /** Records the end of a unary call. `isAnswered` is false if it timed out or was cancelled. */
   callEnded(nowMs: number, isAnswered: boolean): void {
     this.#calls -= 1;
     if (isAnswered) this.#lastResponseMs = nowMs;
@@ -162,7 +162,8 @@ export class Link {
       ...(keepalive && { keepalive }),
       silence: {
         awaited: () => this.#awaited(),
-        // Keep the connection open: a write in flight cannot be retried elsewhere, and still
+        // When the server goes silent, end only the calls that can move to another endpoint, and
+        // keep the connection open. A write in flight cannot be retried elsewhere, and still
         // succeeds if the server has only paused.
         onSilent: () => {
           if (this.#events.hasReadyAlternativeTo(this)) client.endMovableCalls();

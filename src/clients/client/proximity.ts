@@ -28,9 +28,9 @@ interface Distance {
   samples: number[];
   /** The least of the samples, since load on either side can only lengthen a round trip. */
   roundTripMs: number;
-  /** Enough samples have shown that another endpoint is clearly nearer. */
+  /** Whether enough samples have shown that another endpoint is clearly nearer. */
   isFar: boolean;
-  /** The last probe has succeeded, and no call has failed since. */
+  /** Whether the last probe succeeded, and no call has failed since. */
   isHealthy: boolean;
   probedMs: number;
   isProbing: boolean;
@@ -53,7 +53,7 @@ function isServing(response: Buffer): boolean {
 export class Proximity {
   /** Whether some endpoint is confirmed to be far. If not, calls ignore distance. */
   hasFarEndpoint = false;
-  /** Some endpoint seems far, perhaps only by a single sample. */
+  /** Whether some endpoint seems far, even if only a single sample suggests it. */
   mayHaveFarEndpoint = false;
   readonly #clock: Clock;
   readonly #timers: Timers;
@@ -83,7 +83,9 @@ export class Proximity {
     this.#update();
   }
 
-  /** A call has failed on the link. It is not preferred again before a probe has succeeded. */
+  /**
+   * Marks the link as unhealthy after a failed call. It is not preferred until a probe succeeds.
+   */
   suspect(link: Link): void {
     const distance = this.#distances.get(link);
     if (distance !== undefined) distance.isHealthy = false;
@@ -159,8 +161,9 @@ function distanceOf({ handshakeMs }: Link, isFar: boolean): Distance {
 }
 
 /**
- * The time between probes. Half of PROBE_MS_MIN makes a probe due at the next tick, even if the
- * timer fires slightly early.
+ * The time between probes of an endpoint. For a new or unhealthy endpoint it is half of
+ * PROBE_MS_MIN, so that a probe is due at the next timer tick even if the tick comes slightly
+ * early.
  */
 function probeIntervalMs({ samples, isHealthy }: Distance): number {
   if (isHealthy && samples.length < ROUND_TRIPS_MIN) return 0;

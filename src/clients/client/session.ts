@@ -11,7 +11,9 @@ import type { CallOptions } from "./types.ts";
 export interface SessionOptions extends CallOptions {
   /** The TTL of the lease to grant. Default 60. */
   readonly ttlSeconds?: number | undefined;
-  /** An existing lease to keep alive. Do not take one lock with one lease from two clients. */
+  /**
+   * An existing lease to keep alive. Two clients that share a lease must not take the same lock.
+   */
   readonly lease?: bigint | undefined;
 }
 
@@ -87,8 +89,8 @@ export class Session {
 }
 
 /**
- * The key of a session's claims. A symbol keeps them out of the public type, and unlike a private
- * field it works on a session from another copy of the library.
+ * The property in which a session stores its claims. A symbol keeps it out of the public type, and
+ * unlike a private field it works on a session from another copy of the library.
  */
 const CLAIMS = Symbol("claims");
 

@@ -23,13 +23,14 @@ interface Sweeper {
 }
 
 /**
- * A client's sweepers. A lease that is shared with another session is not swept, because that
- * session's key would look like a late write.
+ * A client's sweepers, each of which watches one lock key and deletes it if it is created late.
+ * Keys of a lease that is shared with another session are not swept, because that session's key
+ * would look like a late write.
  */
 export class Sweepers {
   readonly #client: PatternContext;
   readonly #kv: Kv;
-  /** By key, the oldest first. */
+  /** The sweepers by lock key, oldest first. */
   readonly #entries = new Map<Key, Sweeper>();
 
   constructor(client: PatternContext, kv: Kv) {
@@ -54,7 +55,7 @@ export class Sweepers {
     if (this.#entries.get(id)?.session !== session) this.#stop(id);
   }
 
-  /** Makes the key's sweeper look again, because the claim has become free. */
+  /** Makes the key's sweeper check the key again, because no call wants or holds the lock now. */
   wake(id: Key): void {
     this.#entries.get(id)?.nudge.resolve();
   }

@@ -160,7 +160,7 @@ export interface RangeResponse {
   readonly header: ResponseHeader;
   /** The matching key-value pairs. Empty if no key matches. */
   readonly kvs: readonly KeyValue[];
-  /** There are more pairs than `limit`. */
+  /** Whether the range has more pairs than `limit` allowed to return. */
   readonly more: boolean;
   /** The number of keys in the range, regardless of `limit`. */
   readonly count: number;

@@ -27,8 +27,9 @@ import type { Sender } from "./send-queue.ts";
 import type { CallOptions, MaybeHeaderResponse } from "./types.ts";
 
 /**
- * Writes for which "no leader" proves that they had no effect, because they get that error only on
- * arrival. Other writes may get it after being forwarded to the leader.
+ * The write methods for which a "no leader" error proves that the write had no effect, because a
+ * member returns it only before it processes the request. Other writes may get that error after
+ * being forwarded to the leader.
  */
 const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Put",
@@ -74,9 +75,12 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   /** How often a token was refused as invalid, and how often as outdated. */
   readonly #logins = { login: 0, refresh: 0 };
   #tokenNumber = 0;
-  /** An attempt may have taken effect, whatever becomes of the later ones. */
+  /** Whether any attempt so far had an unknown outcome, and so may have taken effect. */
   #mayBeApplied = false;
-  /** Consecutive DATA_LOSS errors. The call fails when there are as many as endpoints. */
+  /**
+   * The number of consecutive DATA_LOSS errors. The call fails when it reaches the number of
+   * endpoints that the call may use.
+   */
   #dataLossCount = 0;
   #isDone = false;
   /** The deadline or backoff timer; undefined while an attempt is in flight. */
@@ -128,7 +132,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     }
   }
 
-  /** The signal was aborted. */
+  /** Cancels the call. This is the listener for its signal's "abort" event. */
   handleEvent(): void {
     const call = this.#call;
     if (call !== undefined) this.#noteUnknownOutcome();
@@ -253,8 +257,8 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   }
 
   /**
-   * Whether the call may leave a silent server for another. Writes may not, even repeatable ones: a
-   * server that has only paused would apply the write late.
+   * Whether the call may be resent to another server if its server goes silent. A write may not,
+   * even if it is repeatable: a server that has only paused would apply the write late.
    */
   get #isMovable(): boolean {
     if (this.endpoint !== undefined || this.#moves >= this.#core.balancer.size - 1) return false;
@@ -314,7 +318,8 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   #failOver(error: ClientError): void {
     const { balancer, clock } = this.#core;
     const width = this.endpoint === undefined ? balancer.size : 1;
-    // Waiting does not help with a learner or with data loss. Only another member can.
+    // Fail at once if the only endpoint is a learner, or all endpoints report data loss. Retrying
+    // on the same members would not help.
     const isOnlyLearner = error.id === "NotSupportedForLearner" && width === 1;
     this.#dataLossCount = error.code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
     const isLate = error.code === Code.DEADLINE_EXCEEDED && clock.monotonicMs() >= this.#deadlineMs;

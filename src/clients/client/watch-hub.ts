@@ -46,7 +46,8 @@ export class ClientWatchHub implements WatchHost {
   #incarnationPoll: Timer | undefined = undefined;
   #progressPoll: Timer | undefined = undefined;
   /**
-   * Who sent the last progress request. "waiting caller": the caller's request is still unanswered.
+   * Who asked for the last progress notification: this hub's periodic poll, or the application.
+   * "waiting caller" means that the application's request is still unanswered.
    */
   #progressFor: "hub" | "caller" | "waiting caller" = "caller";
   #abort = new AbortController();
@@ -161,7 +162,8 @@ export class ClientWatchHub implements WatchHost {
       }
     } catch (error) {
       const failure = this.#core.streamFailed(error, this.#stream);
-      // After a bug, no watch can be trusted to resume without a gap.
+      // A failed assertion is a bug. Fail all watches, since they might miss events if they
+      // resumed.
       if (error instanceof AssertionError) for (const one of this.#subscriptions) one.fail(failure);
       // Do not report a cancellation. If closing the client caused it, all watches have ended.
       if (failure.code !== Code.CANCELLED) return failure;
@@ -181,9 +183,9 @@ export class ClientWatchHub implements WatchHost {
   }
 
   /**
-   * Polls for progress, so that an idle watch can leave a silent host without resuming from a
-   * compacted revision. etcd's progress responses are not reliable enough for that, so a stream to
-   * etcd stays on its host.
+   * Requests progress periodically, so that an idle watch has a recent, uncompacted revision to
+   * resume from if its host goes silent. etcd's progress responses are not reliable enough to
+   * resume from, so a stream to etcd stays on a silent host instead.
    */
   #prepareToMove(stream: WatchStream): void {
     if (stream.incarnation === undefined) return stream.stayOnSilentHost();
@@ -233,7 +235,8 @@ export class ClientWatchHub implements WatchHost {
     } catch (error) {
       if (this.#stream !== stream) return;
       if (this.#isFinal(subscription, error)) subscription.fail(error as ClientError);
-      // This member cannot serve the read. The next stream may reach one that can.
+      // This member cannot serve the read. Cancel the stream, so that the next stream can try
+      // another member.
       else stream.cancel();
     }
   }
@@ -308,9 +311,9 @@ export class ClientWatchHub implements WatchHost {
       if (this.#stream === stream && isIdle) this.#create(subscription);
       return;
     }
-    // Holdfast up to 0.4 sends "permission denied" to a watch from before `auth enable`, and etcd
-    // 3.5.0 to a watch whose token has expired. So the denial is final only after a new token has
-    // been tried.
+    // Treat "permission denied" as final only after a new token has been tried. Holdfast up to 0.4
+    // also sends that error to a watch from before `auth enable`, and etcd 3.5.0 to a watch whose
+    // token has expired.
     const isDoubtful =
       isRefusal(error, "PermissionDenied") &&
       core.options.credentials !== undefined &&
@@ -320,8 +323,8 @@ export class ClientWatchHub implements WatchHost {
     }
     if (isDoubtful) subscription.logins += 1;
     try {
-      // To test a denial, discard the current token even if it is newer than the stream's
-      // token, since it may have expired too.
+      // After "permission denied", discard the client's current token even if it is newer than the
+      // stream's token, since it may have expired too.
       if (isDoubtful) core.discardToken(core.tokenNumber);
       else if (needsToken(remedy)) core.discardToken(stream.tokenNumber);
       await core.login();
@@ -335,7 +338,10 @@ export class ClientWatchHub implements WatchHost {
 
 const STATUS = /^rpc error: code = (\w+) desc = (.*)$/s;
 
-/** The error in a cancel reason, which is a status as Go prints it or a bare text (WA-03..07). */
+/**
+ * Converts the server's reason for canceling a watch into an error. The reason is either a gRPC
+ * status as Go prints it, or plain text (WA-03..07).
+ */
 function parseCancelReason(reason: string): ClientError {
   const match = STATUS.exec(reason);
   if (match === null) return new ClientError(Code.UNKNOWN, reason);

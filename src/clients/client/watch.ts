@@ -17,7 +17,10 @@ import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 export interface WatchOptions extends KeySpan {
   /** The first revision to deliver. If 0 or omitted, only changes after the watch's creation. */
   readonly startRevision?: number | undefined;
-  /** The `Client.incarnation` of `startRevision`. A mismatch is a ClusterResetError. */
+  /**
+   * The incarnation ID (`Client.incarnation`) that the cluster had at `startRevision`. If it has a
+   * different ID now, the watch throws ClusterResetError.
+   */
   readonly incarnation?: string | undefined;
   /** Includes the previous key-value pair in each event, unless it has been compacted. */
   readonly prevKv?: boolean | undefined;
@@ -89,7 +92,7 @@ shareAcrossCopies(CompactedError, "CompactedError");
  * canceled" if its signal is aborted.
  */
 export interface Watch extends AsyncIterableIterator<WatchBatch> {
-  /** Resolves when the server first creates the watch. It sees all later changes. */
+  /** Resolves when the server first creates the watch. The watch sees all later changes. */
   readonly created: Promise<ResponseHeader>;
   /** Every event below this revision has been delivered or queued; 0 = not known yet. */
   readonly nextRevision: number;
@@ -125,7 +128,7 @@ export class Subscription implements Watch {
   /** The watch ID on the current stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
-  /** The server has accepted the watch at least once. */
+  /** Whether the server has accepted the watch at least once. */
   isEstablished = false;
   /** How often a new token was tried since the server last accepted the watch. */
   logins = 0;
@@ -261,7 +264,7 @@ export class Subscription implements Watch {
     this.tellProgress(header);
   }
 
-  /** As `progress`, without telling the reader. */
+  /** Advances the resume revision past `header.revision`, without notifying the reader. */
   advance(header: ResponseHeader): void {
     this.resetDetector.advance(header.revision);
     this.nextRevision = Math.max(this.nextRevision, header.revision + 1);

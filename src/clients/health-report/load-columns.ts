@@ -34,7 +34,7 @@ export const LOAD_COLUMNS: readonly LoadColumn[] = [
   { name: "wait", title: "Wait/s", field: "waitMsPerSecond", text: timeText },
 ];
 
-/** The cells of one row. Open watches are not known for a period in the past. */
+/** Formats the cells of one row. For a past period, open watches are unknown and shown as "-". */
 export function loadCells(rates: LoadRates, isPast: boolean): string[] {
   return LOAD_COLUMNS.map(({ field, text }) =>
     isPast && field === "watches" ? "-" : text(rates[field]),

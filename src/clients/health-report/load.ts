@@ -41,7 +41,7 @@ export interface MemberLoad {
   readonly name: string;
   /** The length of the period that the member counted; 0 if it gave no counts. */
   readonly seconds: number;
-  /** Why its load is missing or incomplete. */
+  /** Why the member's load statistics are missing or incomplete. */
   readonly problem?: string;
 }
 

@@ -26,7 +26,10 @@ import {
 import { DETAILS_PATH, fetchDetails, fetchClusterReport } from "./fetch-pages.ts";
 import { type ClusterReader, listedIn, listMembers, preferringTls } from "./list-members.ts";
 
-/** Rejects only if the members cannot be listed. */
+/**
+ * Lists the members, polls each of them, and merges the responses. Rejects only if the members
+ * cannot be listed.
+ */
 export async function pollCluster(
   reader: ClusterReader,
   endpoints: readonly string[] = [],
@@ -42,8 +45,8 @@ export async function pollCluster(
 }
 
 /**
- * If the member list came from a fenced timeline, returns the cluster report of an endpoint on the
- * timeline that serves clients.
+ * After a cluster has split, the polled members may be on the side that is fenced (refuses
+ * clients). If so, returns a cluster report from the side that serves clients, if any was fetched.
  */
 function servingSide({ polls, others }: Answers): ClusterReportPage | undefined {
   const isFenced = ({ collector, members }: ClusterReportPage): boolean =>
@@ -165,13 +168,16 @@ async function pollElsewhere(
   const { member } = poll;
   if (poll.report !== undefined) return poll;
   if (member.clientUrls.length === 0) {
-    // A member listed as unstarted may be running as part of a separately bootstrapped cluster.
+    // A member without client URLs has not started in this cluster, but may be running in a
+    // separately bootstrapped cluster. Look for its address in the conflicts that the other members
+    // report.
     const known = first
       .flatMap(({ report, details }) => details?.foreign ?? foreignAddresses(report?.faults))
       .find(({ peerUrls }) => peerUrls.some((url) => member.peerUrls.includes(url)));
     return known === undefined ? poll : await pollMember(reader, { ...member, ...known }, listed);
   }
-  // Without a cluster report, only a Status call shows which member is at the end of a tunnel.
+  // A silent member may be reachable through a tunnel, at an endpoint that no member advertises. If
+  // there is no cluster report, call Status on each such endpoint to find the member.
   if (clusterReports.length > 0 || poll.absence?.kind !== "silent") return poll;
   const asked = others.map(async (url) => {
     if ((await reader.status(url)).header.memberId === member.id) return url;
@@ -186,7 +192,7 @@ async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoi
   const { clusterReport } = await fetchClusterReport(reader, url);
   if (clusterReport === undefined || hasLeader(clusterReport))
     return { url, clusterReport, faults: [] };
-  // The member may have stopped since it returned its cluster report.
+  // Ignore a failure: the member may have stopped since it returned its cluster report.
   const text = await fetchDetails(reader.get, url).catch(() => "");
   return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
 }

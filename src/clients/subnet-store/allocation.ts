@@ -42,7 +42,10 @@ function pickFree(pool: Pool, taken: readonly Cidr[], random: bigint): Cidr | un
   return undefined;
 }
 
-/** Picks free subnets outside `avoided`, `preferred` if possible. Undefined if none is free. */
+/**
+ * Picks subnets for one host that overlap neither `taken` nor `avoided`. Uses `preferred` if it is
+ * free. Returns undefined if no subnet is free.
+ */
 export function allocate(
   config: NetworkConfig,
   taken: readonly Subnets[],
@@ -59,7 +62,8 @@ export function allocate(
   const v4 = choose(config.v4, usedV4, [preferred?.v4]);
   if (v4 === undefined) return undefined;
   if (config.v6 === undefined) return { v4, v6: undefined };
-  // Pair the nth IPv4 subnet with the nth IPv6 one, so that racing hosts write the same key.
+  // Prefer the nth IPv6 subnet for the nth IPv4 subnet. Hosts that race for one IPv4 subnet then
+  // write the same lease key, so only one of them succeeds.
   const index = (v4.first - config.v4.min) / blockSize(4, v4.prefixLength);
   const twin = index < poolSize(config.v6) ? subnetAt(config.v6, index) : undefined;
   const usedV6 = [...taken.flatMap((subnets) => subnets.v6 ?? []), ...avoidedIn(6)];

@@ -19,7 +19,10 @@ export interface LeaseReport {
   readonly reserved: boolean;
   /** The time until the lease expires; null for a reservation, which never expires. */
   readonly ttlSeconds: number | null;
-  /** The lease was restored from another host's cache, and its owner has not yet confirmed it. */
+  /**
+   * Whether the lease was restored from another host's cache, and is not yet confirmed by its
+   * owner.
+   */
   readonly restored: boolean;
   /** The subnets of other leases that overlap this one. */
   readonly overlaps: readonly string[];

@@ -5,7 +5,10 @@ export type SubnetEntry = LeaseRecord;
 
 export interface SubnetListing {
   readonly revision: number;
-  /** Changes when the store is wiped or restored. Undefined if the server does not report one. */
+  /**
+   * The cluster's incarnation ID, which changes when the store is wiped or restored. Undefined if
+   * the server does not report it.
+   */
   readonly incarnation: string | undefined;
   readonly entries: readonly SubnetEntry[];
 }
@@ -25,7 +28,7 @@ export interface Write {
 export interface StoreEvent {
   readonly key: string;
   readonly revision: number;
-  /** Undefined: the key was deleted. */
+  /** The key's new entry, or undefined if the key was deleted. */
   readonly entry: SubnetEntry | undefined;
 }
 

@@ -12,8 +12,8 @@ export const GRACE_KEY = "_meta/grace";
 export interface Epoch {
   readonly id: string;
   /**
-   * Counts data losses. It is higher than every generation known to the host that began this epoch,
-   * or 0 if that host knew none.
+   * A number that orders epochs. The host that begins an epoch sets it above every generation that
+   * the host has seen, or to 0 if it has seen none.
    */
   readonly generation: number;
   /** The cluster's incarnation ID when this epoch began, if the server reports one. */

@@ -14,7 +14,10 @@ const PROTECTED_KEYS: ReadonlySet<Key> = new Set([
   GUARD_KEYS.settled,
 ]);
 
-/** One key in the earlier state, at `keepAfter`, and now. An undefined pair means a missing key. */
+/**
+ * One key at three times: in the state to restore, at `keepAfter` (the last revision to undo), and
+ * now. An undefined pair means that the key was missing.
+ */
 export interface KeyHistory {
   readonly key: Key;
   readonly earlier: Pair | undefined;

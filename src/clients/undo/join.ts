@@ -4,7 +4,7 @@ import type { Pair } from "./types.ts";
 
 type Pairs<P> = AsyncIterable<P> | Iterable<P>;
 
-/** Yields each key that either list has, in order, with its pair in each. */
+/** Joins two sorted lists by key. Yields every key in order, with its pair from each list. */
 export async function* joinPairs<P extends Pair>(
   earlierPairs: Pairs<P>,
   nowPairs: Pairs<Pair>,

@@ -10,7 +10,7 @@ const PAGE = { keysFirst: 16, keysMax: 4_000, bytes: 4 * 1024 * 1024 };
 
 export interface Cluster {
   readonly client: Client;
-  /** Applies to each call. */
+  /** The options for every call to the cluster. */
   readonly options: CallOptions;
 }
 
@@ -18,7 +18,7 @@ export interface Cluster {
 export interface Position {
   readonly revision: number;
   readonly clusterId: bigint;
-  /** Undefined for etcd. */
+  /** The cluster's incarnation ID. Undefined for etcd, which has none. */
   readonly incarnation: string | undefined;
 }
 
@@ -35,7 +35,10 @@ export function isInSpan({ from, to }: UndoRange, key: Key): boolean {
   return key >= from && (to === "" || key < to);
 }
 
-/** Reads the cluster's position. It uses the span's first key, to need no other permission. */
+/**
+ * Reads the cluster's ID, incarnation and revision. It does so by reading the span's first key, so
+ * that the user needs no permission outside the span.
+ */
 export async function positionOf({ client, options }: Cluster, span: UndoRange): Promise<Position> {
   const request = { ...options, countOnly: true, withIncarnation: true };
   const { header, incarnation } = await client.kv.get(bytesOf(span.from), request);

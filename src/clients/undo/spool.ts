@@ -8,7 +8,7 @@ import { UndoRefused } from "./types.ts";
 
 const BLOCK_BYTES = 128 * 1024;
 const MEMORY_BYTES = 4 * 1024 * 1024;
-/** About what an item takes in memory, apart from key and value. */
+/** The approximate memory size of an item, excluding its key and value. */
 const ITEM_OVERHEAD_BYTES = 200;
 
 export interface Item {

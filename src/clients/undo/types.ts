@@ -17,15 +17,19 @@ export interface Pair {
 /** The keys of a span as they were at one revision. */
 export interface EarlierState {
   readonly revision: number;
-  /** The state is from another cluster, so its revisions say nothing about this one. */
+  /**
+   * Whether the state is from another cluster. If so, its revisions cannot be compared with the
+   * revisions of the cluster being changed.
+   */
   readonly isForeign: boolean;
-  /** In key order. */
+  /** Yields the state's key-value pairs in key order. */
   pairs(): AsyncIterable<Pair> | Iterable<Pair>;
 }
 
 /**
- * What happens to keys that have or had a lease. "skip" leaves them alone. "live" undoes them, and
- * skips those whose lease is gone. "all" restores those too, without a lease.
+ * How an undo treats keys that have or had a lease. "skip" leaves them all alone. "live" undoes
+ * them, except keys whose lease no longer exists. "all" also restores keys whose lease no longer
+ * exists, without a lease.
  */
 export const LEASE_POLICIES = ["skip", "live", "all"] as const;
 export type LeasePolicy = (typeof LEASE_POLICIES)[number];
@@ -40,7 +44,7 @@ export interface Rules {
 export interface UndoChange {
   readonly action: "create" | "change" | "delete";
   readonly key: Key;
-  /** Empty for a delete. */
+  /** The value to write. Empty for a delete. */
   readonly value: Buffer;
   readonly lease: bigint;
   /** The change is made only while the key has this mod revision; 0 = the key is missing. */

@@ -96,8 +96,8 @@ export class UndoWriter {
   }
 
   /**
-   * Whether the key already has the intended state. A guard also fails when an earlier attempt of
-   * the same transaction has made the change.
+   * Whether the key already has the intended state. This tells a concurrent write from a retry: a
+   * change's comparison also fails if an earlier attempt of the same transaction made the change.
    */
   async #isInPlace({ action, key, value, lease }: UndoChange): Promise<boolean> {
     const { client, options } = this.#cluster;
@@ -118,8 +118,8 @@ function sizeOf({ key, value }: UndoChange): number {
 }
 
 /**
- * Returns the skip reason for an error with which a single change can fail a whole transaction.
- * Rethrows any other error.
+ * Converts an error that a single key can cause, such as a denied permission, into the reason for
+ * skipping that key. Rethrows any other error.
  */
 function refusalOrThrow(error: unknown): SkipReason {
   if (isRefusal(error, "PermissionDenied")) return "denied";

@@ -17,11 +17,16 @@ export interface Assessment {
   readonly leader: string | undefined;
   readonly voters: number;
   readonly answeringVoters: number;
-  /** Voters that run but give no report. `failureTolerance` counts them as available. */
+  /**
+   * The number of voters that run but give no report. `failureTolerance` counts them as available.
+   */
   readonly unknownVoters: number;
   /** How many more voters can fail. If negative, how many are missing for a quorum. */
   readonly failureTolerance: number;
-  /** Empty unless the cluster has a leader and all available voters have a zone. */
+  /**
+   * How the cluster would tolerate the loss of each zone. Empty unless the cluster has a leader and
+   * all available voters have a zone.
+   */
   readonly zones: readonly ZoneTolerance[];
   readonly rows: readonly MemberRow[];
   /** The hosts without a member. */
@@ -30,7 +35,7 @@ export interface Assessment {
   readonly drained?: readonly string[];
   /** The pairs of running hosts that have no working connection. */
   readonly brokenLinks: readonly (readonly [string, string])[];
-  /** The cluster has split into two timelines. `failureTolerance` is then at most 0. */
+  /** Whether the cluster has split into two timelines. `failureTolerance` is then at most 0. */
   readonly isForked: boolean;
   readonly roundTrips: readonly RoundTrip[];
   readonly findings: readonly Finding[];
@@ -104,8 +109,9 @@ function isClosedForRestart({ state, member }: Finding, hosts: readonly Host[]):
 }
 
 /**
- * Shows a replica inside the voter zones as a learner, because it is about to be promoted. In a
- * fleet with voter zones, every learner runs as a replica.
+ * Changes the role "replica" to "learner" for a member in one of the fleet's voter zones. In a
+ * fleet with voter zones every learner runs as a replica, but a learner inside those zones is about
+ * to be promoted.
  */
 function withFleetRole(row: MemberRow, voterZones: readonly string[]): MemberRow {
   const isInside = row.zone !== undefined && voterZones.includes(row.zone);

@@ -17,7 +17,10 @@ import {
   unknown,
 } from "#schema";
 
-/** Served on the client port. Paths under /health respond even if the member has no leader. */
+/**
+ * The path of the cluster report on the client port. Paths under /health respond even if the member
+ * has no leader.
+ */
 export const CLUSTER_REPORT_PATH = "/health/cluster";
 
 /** The reason in a standby's /health. It must not change: tools recognize standbys by this text. */
@@ -31,22 +34,27 @@ const LINK = object({
   id: hexId,
   isConnected: boolean,
   roundTripSeconds: number.optional(),
-  /** The other member's clock minus this one's. */
+  /** The peer's clock minus the reporting member's clock. */
   clockSeconds: number.optional(),
 });
 
 export type MemberState = Infer<typeof MEMBER_STATE>;
 const MEMBER_STATE = object({
   id: hexId,
-  /** Why its /health fails. Missing if it passes. */
+  /** Why the member's /health check fails. Missing if the check passes. */
   failure: string.optional(),
-  /** The member has stopped applying committed entries, as with a hung disk. Since 0.6.0. */
+  /**
+   * Whether the member has stopped applying committed entries, as with a hung disk. Since 0.6.0.
+   */
   isNotApplying: boolean.optional(),
-  /** Missing for an earlier release that has had no leader since its start. */
+  /**
+   * The member's Raft and storage status. Missing if the member runs an older release and has had
+   * no leader since it started.
+   */
   status: object({
-    /** The etcd version that it reports. */
+    /** The etcd version that the member reports. */
     version: string,
-    /** Missing if it knows no leader. */
+    /** The leader's ID. Missing if the member knows of no leader. */
     leader: hexId.optional(),
     isLearner: boolean,
     term: count,
@@ -56,7 +64,7 @@ const MEMBER_STATE = object({
     isCompacted: boolean,
     dbBytes: count,
     inUseBytes: count,
-    /** 0 if there is no quota, or if the quota is unknown. */
+    /** The storage quota; 0 if there is none or it is unknown. */
     quotaBytes: count,
   }).optional(),
   links: array(LINK),
@@ -67,8 +75,8 @@ const MEMBER_STATE = object({
   leaderPriority: number.optional(),
   isLeaderHeld: boolean.optional(),
   /**
-   * Repeats values from /metrics and /version, which --listen-client-http-urls may put on a port
-   * that the caller does not know.
+   * The process's start time and release. /metrics and /version have them too, but
+   * --listen-client-http-urls may put those pages on a port that the caller does not know.
    */
   process: object({ startSeconds: number, release: string }).optional(),
   /**
@@ -88,27 +96,31 @@ const AGENT_STATE = object({
   voterZones: array(string),
   /** The names of the hosts that are ready to replace a voter. */
   standbys: array(string),
-  /** The name of the host whose turn it is in `fleet restart`. */
+  /** The name of the host that `fleet restart` is currently restarting. */
   restarting: string.optional(),
   /** The IDs of the new learners that are starting or catching up. */
   joining: array(string).optional(),
   /** The names of the drained hosts that respond and have no member. */
   drained: array(string).optional(),
-  /** The fleet is moving a voter to a zone with fewer voters, or is about to. */
+  /** Whether the fleet is moving a voter to a zone with fewer voters, or is about to. */
   isSpreading: boolean.optional(),
-  /** A restart, a drain or a switchover is in progress, and may move the leadership. */
+  /**
+   * Whether a restart, drain or switchover is in progress, any of which may move the leadership.
+   */
   mayMoveLeader: boolean.optional(),
 });
 
 export const HEALTH_REPORT = {
-  /** The caller built this report as a fallback, because the member provides none. */
+  /**
+   * Whether the client built this report from other responses, because the member provides none.
+   */
   isPartial: boolean.optional(),
   place: object({
     runner: oneOf(...RUNNERS),
     isFleet: boolean,
     namespace: string.optional(),
   }).optional(),
-  /** Missing on a standby. */
+  /** The state of the host's member. Missing on a standby, which has no member. */
   member: MEMBER_STATE.optional(),
   agent: AGENT_STATE.optional(),
   /** On a standby: the client URLs that its member would advertise. Since 0.6.0. */
@@ -137,9 +149,9 @@ export type Absence = Infer<typeof ABSENCE>;
 const ABSENCE = object({
   kind: oneOf("down", "silent", "foreign", "old", "unreadable", "tls"),
   text: string,
-  /** Its client URL serves gRPC, and closes HTTP connections. */
+  /** Whether the host's client URL serves only gRPC, and closes HTTP connections. */
   isGrpcOnly: boolean.optional(),
-  /** The member is down, but its agent responds. */
+  /** Why no member runs, according to the host's agent. Set only if the agent responds. */
   idle: AGENT_STATE.shape.idle,
 });
 
@@ -163,9 +175,9 @@ const REPORTED_MEMBER = object({
 export type ReportedStandby = Infer<typeof REPORTED_STANDBY>;
 const REPORTED_STANDBY = object({
   ...HOST,
-  /** Since 0.7.0. */
+  /** The standby's peer URLs. Since 0.7.0. */
   peerUrls: array(string).optional(),
-  /** The host ran a voter, which the fleet removed because it stayed down. */
+  /** Whether the host ran a voter that the fleet removed because it stayed down. */
   wasVoter: boolean.optional(),
   /** A lower bound on the clock difference between this standby and the member `peer`. */
   skew: object({ peer: string, seconds: number }).optional(),
@@ -175,7 +187,9 @@ export type ClusterReport = Infer<typeof CLUSTER_REPORT>;
 export const CLUSTER_REPORT = object({
   members: array(REPORTED_MEMBER),
   standbys: array(REPORTED_STANDBY),
-  /** `memberId` is "0" for all members, and `alarm` a name such as NOSPACE. */
+  /**
+   * The active alarms. `alarm` is a name such as NOSPACE. A `memberId` of "0" means all members.
+   */
   alarms: array(object({ memberId: hexId, alarm: string })),
   /** Findings from comparing data that the cluster report omits, such as the hosts' settings. */
   findings: array(FINDING),

@@ -1,4 +1,4 @@
-/** The hosts' own findings, and those that only a comparison of their reports reveals. */
+/** Collects the findings that hosts report, and adds findings from comparing their reports. */
 import { ctlLine, NEARLY_USED_SHARE, PRIORITY_DEFAULT, secondsText } from "#base";
 import {
   diagnose,
@@ -13,9 +13,15 @@ import type { Absence, ClusterReport, ReportedMember, ReportedStandby } from "./
 
 /** The largest tolerated clock difference. It matches the alert in docs/operating/monitoring.md. */
 const CLOCK_SECONDS_MAX = 1;
-/** The lag threshold. It allows for entries that commit between the reports of two members. */
+/**
+ * How many log entries a member may be behind before it is reported as lagging. Members report at
+ * slightly different times, so even a healthy member can appear to be behind.
+ */
 const LAG_ENTRIES_MAX = 1_000;
-/** The largest tolerated replica lag. It exceeds an election, during which every replica lags. */
+/**
+ * The largest tolerated replica lag. It is longer than an election takes, because every replica
+ * lags during an election.
+ */
 const REPLICA_LAG_SECONDS_MAX = 10;
 
 /** What a comparison of the members' settings reveals. */
@@ -39,7 +45,10 @@ export function reportedOnce({ members }: ClusterReport): Finding[] {
   return [...Map.groupBy(all, subjectOf).values()].flatMap((same) => same.slice(0, 1));
 }
 
-/** What a finding is about: a conflict between two incarnations, a quota, or else its text. */
+/**
+ * Returns a key that is equal for duplicates of a finding. It combines the finding's code with the
+ * two conflicting incarnations, or the quota, or else the problem text.
+ */
 function subjectOf({ state, problem, parameters }: Finding): string {
   const { ours, theirs, quota = problem } = parameters ?? {};
   const sides = [ours, theirs] as (IncarnationSide | undefined)[];
@@ -72,8 +81,9 @@ function ignoredPriorities({ members }: ClusterReport, rows: readonly MemberRow[
 }
 
 /**
- * Replaces a fault that awaits repair with "leader-cannot-repair" if the leader runs etcd, which is
- * recognized by its missing priority. The faulty member cannot detect this case itself.
+ * If the leader runs etcd, replaces a fault that only a Holdfast leader can repair with
+ * "leader-cannot-repair". An etcd leader is recognized by reporting no leader priority. The faulty
+ * member cannot detect this case itself.
  */
 function underEtcd(
   fault: Finding,
@@ -193,7 +203,7 @@ function presenceFindings(
       diagnose("check-failed", { name, detail: "it is joining the cluster", isJoining: true }),
       ...found,
     ];
-  // Reads are expected to fail on a learner and under an alarm.
+  // Report failing reads, except on a learner or during an alarm, where they are expected.
   const stall = row.isStalled && "it does not apply committed writes";
   const failure = report.member?.failure ?? stall;
   if (failure === undefined || role === "learner" || clusterReport.alarms.length > 0) return found;

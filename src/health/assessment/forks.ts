@@ -1,4 +1,7 @@
-/** Merges the hosts' fork findings. Each host lists only itself on its own side of the fork. */
+/**
+ * Merges the hosts' findings about a fork. No single finding lists all hosts, because a host does
+ * not list the other hosts on its side of the fork.
+ */
 import { diagnose, type Finding, type Place } from "#runbook";
 import { array, count, matches, object, string } from "#schema";
 import type { Host } from "./hosts.ts";
@@ -6,7 +9,10 @@ import type { Host } from "./hosts.ts";
 const SIDE = object({ hosts: array(string), revision: count, writes: count });
 const SIDES = object({ ours: SIDE, theirs: SIDE });
 
-/** Merges the findings about one fork, using the revisions and write counts of the first. */
+/**
+ * Merges the findings about the same fork into one finding that lists the hosts on both sides. The
+ * revisions and write counts come from the first finding.
+ */
 export function withOneFork(
   findings: readonly Finding[],
   hosts: readonly Host[],
@@ -48,7 +54,7 @@ export function withOneFork(
   return [fork, ...findings.filter((finding) => !joined.has(finding))];
 }
 
-/** The hosts that follow the same leader as the named one, in the same term. */
+/** The names of the hosts that have the same leader and term as the host `name`. */
 function inStepWith(name: string, hosts: readonly Host[]): string[] {
   const statusOf = (host: Host | undefined) =>
     host?.role === "recovering" ? undefined : host?.report?.member?.status;

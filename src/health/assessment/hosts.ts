@@ -9,7 +9,7 @@ import type {
 } from "./cluster-report.ts";
 
 export interface Host extends Pick<ReportedStandby, "name" | "zone" | "report" | "absence"> {
-  /** Undefined for a standby. */
+  /** The member ID. Undefined for a standby. */
   readonly id?: string;
   readonly role: HostRole | "standby";
   readonly isVoter: boolean;
@@ -64,7 +64,8 @@ function workOn(
   fleet: AgentState,
 ): Work | undefined {
   if (isLearner && fleet.joining?.includes(id)) return "join";
-  // A replica reports no lag until it has caught up for the first time.
+  // Treat a replica without `lagSeconds` as still joining: it reports that field only after it has
+  // caught up for the first time.
   const { status, lagSeconds } = report?.member ?? {};
   if (isReplica && report?.agent && status?.leader && lagSeconds === undefined) return "join";
   const state = report === undefined ? absence?.idle?.state : "running";
@@ -79,7 +80,10 @@ export function isSilent({ role, absence }: Host): boolean {
   return role === "silent" && absence?.idle === undefined && absence?.kind !== "foreign";
 }
 
-/** The names of the hosts in `some`, plus their zone if they make up one whole zone of several. */
+/**
+ * Returns the names of the hosts in `some`. Also returns their zone if they are exactly the hosts
+ * of one zone, and `all` has hosts outside that zone.
+ */
 export function groupOf(
   some: readonly Host[],
   all: readonly Host[],

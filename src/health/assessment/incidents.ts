@@ -7,13 +7,15 @@ const LEVELS = ["error", "warning", "progress"] as const;
 export interface Incident {
   /** The level is "error" if the cause or any symptom is an error. */
   readonly level: (typeof LEVELS)[number];
-  /** If several hosts have the same finding, its `member` lists them. */
+  /**
+   * The finding for the root cause. If several hosts have this finding, `member` lists them all.
+   */
   readonly cause: Finding;
   /** One line per symptom, listing the affected hosts. Omits the symptom's advice. */
   readonly symptoms: readonly string[];
 }
 
-/** `findings` are those of one assessment. Errors come first, and work in progress last. */
+/** Groups the findings of one assessment by cause. Errors come first, and work in progress last. */
 export function incidentsOf(findings: readonly Finding[]): Incident[] {
   const causes = findings.filter(({ causedBy }) => causedBy === undefined);
   const alike = Map.groupBy(causes, ({ state, member, problem, risk, action }) =>
@@ -28,7 +30,8 @@ export function incidentsOf(findings: readonly Finding[]): Incident[] {
     );
     const isError = [cause, ...symptoms].some(({ severity }) => severity === "error");
     const level = isError ? "error" : cause.isProgress === true ? "progress" : "warning";
-    // A partition finding already lists the broken links.
+    // Hide "peer-disconnected" symptoms of a partition, whose finding already lists the broken
+    // links.
     const shown = symptoms.filter(
       ({ state }) => state !== "peer-disconnected" || cause.state !== "partition",
     );

@@ -22,7 +22,9 @@ export interface MemberRow {
   readonly role: HostRole;
   /** "empty", "starting" or "stopped". Set if the member is down but its agent responds. */
   readonly hostState?: string;
-  /** The member runs but cannot store writes, so it adds nothing to the failure tolerance. */
+  /**
+   * Set if the member runs but cannot store writes, and so adds nothing to the failure tolerance.
+   */
   readonly isStalled?: true;
   /** The member's --zone; undefined if it has none. */
   readonly zone?: string | undefined;
@@ -42,9 +44,9 @@ export interface MemberRow {
   /** The median difference to the peers' clocks. One peer with a wrong clock does not affect it. */
   readonly clockOffsetSeconds: number | undefined;
   readonly alarms: readonly string[];
-  /** Missing if the member reports none. */
+  /** The member's priority for becoming leader. Missing if the member does not report it. */
   readonly leaderPriority?: number;
-  /** The member was made leader with move-leader, which overrides leader priorities. */
+  /** Set if the member was made leader with move-leader, which overrides leader priorities. */
   readonly isLeaderHeld?: true;
 }
 
@@ -126,7 +128,8 @@ function roleOf(clusterReport: ClusterReport, member: ReportedMember): HostRole 
   if (status?.isLearner === true) return learner;
   if (status?.leader === undefined) return "no leader";
   if (status.leader === id) return "leader";
-  // Use the member list: a new learner does not know its role until it has caught up.
+  // Take `isLearner` from the member list rather than the member's status: a new learner does not
+  // know its role until it has caught up.
   return member.isLearner ? learner : "follower";
 }
 

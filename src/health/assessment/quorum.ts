@@ -21,7 +21,8 @@ export function quorumOf(hosts: readonly Host[], reachability: Reachability): Qu
   const needed = quorumSize(voters.length);
   const led = inRole("leader", "follower", "learner");
   const serving = [...led, ...inRole("unknown")];
-  // If a quorum of voters has a leader, any voter without one is cut off, and so unavailable.
+  // Count voters without a leader as available only if too few voters have a leader to form a
+  // quorum. Otherwise the leaderless voters must be cut off from that quorum.
   const available = serving.length < needed ? [...serving, ...inRole("no leader")] : serving;
   const outOfSight = inRole("silent").filter(
     ({ absence }) => (absence?.kind ?? "silent") === "silent",
@@ -79,7 +80,10 @@ export function quorumFindings(
   ];
 }
 
-/** The learners whose votes would let the cluster survive one more failure. */
+/**
+ * Returns a finding for each healthy learner, if promoting them all would let the cluster survive
+ * more failures.
+ */
 function unpromoted(hosts: readonly Host[], voters: number): Finding[] {
   const learners = hosts.filter(
     ({ role, isVoter, report }) => role === "learner" && !isVoter && report?.faults.length === 0,

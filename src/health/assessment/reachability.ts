@@ -1,4 +1,7 @@
-/** Which hosts reach which, the groups that they form, and how many voters may then fail. */
+/**
+ * Determines which hosts can reach each other, which network partitions exist, and how many voters
+ * can fail given the broken links.
+ */
 import { diagnose, type Finding, type Place } from "#runbook";
 import { groupOf, type Host, isSilent } from "./hosts.ts";
 
@@ -72,7 +75,8 @@ export class Reachability {
   }
 
   /**
-   * One finding for the hosts cut off from the main group, plus one per other set of broken links.
+   * Returns the partition findings: one for all hosts that are cut off from the main group, and one
+   * for each pair of remaining groups of hosts that cannot reach each other.
    */
   partitions(place: Place | undefined): Finding[] {
     const main = this.#mainGroup();

@@ -64,7 +64,8 @@ function zoneFindings(
   zones: readonly ZoneTolerance[],
   layout: Layout,
 ): Finding[] {
-  // Voters that share one zone, or have none, were not meant to survive the loss of a zone.
+  // Report nothing if all voters are in one zone, or no voter has a zone. Such a cluster is not
+  // meant to survive the loss of a zone.
   if (new Set(voters.map(({ zone }) => zone)).size < 2) return [];
   const name = "";
   const members = voters.filter((one) => one.isAvailable && one.zone === "").map((one) => one.name);

@@ -18,7 +18,8 @@ export function agreementFindings(hosts: readonly Host[]): Finding[] {
     const byValue = [...Map.groupBy(having, ({ settings }) => settings[setting]).values()];
     const [changed = [], ...others] = byValue;
     if (others.length === 0) return [];
-    // In a rolling change, the hosts that have the new value are the ones that changed last.
+    // Treat the difference as a rolling change if the hosts with the new value are the most
+    // recently changed hosts, and one of them changed within STALLED_SECONDS.
     const isRolling =
       changed.every((host, at) => host === having[at]) &&
       changed.some(({ unchangedSeconds }) => unchangedSeconds < STALLED_SECONDS);

@@ -1,6 +1,6 @@
 /**
- * Finds a voter that has the same backup path as other voters, but does not see the directory that
- * they share there. Pure.
+ * Detects a voter whose backup path leads to a separate directory, although other voters share one
+ * directory at the same path. Pure.
  */
 import { diagnose, type Finding } from "#runbook";
 import type { HostHealth } from "./report-routes.ts";
@@ -14,8 +14,9 @@ type Host = Pick<HostHealth, "backupDirectory" | "name"> & {
 const idsAt = ({ backupDirectory }: Host): readonly string[] => backupDirectory?.memberIds ?? [];
 
 /**
- * Hosts that see backups of the same members are assumed to share a directory. Reports only a
- * single voter left out of a shared directory: one directory per host, or one per site, is valid.
+ * Returns a finding for each voter that is alone in its backup directory, while other voters share
+ * a directory at the same path. Hosts that see backups of the same members are assumed to share a
+ * directory. One directory per host, or one per site, is valid and is not reported.
  */
 export function backupSharingFindings(hosts: readonly Host[]): Finding[] {
   const voters = hosts.filter(

@@ -162,8 +162,8 @@ export class Collector {
 }
 
 /**
- * Whether two hosts' incarnations match. A missing one matches any, because a standby or a member
- * that has just joined has none.
+ * Whether two hosts' incarnation IDs match. A missing ID matches any ID, because a standby or a
+ * member that has just joined does not have an ID yet.
  */
 export function isSameIncarnation(
   a: Pick<HostHealth, "incarnation">,
@@ -184,7 +184,8 @@ function ofMember(
 }
 
 function ofStandby(outcome: ExchangeOutcome, release: string | undefined): ExchangeOutcome {
-  // Before 0.5, a standby answers unknown paths with status 503, which looks like "down".
+  // Classify a standby before 0.5 as "old" rather than "down". It answers the report request with
+  // status 503, which otherwise means that the member is down.
   const isOld = outcome.absence?.kind === "down" && /^Holdfast 0\.[1-4]\./.test(release ?? "");
   return isOld ? { absence: { kind: "old", text: release ?? "" } } : outcome;
 }

@@ -40,7 +40,7 @@ export type ExchangeOutcome =
     };
 
 export interface ExchangeOptions {
-  /** In hex. */
+  /** This host's cluster ID, in hex. */
   readonly clusterId: string;
   readonly http: HttpClient;
   readonly clock: Pick<Clock, "monotonicMs" | "wallMs">;

@@ -18,14 +18,17 @@ import {
 } from "#io";
 import { array, boolean, type Infer, object, parseAs, string } from "#schema";
 
-/** Describes the client, as base64 of JSON. Requiring it blocks cross-origin browser requests. */
+/**
+ * The header that describes the original client, as base64 of JSON. Requiring this header also
+ * blocks cross-origin browser requests.
+ */
 const CLIENT_HEADER = "x-holdfast-client";
 export type RelayedClient = Infer<typeof CLIENT>;
 const CLIENT = object({
   address: string,
   isTls: boolean,
   name: string.optional(),
-  /** Its certificates in base64, leaf first. */
+  /** The client's certificate chain in base64, leaf first. */
   chain: array(string),
   /**
    * Whether the client wants the cluster report. If false, the host only asks whether the client is
@@ -76,7 +79,10 @@ export function relayedRoutes(
     (request.path === CLUSTER_REPORT_PATH ? answer : next)(request, response);
 }
 
-/** Trusts the forwarded client identity only if the forwarding host has a peer certificate. */
+/**
+ * Returns the identity to use for a forwarded request: the original client's if the forwarding host
+ * has a peer certificate, and otherwise the identity of the forwarding host itself.
+ */
 function believed({ address, isTls, name }: RelayedClient, caller: PeerInfo): PeerInfo {
   if (caller.certificateCommonName === undefined) return caller;
   return { address, isTls, ...(name !== undefined && { certificateCommonName: name }) };

@@ -19,7 +19,9 @@ export const HOST_HEALTH = object({
   ...HEALTH_REPORT,
   name: string,
   incarnation: string.optional(),
-  /** `findings` without what only root may read. */
+  /**
+   * The version of `findings` for users other than root, without the information that needs root.
+   */
   findingsForUsers: array(FINDING),
   /** A fingerprint of each setting on which hosts must agree, by its name. */
   settings: record(string),
@@ -27,13 +29,13 @@ export const HOST_HEALTH = object({
   unchangedSeconds: number,
   /** The host's clock when it made the report, in Unix milliseconds. */
   wallMs: number.optional(),
-  /** The IDs in its cluster secret file. */
+  /** The IDs of the secrets in the host's cluster secret file. */
   secrets: object({
     current: string,
     next: string.optional(),
     previous: string.optional(),
   }).optional(),
-  /** Its --backup-location, and the members whose backups it has just seen there. */
+  /** The host's --backup-location, and the members whose backups the host has just seen there. */
   backupDirectory: object({ path: string, memberIds: array(string) }).optional(),
   encryptsBackups: boolean,
   /** A fingerprint of the response at REVOCATIONS_PATH. Empty if the host revokes nothing. */
@@ -41,9 +43,9 @@ export const HOST_HEALTH = object({
 });
 
 export interface Reporter {
-  /** In hex. Undefined for a host that has no cluster yet. */
+  /** This host's cluster ID, in hex. Undefined if the host has no cluster yet. */
   clusterId(): string | undefined;
-  /** Resolves within about a second, even if a check hangs. */
+  /** Builds this host's report. Resolves within about a second, even if a check hangs. */
   report(): Promise<HostHealth>;
   revocations(): object;
 }

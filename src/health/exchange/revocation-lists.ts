@@ -10,7 +10,10 @@ const FILES = ["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] 
 export type Lists = Infer<typeof LISTS>;
 export const LISTS = object({
   host: string,
-  /** The secrets in the secret file, to whose certificates `serials` and `names` apply. */
+  /**
+   * The IDs of the secrets in the host's secret file. `serials` and `names` revoke certificates
+   * that were issued from these secrets.
+   */
   secretIds: array(string),
   serials: array(string),
   names: array(object({ name: string, count })),
@@ -19,7 +22,10 @@ export const LISTS = object({
   peer: array(string),
 });
 
-/** What one host's files revoke. A port without TLS has no list. */
+/**
+ * The certificates that one host's files revoke. `client` or `peer` is undefined if that port does
+ * not use TLS.
+ */
 export interface RevocationState {
   readonly secretId: string | undefined;
   readonly serials: ReadonlySet<string>;
@@ -28,7 +34,10 @@ export interface RevocationState {
   readonly peer: ReadonlySet<string> | undefined;
 }
 
-/** The revocations of `lists` that each of a host's files lacks. */
+/**
+ * Returns the revocations that are in `lists` but not in `has`, grouped by the flag of the file
+ * that should contain them.
+ */
 export function lacking(
   lists: Lists,
   has: RevocationState,
@@ -46,8 +55,8 @@ export function lacking(
 }
 
 /**
- * Converts `lists` to a RevocationState. `lists` does not say which files the host has, so it is
- * assumed to have the same ones as `like`.
+ * Converts the revocation lists that a host reported to a RevocationState. The lists do not say
+ * which of the host's ports use TLS, so that is copied from `like`, the state of another host.
  */
 export function revocationStateOf(
   lists: Lists | undefined,
@@ -64,12 +73,15 @@ export function revocationStateOf(
 
 interface Compared {
   readonly name: string;
-  /** Undefined if the host revokes nothing. */
+  /** The host's revocation lists. Undefined if the host revokes nothing. */
   readonly lists: Lists | undefined;
   readonly has: RevocationState;
 }
 
-/** Reports the revocations in `all` that a host lacks. Only root is shown the certificates. */
+/**
+ * Returns a finding for each of a host's files that lacks revocations listed in `all`. The findings
+ * identify the revoked certificates only if `isRoot` is true.
+ */
 export function missingFrom(
   { name, lists, has }: Compared,
   all: readonly Lists[],

@@ -13,7 +13,10 @@ type Difference = Facts<{
   isCutOff?: true;
   /** The hosts whose secret file is from an earlier step of a rotation. */
   outdated?: readonly string[];
-  /** The voter zones stored in the cluster. `groups` then has one group, whose flag differs. */
+  /**
+   * The voter zones stored in the cluster. If set, `groups` has a single group: the hosts whose
+   * --voter-zones differs from this value.
+   */
   stored?: readonly string[];
 }>;
 
@@ -83,7 +86,7 @@ export const AGREEMENT_STATES = {
    * Hosts differ in a flag, the content of a file or their version, and a rolling change appears to
    * be in progress.
    *
-   * `changed` has the hosts that started last, with the value that seems to be the new one.
+   * `changed` lists the most recently started hosts, which appear to have the new value.
    */
   "settings-changing": related(
     OF_SETTING,
@@ -107,7 +110,7 @@ export const AGREEMENT_STATES = {
       count: number;
       hosts: readonly string[];
       revoked: readonly string[];
-      /** This host's file also has revocations that the files of `hosts` lack. */
+      /** Whether this host's file also has revocations that the files of `hosts` lack. */
       hasOwn?: boolean;
     }>,
   ) => {

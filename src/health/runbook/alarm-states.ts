@@ -44,7 +44,7 @@ export const ALARM_STATES = {
    * The NOSPACE alarm is active, because the store reached `--quota-backend-bytes` or a write would
    * have exceeded it. See [Capacity](docs/operating/capacity.md).
    *
-   * `percent` is the share in use, if that is well below the quota.
+   * `percent` is how much of the quota is in use. It is set only if usage is well below the quota.
    */
   "quota-exceeded": related(
     ({ largerQuota }) => ({

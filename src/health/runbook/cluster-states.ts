@@ -40,7 +40,8 @@ export const CLUSTER_STATES = {
    * One zone has so many of the voters that losing it would stop all writes. See
    * [Sites](docs/operating/sites.md).
    *
-   * `voterZone` is set if a fleet has two voter zones, and this zone could host all voters.
+   * `voterZone` is a zone that could host all voters. It is set only in a fleet with two voter
+   * zones.
    */
   "zone-holds-quorum": (
     facts: Facts<{ zones: readonly string[]; voterZone?: string | undefined; isMoving?: boolean }>,

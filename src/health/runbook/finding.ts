@@ -20,13 +20,13 @@ export interface Finding {
   readonly commands?: readonly string[];
   /** The facts that the texts were made from. Missing in the findings of releases before 0.5. */
   readonly parameters?: Readonly<Record<string, unknown>>;
-  /** The finding describes work in progress, which ends without an operator. */
+  /** Set if the finding describes work in progress, which finishes without an operator. */
   readonly isProgress?: true;
   /** On a symptom: the index of its cause among the findings of the same assessment. */
   readonly causedBy?: number;
 }
 
-/** One line, the same in the log, in /readyz and in `holdfast health`. */
+/** Formats a finding as the line that the log, /readyz and `holdfast health` all show. */
 export function findingText({ member, problem, risk, action }: Finding): string {
   const about = member === undefined ? "" : `${member}: `;
   return printable(`${about}${problem}. Risk: ${risk}. Next: ${action}`);

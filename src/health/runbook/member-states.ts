@@ -12,19 +12,25 @@ export interface IncarnationSide {
   readonly keys: number;
   readonly revision: number;
   // `holdfast health` of release 0.6.0 needs the next four fields to choose its advice.
-  /** These members have never stored a key, lease, user or role. */
+  /** Whether this side's members have never stored a key, lease, user or role. */
   readonly isEmpty?: boolean;
   /**
    * This side's members that are missing from the other side's member list, as after a recovery.
    */
   readonly unlisted?: readonly string[];
-  /** One of these voters is a learner in the other side's list, as a recovered replica is. */
+  /**
+   * Whether a voter on this side is a learner in the other side's member list, as after a recovery
+   * from a replica.
+   */
   readonly wasLearner?: boolean;
-  /** All these members are learners, so they cannot elect a leader. */
+  /** Whether all of this side's members are learners, and so cannot elect a leader. */
   readonly hasNoVoter?: boolean;
-  /** The incarnation that this one was recovered or restored from. */
+  /** The ID of the incarnation from which this side was recovered or restored. */
   readonly parent?: string | undefined;
-  /** How many of this side's writes the other side lacks. Set if one descends from the other. */
+  /**
+   * How many of this side's writes the other side lacks. Set only if one side was recovered or
+   * restored from the other.
+   */
   readonly writes?: number;
 }
 
@@ -49,7 +55,7 @@ function descent(a: IncarnationSide, b: IncarnationSide): string {
 export interface ForkSide {
   readonly hosts: readonly string[];
   readonly revision: number;
-  /** How many of its writes the other side lacks. */
+  /** How many of this side's writes the other side lacks. */
   readonly writes: number;
 }
 
@@ -81,8 +87,9 @@ const DATA_LOSS: Relations = { kind: "data-loss", isOutOfRaft: true, fails: "tim
 const REPAIR: Relations = { kind: "repair", explains: VOTER_EFFECTS };
 const REPLACEMENT: Relations = { ...DATA_LOSS, ...REPAIR, needsLeader: true };
 /**
- * A member has lost data, and there is no leader to repair it. If several members are in this
- * state, only the advice for the member with the highest revision is shown.
+ * The relations of findings in which a member has lost data, and there is no leader to repair it.
+ * If several members are in this state, only the advice for the member with the highest revision is
+ * shown.
  */
 const STUCK: Relations = {
   ...DATA_LOSS,

@@ -1,12 +1,12 @@
-/** Where a host runs, and the parts of a remedy that depend on it. */
+/** How a host is run (by systemd, in a pod, etc.), and the advice that depends on that. */
 import { ctlLine, shellLine } from "#base";
 
 export const RUNNERS = ["process", "systemd", "pod", "kubeadm"] as const;
 
 export interface Place {
-  /** What starts the process. "kubeadm" is a static pod, and "pod" any other. */
+  /** What starts the process. "kubeadm" means a static pod, and "pod" any other Kubernetes pod. */
   readonly runner: (typeof RUNNERS)[number];
-  /** The host runs `holdfast agent`. */
+  /** Whether the host runs `holdfast agent`. */
   readonly isFleet: boolean;
   /** The pod's namespace. Releases before 0.6.0 do not report it. */
   readonly namespace?: string | undefined;
@@ -15,7 +15,7 @@ export interface Place {
 interface Subject {
   readonly name: string;
   readonly id: string;
-  /** Undefined if no member reports where it runs. etcd members never do. */
+  /** How the member is run. Undefined if no member reports this; etcd members never do. */
   readonly place?: Place | undefined;
 }
 

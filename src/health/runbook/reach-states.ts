@@ -23,7 +23,7 @@ export type Work = keyof typeof WORK;
 export interface AbsentHostFacts {
   /** The planned operation, such as a restart, that explains why the host is unavailable. */
   readonly work?: Work | undefined;
-  /** Members cannot be added or removed, for lack of a quorum or because of a fork. */
+  /** Whether membership changes are impossible, for lack of a quorum or because of a fork. */
   readonly isFrozen?: boolean;
   /** The hosts that are ready to replace a voter. */
   readonly standbys?: readonly string[];
@@ -100,7 +100,10 @@ const OUTAGE: Relations = {
   isClusterWide: true,
 };
 const MEMBER_ABSENT: Relations = { kind: "absence", explains: VOTER_EFFECTS };
-/** An absent replica blocks the fleet only while the fleet is restarting that replica. */
+/**
+ * The relations of an unreachable replica. It is the cause of a blocked fleet ("shortage") only
+ * while the fleet is restarting that replica.
+ */
 const REPLICA_ABSENT: RelationsOf = ({ work }) => ({
   kind: "absence",
   explains: work === "restart" ? ["shortage"] : [],
@@ -115,7 +118,7 @@ export interface Partition extends Group {
   readonly from: Group;
   /** The name of the other side, if it is a single host. The fault could be on either side. */
   readonly peer?: string | undefined;
-  /** The partition reduces the cluster's failure tolerance. */
+  /** Whether the partition reduces the cluster's failure tolerance. */
   readonly affectsVoters: boolean;
 }
 

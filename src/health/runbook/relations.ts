@@ -40,15 +40,17 @@ export interface Relations {
    * or about the whole cluster.
    */
   readonly explains?: readonly Kind[];
-  /** As `explains`, but those findings are dropped, because their advice would do harm. */
+  /**
+   * Like `explains`, but findings of these kinds are dropped, because their advice would do harm.
+   */
   readonly replaces?: readonly Kind[];
-  /** This finding also explains findings about other hosts. */
+  /** Set if this finding also explains findings about other hosts. */
   readonly isClusterWide?: true;
-  /** The hosts have different data, even though each of them may be serving clients. */
+  /** Set if the finding means that hosts have different data, even if they all serve clients. */
   readonly isSplit?: true;
-  /** The member takes no part in Raft. */
+  /** Set if the finding means that the member takes no part in Raft. */
   readonly isOutOfRaft?: true;
-  /** The member waits for a repair that only a Holdfast leader makes. */
+  /** Set if the member is waiting for a repair that only a Holdfast leader can perform. */
   readonly needsLeader?: true;
   /** The /readyz check that fails while this problem keeps the member from serving. */
   readonly fails?: FaultCheck;

@@ -30,9 +30,9 @@ const MORE_CPU = "give it more CPU time, or stop other heavy users of its CPUs";
 export interface BackupFailure {
   readonly cause: string;
   readonly isQuarantined?: boolean;
-  /** The last attempt failed because of a quarantine. */
+  /** Whether the last backup failed because the member's store was quarantined as faulty. */
   readonly wasQuarantined?: boolean;
-  /** The members that share a backup directory that this member does not see at the same path. */
+  /** Set if this member lacks a shared backup directory: the members that share it at that path. */
   readonly sharedBy?: readonly string[];
 }
 

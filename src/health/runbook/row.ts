@@ -30,7 +30,7 @@ export function withCommands(row: RunbookRow, ...commands: string[]): RunbookRow
   return commands.length === 0 ? row : { ...row, commands };
 }
 
-/** A member's current revision, and whether it has been compacted up to there. */
+/** A member's current revision, and whether its store is already compacted to that revision. */
 export interface CompactionFacts {
   readonly revision: number;
   readonly isCompacted?: boolean;

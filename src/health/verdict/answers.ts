@@ -1,4 +1,7 @@
-/** The responses from a client URL. The client library's response types are assignable to these. */
+/**
+ * Types of the responses from a member's client URL. The client library's response types are
+ * assignable to them.
+ */
 import { type Absence, CLUSTER_REPORT } from "#assessment";
 import { parseJsonObject } from "#base";
 import { boolean, hexId, type Infer, parseAs } from "#schema";

@@ -10,7 +10,10 @@ export interface EndpointCluster {
   readonly incarnation: string | undefined;
 }
 
-/** Describes each cluster that is known to differ from another. Empty if there is only one. */
+/**
+ * Groups the endpoints by cluster, and returns a description of each cluster. Empty unless the
+ * endpoints are known to belong to more than one cluster.
+ */
 export function differentClusters(all: readonly EndpointCluster[]): string[] {
   const differ = <T>(a: T | undefined, b: T | undefined): boolean =>
     a !== undefined && b !== undefined && a !== b;

@@ -15,7 +15,7 @@ export interface Pages {
   readonly status: MemberStatus | undefined;
   readonly metrics: MetricsPage | undefined;
   readonly details: SelfReport | undefined;
-  /** Why its /health fails, if it does. */
+  /** Why the member's /health check fails. Undefined if it passes. */
   readonly failure: string | undefined;
 }
 

@@ -79,7 +79,10 @@ function goGetText(url: string, error: Error, minor: number): string {
   return `Get ${url}: ${error.message.replace(": connect: ", ": getsockopt: ")}`;
 }
 
-/** The word after "cluster is". The exit code is 0 for "healthy", and otherwise 5. */
+/**
+ * Returns the word that etcdctl prints after "cluster is". The command exits with 0 for "healthy",
+ * and otherwise with 5.
+ */
 export function clusterVerdict(verdicts: readonly HealthStatus[], minor: number): string {
   const healthy = verdicts.filter((verdict) => verdict === "healthy").length;
   if (minor < DEGRADED_SINCE) return healthy > 0 ? "healthy" : "unhealthy";

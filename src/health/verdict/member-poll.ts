@@ -13,13 +13,13 @@ import { tlsProblemOf } from "./tls-problem.ts";
 export interface MemberPoll {
   readonly member: ListedMember;
   readonly health: MemberHealth;
-  /** Undefined if the member did not respond. */
+  /** The member's response to the Status call. Undefined if it did not respond. */
   readonly status?: MemberStatus | undefined;
   readonly metrics?: MetricsPage | undefined;
   readonly clusterReport?: ClusterReportPage | undefined;
   /** The /health/details page, for releases that provide no health report. */
   readonly details?: SelfReport | undefined;
-  /** The member's own report, or the fallback. */
+  /** The health report that the member provided, or else a substitute built by `fallbackReport`. */
   readonly report?: HealthReport | undefined;
   /** Why the member gave no report of its own. */
   readonly absence?: Absence | undefined;
@@ -33,7 +33,7 @@ export interface MemberPoll {
 
 interface MemberAnswers extends Pick<MemberPoll, "status" | "metrics"> {
   readonly checked: MemberHealth;
-  /** A request for /health has timed out. */
+  /** Whether a request for /health timed out. */
   readonly isTimedOut: boolean;
   readonly fetched: Fetched;
   readonly detailsText: string | undefined;
@@ -96,8 +96,9 @@ function failing(report: HealthReport, failure: string | undefined): HealthRepor
 }
 
 /**
- * Describes the responder if it belongs to another cluster. Undefined if it has no gRPC status and
- * reports faults, because those faults already explain the problem.
+ * Describes the server that responded, if it belongs to a cluster other than `clusterId`. Returns
+ * undefined otherwise, and also if the server gave no gRPC status but reports faults, which already
+ * explain the problem.
  */
 function foreignMember(
   clusterId: bigint,
@@ -108,7 +109,7 @@ function foreignMember(
   if (id === clusterId) return undefined;
   if (memberId !== undefined)
     return `member ${memberId.toString(16)} of cluster ${id.toString(16)}`;
-  // A member that has never had a leader serves no gRPC.
+  // The member ID is unknown, because a member that has never had a leader does not serve gRPC.
   return page.hasFaults ? undefined : `a member of cluster ${id.toString(16)}`;
 }
 

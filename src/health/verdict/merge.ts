@@ -60,8 +60,9 @@ export function mergeAnswers(answers: Answers): ClusterReport {
 }
 
 /**
- * Describes both sides if another fleet lists one of this fleet's hosts, as happens after a
- * recovery during a network partition. Otherwise empty.
+ * Detects a fleet that has split into two clusters, as after a recovery during a network partition:
+ * a cluster with another ID lists one of this cluster's members. Returns a description of each
+ * side, or an empty list if there is no split to report.
  */
 function sidesOfSplit({ polls, others, clusterReports: [ours] }: Answers): string[] {
   if (ours === undefined) return [];
@@ -92,7 +93,8 @@ function splitFindings(answers: Answers, members: readonly ReportedMember[]): Fi
   const { polls, clusters } = answers;
   const faults = members.flatMap(({ report }) => report?.faults ?? []);
   if (faults.some(({ state }) => state === "incarnation-conflict")) return [];
-  // After a recovery, only the recovered member reports the conflict. The old members do not.
+  // Use a conflict that another cluster reports at a member's address. After a recovery, only the
+  // recovered member reports the conflict; the old members do not.
   const [conflict] = polls.flatMap((poll) => poll.conflicts ?? []);
   if (conflict !== undefined) return [conflict];
   const sides = sidesOfSplit(answers);
@@ -180,7 +182,10 @@ function mergedStandbys(
   );
 }
 
-/** What is wrong between the caller and a member's client URL, whatever the member's health. */
+/**
+ * Findings about the caller's connection to a member's client URL, as opposed to the member's
+ * health.
+ */
 function reachFindings(
   { member, health, absence, clusterReport }: MemberPoll,
   { report }: ReportedMember,

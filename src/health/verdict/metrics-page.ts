@@ -5,7 +5,7 @@ interface Sample {
   readonly value: number;
 }
 
-/** Further lines are ignored. No real member sends this many. */
+/** The most lines that are parsed; the rest are ignored. No real member sends this many. */
 const LINES_MAX = 100_000;
 const LINE = /^([A-Za-z_:][A-Za-z0-9_:]*)(?:\{(.*)\})? (\S+)/;
 const LABEL = /([A-Za-z_][A-Za-z0-9_]*)="((?:[^"\\]|\\.)*)"/g;
@@ -25,12 +25,12 @@ export class MetricsPage {
     }
   }
 
-  /** All samples of one name. */
+  /** The values of all samples of the metric `name`. */
   values(name: string): number[] {
     return (this.#samples.get(name) ?? []).map(({ value }) => value);
   }
 
-  /** The first sample of that name. */
+  /** The value of the first sample of the metric `name`. */
   value(name: string): number | undefined {
     return this.values(name)[0];
   }
@@ -50,8 +50,9 @@ export class MetricsPage {
   }
 
   /**
-   * The upper bound of the bucket that holds the quantile, excluding observations already in
-   * `before`. Undefined if there are none, and Infinity beyond the last bucket.
+   * Estimates a histogram's quantile as the upper bound of the bucket that holds it. Counts only
+   * observations made since the earlier page `before`. Returns undefined if there are no
+   * observations, and Infinity if the quantile is beyond the last bucket.
    */
   quantile(name: string, share: number, before?: MetricsPage): number | undefined {
     const buckets = this.#buckets(name, before);

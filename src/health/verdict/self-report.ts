@@ -12,7 +12,10 @@ export interface SelfReport extends Listed {
   readonly faults: readonly Finding[];
   /** Unsafe settings and, for root, quotas that are nearly full or exceeded. */
   readonly findings: readonly Finding[];
-  /** The privilege needed to see more. "user": no credentials were sent, so `members` is empty. */
+  /**
+   * The privilege that the caller would need to see more of the report. "user" means that no
+   * credentials were sent, in which case `members` is empty.
+   */
   readonly needs: "user" | "root" | undefined;
   /** Peers with another incarnation ID, which belong to a separately created cluster. */
   readonly foreign: readonly Address[];

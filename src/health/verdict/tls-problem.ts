@@ -53,8 +53,9 @@ export function tlsRemedyOf(error: unknown): string | undefined {
 }
 
 function remedyOf(code: string): string | undefined {
-  // A TLS port closes plaintext connections, and those whose certificate it refuses. A host
-  // without a member closes every gRPC connection, which looks the same to the client.
+  // A closed connection has several possible causes, so list them all. A TLS port closes a
+  // connection that is plaintext or has a refused certificate, and a host without a member closes
+  // every gRPC connection.
   if (code === CLOSED) {
     return (
       "if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, " +

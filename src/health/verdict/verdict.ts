@@ -47,7 +47,8 @@ function healthOf(
   at: number,
 ): MemberHealth {
   const { member, health } = members[at] as MemberPoll;
-  // The member may have lost its leader between the /health request and the report.
+  // If /health passed but the report shows no leader, trust the report: the member may have lost
+  // its leader in between.
   if (health.verdict === "healthy" && role === "no leader" && term !== undefined) {
     return healthBy(member, "unhealthy", "it reports that it has no leader");
   }

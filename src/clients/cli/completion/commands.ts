@@ -28,7 +28,7 @@ const SHELLS: Readonly<Record<string, Shell>> = {
   },
 };
 
-/** `name` is the program's name, a single word. */
+/** Returns a `completion` command for each shell. `name` is the program's name, a single word. */
 export function completionCommands(name: string): CommandEntry<Invocation<CliOutput>>[] {
   return Object.entries(SHELLS).map(([shellName, shell]) => ({
     name: `completion ${shellName}`,

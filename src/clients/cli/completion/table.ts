@@ -48,7 +48,10 @@ export function spellings(flags: readonly FlagSpec[]): string[] {
   ]);
 }
 
-/** The flags of all commands that take a value. Completion treats the next word as that value. */
+/**
+ * The flags that take a value, global or of any command. Completion treats the word after such a
+ * flag as its value.
+ */
 export function valueFlags({ commands, globals }: CompletionTable): string[] {
   const all = [...globals, ...commands.flatMap(({ flags }) => flags)];
   return [...new Set(spellings(all.filter(({ kind }) => kind !== "bool")))].toSorted();
@@ -60,7 +63,10 @@ export function pathFlags({ commands, globals }: CompletionTable): string[] {
   return [...new Set(spellings(all.filter(({ isPath }) => isPath === true)))];
 }
 
-/** `[command, flag as typed, values]` for flags with known values; command "" = a global flag. */
+/**
+ * Returns `[command, flag as typed, values]` for each flag that has a list of values to offer. The
+ * command is "" for a global flag.
+ */
 export function knownValues({ commands, globals }: CompletionTable): [string, string, string[]][] {
   const of = (name: string, flags: readonly FlagSpec[]): [string, string, string[]][] =>
     flags.flatMap((flag) =>

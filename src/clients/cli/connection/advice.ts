@@ -13,8 +13,9 @@ import { variableOf } from "../environment.ts";
 const COMMAND = /(?<=^|[`"])(?:ETCDCTL_ENDPOINTS=(\S+) )?(?=holdfast ctl (?![^`]*` against ))/g;
 
 /**
- * `endpoints` are the endpoints that the user gave. `flags` has the flag values to put before each
- * command.
+ * Returns `advice` with ETCDCTL_* variables inserted before each `holdfast ctl` command in its
+ * strings. `flags` maps flag names to the values of those variables. `endpoints` are the endpoints
+ * that the user gave.
  */
 export function withConnection<T>(
   advice: T,
@@ -24,7 +25,8 @@ export function withConnection<T>(
   const variables = (_: string, needed: string | undefined): string => {
     const values = new Map(Object.entries(flags).map(([name, value]) => [name, shellLine(value)]));
     if (needed !== undefined) {
-      // Keep the user's endpoints too: behind a tunnel, the member's own URL is unreachable.
+      // Append the user's endpoints to the member URL that the command specifies, because that URL
+      // is unreachable if the user connects through a tunnel.
       const others = endpoints.filter((url) => !needed.split(",").includes(url));
       values.set("endpoints", [needed, ...others.map((url) => shellLine(url))].join());
       values.delete("discovery-srv");

@@ -2,7 +2,10 @@
 import { lookupSrv } from "#host/outbound";
 import { CliError } from "../exit.ts";
 
-/** `service` selects one of several clusters in a domain, or is "". TLS endpoints come first. */
+/**
+ * Returns the endpoints in the domain's SRV records, TLS endpoints first. `service` selects one of
+ * several clusters in the domain, or is "".
+ */
 export async function discover(domain: string, service: string): Promise<string[]> {
   const suffix = service === "" ? "" : `-${service}`;
   const found = await Promise.allSettled([

@@ -16,7 +16,7 @@ export interface HttpGetOptions {
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** Offered in the TLS handshake. The request is HTTP/1.1 in any case. */
+  /** The protocols to offer in the TLS handshake. The request uses HTTP/1.1 regardless. */
   readonly ALPNProtocols?: readonly string[];
   readonly bodyBytesMax?: number;
   readonly signal?: AbortSignal;

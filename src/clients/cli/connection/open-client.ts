@@ -49,7 +49,8 @@ export async function openClient(
     receiveBytesMax: orDefault(flags.count("max-recv-bytes")),
     userAgent: "etcdctl",
     likeEtcdctl: true,
-    // A timeout that the user chose also limits the wait for a request rate quota.
+    // Time spent waiting for a request rate quota counts toward the timeout only if the user set
+    // --command-timeout.
     waitsForQuota: !flags.isGiven("command-timeout"),
     ...overrides,
   });

@@ -1,4 +1,4 @@
-/** A tool's certificates from --cluster-secret-file. */
+/** Issues client certificates for a command-line tool from the secret in --cluster-secret-file. */
 import type { TlsOptions } from "#client";
 import { printAll, STDERR } from "#host/print";
 import { badArgs } from "../exit.ts";
@@ -7,9 +7,9 @@ type Credentials = Pick<TlsOptions, "ca" | "cert" | "key">;
 type Source = () => Promise<Credentials>;
 
 /**
- * Returns a function that issues certificates for `user`, which may be "". Any field set in `files`
- * takes precedence. The function reads the secret on its first call, and rejects with CliError if
- * that fails.
+ * Returns a function that issues TLS credentials for `user`, which may be "", from the cluster
+ * secret at `path`. A CA, certificate or key in `files` replaces the issued value. The function
+ * reads the secret on its first call, and rejects with CliError if that fails.
  */
 export function secretCredentials(path: string, user: string, files: Credentials): Source {
   let opened: Promise<Source> | undefined;

@@ -74,7 +74,10 @@ export class GuardError extends Error {
 }
 shareAcrossCopies(GuardError, "GuardError");
 
-/** Whether a refusal makes `client.guard` reject at once, instead of waiting for it to clear. */
+/**
+ * Whether this denial of permission to work makes `client.guard` reject at once. For any other
+ * denial, `client.guard` waits.
+ */
 export function isDefinite({ reason }: Denial): boolean {
   return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
 }
@@ -160,7 +163,7 @@ export class Guard {
     return this.#permit?.token;
   }
 
-  /** An upper bound on the time since the newest values read were known to be up to date. */
+  /** How stale the most recently read values may be, at most, in milliseconds. */
   get ageMs(): number {
     return this.#runtime.clock.monotonicMs() - this.#monitor.confirmedAtMs;
   }

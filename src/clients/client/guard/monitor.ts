@@ -34,7 +34,10 @@ import {
 } from "./types.ts";
 
 const RETRY_MS_MAX = 250;
-/** Request timeout. At one retry per RETRY_MS_MAX, 40 attempts of a request can be in flight. */
+/**
+ * The upper limit on a request's timeout. With a retry every RETRY_MS_MAX, it allows 40 attempts of
+ * one request to be in flight.
+ */
 const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
 /** Timers stop while the machine is suspended, so the clock is checked at least this often. */
@@ -80,7 +83,10 @@ export class GuardMonitor {
     this.#timer = runtime.timers.after(0, () => this.#update());
   }
 
-  /** The configuration was current at this monotonic time; -Infinity before the first read. */
+  /**
+   * The latest monotonic time at which the configuration is known to have been up to date;
+   * -Infinity before the first read.
+   */
   get confirmedAtMs(): number {
     return this.#freshness.confirmedAtMs;
   }
@@ -238,7 +244,9 @@ export class GuardMonitor {
     if (lockKey !== undefined && wantsLock && latest?.isQueuedForLock === false) {
       wanted.push(["lock", (call) => this.#queueForLock(session, lockKey, call)]);
     }
-    // If this guard's key has existed for `ageMs`, record that no wipe or restore happened since.
+    // A registration key that has existed for `ageMs` proves that the cluster was not wiped or
+    // restored in that time. Record this, so that a switchover need not wait for guards whose
+    // registrations might have been erased.
     const ageMs = Math.max(FORGOTTEN_BOUND_MS_DEFAULT, boundMsOf(this.#options));
     const isOldEnough = this.confirmedAtMs - session.registeredAtMs >= ageMs;
     if (isOldEnough && latest?.incarnation !== undefined && latest.settledMs < ageMs) {
@@ -248,7 +256,10 @@ export class GuardMonitor {
     return wanted;
   }
 
-  /** The JSON of the guard's key. Its `revision` advances only on a state change or on request. */
+  /**
+   * Returns the JSON value of the guard's registration key. After the first report, its `revision`
+   * advances only when the work's state changes or a switchover asks for it.
+   */
   #registration(): string {
     const { latest } = this.#freshness;
     const state = this.#state;

@@ -21,7 +21,7 @@ export interface RegisteredGuard {
   readonly registration: Registration | undefined;
 }
 
-/** A switchover waits until no guard's work uses values older than `revision`. */
+/** A configuration change that waits until no guard's work uses values older than `revision`. */
 export interface Switchover {
   readonly revision: number;
   /** The switchover waits only for the guards of this key, or for all guards if it is unset. */
@@ -36,7 +36,10 @@ export interface GuardRegistry {
   readonly switchover: Switchover | undefined;
   /** Revisions of the key that announced the switchover; 0 if the key does not exist. */
   readonly barrier: { readonly createRevision: number; readonly modRevision: number };
-  /** For at least this long, no wipe or restore of the cluster has erased a registration. */
+  /**
+   * How long the cluster is known to have gone without a wipe or restore, either of which could
+   * erase registrations.
+   */
   readonly settledMs: number;
 }
 
@@ -44,7 +47,10 @@ export interface RegistryOptions extends CallOptions {
   readonly registryPrefix?: string | undefined;
 }
 
-/** Reads all guard registrations linearizably. `announce` first asks the guards to update them. */
+/**
+ * Reads all guard registrations linearizably. If `announce` is given, first writes that switchover
+ * to the barrier key, which asks the guards to update their registrations.
+ */
 export async function readRegistry(
   client: Pick<GuardClient, "kv">,
   options: RegistryOptions = {},

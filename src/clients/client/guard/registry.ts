@@ -14,13 +14,19 @@ export const REGISTRY_PREFIX_DEFAULT = "/holdfast/guard/";
  */
 export const FORGOTTEN_BOUND_MS_DEFAULT = 30_000;
 
-/** The assumed maximum difference between two hosts' clock rates. Times are never compared. */
+/**
+ * The assumed maximum difference between two hosts' clock rates, as a fraction. Only the rates
+ * matter, because timestamps from different hosts are never compared.
+ */
 export const CLOCK_RATE_ERROR = 0.001;
 
 /** Safety margin for timers that fire late, and for SIGKILL to take effect. */
 const MARGIN_MS = 500;
 
-/** Converts a duration on a guard's clock into the longest that it may last on another host's. */
+/**
+ * Returns the longest that `ms` on a guard's clock may last on another host's clock, plus a safety
+ * margin.
+ */
 export function withMargin(ms: number): number {
   return Math.ceil(ms * (1 + CLOCK_RATE_ERROR)) + MARGIN_MS;
 }

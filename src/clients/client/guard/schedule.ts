@@ -8,11 +8,17 @@ const TRIGGER_GAP_MS = 20;
  */
 export class Schedule {
   dueMs = Number.NEGATIVE_INFINITY;
-  /** No attempt has succeeded since the last one began, so the next one is a retry. */
+  /**
+   * Whether no attempt has succeeded since the latest attempt began. If so, the next attempt is a
+   * retry.
+   */
   isUnanswered = false;
   readonly #retryMsMin: number;
   readonly #retryMsMax: number;
-  /** The last successful attempt's duration, and the shorter of the last two. */
+  /**
+   * `#lastTookMs` is the duration of the last successful attempt. `#usualMs` is the shorter of the
+   * last two such durations.
+   */
   #lastTookMs = 0;
   #usualMs = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
@@ -23,7 +29,10 @@ export class Schedule {
     this.#retryMsMax = retryMsMax;
   }
 
-  /** Records an attempt. On success, call the returned function with the delay until the next. */
+  /**
+   * Records the start of an attempt, and schedules its retry. If the attempt succeeds, call the
+   * returned function with the interval until the next request and the time that the attempt took.
+   */
   begin(nowMs: number): (intervalMs: number, tookMs: number) => void {
     const triggers = this.#triggers;
     this.#sentMs = nowMs;

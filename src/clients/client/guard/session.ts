@@ -55,7 +55,10 @@ export class GuardSession {
     return this.#stored.value === registration;
   }
 
-  /** Checks the guard's registration key in a read. False if it was deleted since its creation. */
+  /**
+   * Returns whether a read shows that the guard's registration key exists, and has not been deleted
+   * and created again. If so, records the key's value.
+   */
   confirm({ registration, revision }: Reading): boolean {
     this.#createRevision ??= registration?.createRevision;
     if (registration === undefined || registration.createRevision !== this.#createRevision) {
@@ -66,7 +69,8 @@ export class GuardSession {
   }
 
   /**
-   * Records the stored value unless a newer one is known. Retried writes can commit in any order.
+   * Records the registration key's value, unless a value from a later revision is already known.
+   * That can happen because retried writes commit in any order.
    */
   #noteStored(value: string, revision: number): void {
     if (revision > this.#stored.revision) this.#stored = { value, revision };

@@ -45,7 +45,10 @@ export interface MonitorOptions {
   readonly maxStaleMs: number;
   /** The longest time from the decision to stop until the work has stopped. */
   readonly stopMs: number;
-  /** The work may use old values indefinitely, so a switchover cannot just wait for a timeout. */
+  /**
+   * Whether the work keeps running on old values after they change. A switchover then cannot assume
+   * that the work has stopped after some time.
+   */
   readonly ignoresChanges: boolean;
   readonly name: string;
   readonly registryPrefix: string;

@@ -1,7 +1,7 @@
 /**
- * A put with a TTL, which gives the key a lease of its own. The upper half of the lease's ID is a
- * hash of the key. The next such put, by any client, recognizes the lease by that and revokes it,
- * so a key that is written often does not pile up leases.
+ * A put with a TTL, which grants a separate lease for the key. The upper half of the lease's ID is
+ * a hash of the key. The next put with a TTL, by any client, recognizes the old lease by this hash
+ * and revokes it, so a key that is written often does not pile up leases.
  */
 import type { Key } from "#base";
 import { waitAtMost } from "#io";

@@ -1,4 +1,4 @@
-/** Runs a function while a lock or leadership is held, each time on a lease of its own. */
+/** Runs a function while a lock or leadership is held. Each acquisition uses a new lease. */
 import { assert } from "#base";
 import { Code } from "#errors";
 import { waitAtMost } from "#io";
@@ -69,7 +69,7 @@ shareAcrossCopies(LockLostError, "LockLostError");
 
 type Work<T> = (hold: Hold) => T | Promise<T>;
 
-/** One lease and its key in the queue, from the campaign to the release. */
+/** One acquisition of a lock or leadership, with its lease and key, from queuing to release. */
 class Tenure {
   readonly #context: RecipeClient;
   readonly #name: Bytes;
@@ -87,7 +87,10 @@ class Tenure {
     this.#contender = new Contender(context, session, name, (pair) => refuseData(name, pair));
   }
 
-  /** Resolves to undefined if the place in the queue was lost, and the caller may queue again. */
+  /**
+   * Queues for the lock or election, and resolves once it is held. Resolves to undefined if the
+   * place in the queue was lost; the caller may then queue again.
+   */
   static async acquire(
     context: RecipeClient,
     name: Bytes,
@@ -137,7 +140,9 @@ class Tenure {
       const fence = compare.createRevision(key, "=", revision);
       return await work({ signal, token: revision, fence });
     } catch (error) {
-      // Node.js's functions wrap the reason of an abort in an AbortError.
+      // If the work failed only because the lost lock aborted its signal, throw the loss itself.
+      // Node.js functions wrap the abort reason in an AbortError, and client calls report
+      // CANCELLED.
       const isWrapped = error instanceof Error && error.cause === this.loss;
       const isCancelled = error instanceof ClientError && error.code === Code.CANCELLED;
       throw this.loss !== undefined && (isWrapped || isCancelled) ? this.loss : error;

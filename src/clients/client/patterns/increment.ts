@@ -31,7 +31,10 @@ interface Increment {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   timer: Timer;
-  /** This call's result in the transaction that is being written, if there is one. */
+  /**
+   * What this call returns or throws if the transaction in flight succeeds. Undefined if the call
+   * is not part of such a transaction.
+   */
   result: number | RangeError | undefined;
   handleEvent(): void;
   resolve(sum: number): void;
@@ -41,7 +44,7 @@ interface Increment {
 export class Counters {
   readonly #core: Core;
   readonly #updater: Updater;
-  /** For each key, the last batch that still waits for its turn. */
+  /** For each key, the newest batch of increments that has not started yet. */
   readonly #waiting = new Map<Key, Batch>();
 
   constructor(core: Core, updater: Updater) {
@@ -118,7 +121,7 @@ class Batch {
     });
   }
 
-  /** Settles every call, and never rejects. */
+  /** Writes the batch, and resolves or rejects each of its calls. Never rejects itself. */
   async run(): Promise<void> {
     try {
       await untilAborted(this.#turn.ready, this.#scope.signal);
@@ -150,7 +153,11 @@ class Batch {
     return isWritten;
   }
 
-  /** Gives each call its result. Returns the new value, or undefined if no call can be added. */
+  /**
+   * Adds each call's amount to the counter `value`, and stores the running sum as that call's
+   * result. Returns the final sum, or undefined if every addition would leave the safe integer
+   * range.
+   */
   #sumAll(value: Buffer | undefined): string | undefined {
     const name = `"${String(this.#key)}"`;
     const text = value?.toString("latin1") ?? "0";
@@ -188,7 +195,7 @@ class Batch {
     }
   }
 
-  /** Ends one call while the others go on. */
+  /** Fails one call and removes it from the batch. The remaining calls continue. */
   #leave(call: Increment, error: unknown): void {
     this.#end(call, failureOf(error, typeof call.result === "number" || this.#run.mayBeApplied));
   }

@@ -19,9 +19,9 @@ interface Listing {
   readonly incarnation: string | undefined;
 }
 
-/** One loop over the changes of a map. */
+/** The state of one `for await` loop over a live map. */
 interface Reader {
-  /** The keys that changed since it last read, each with whether it existed then. */
+  /** Maps each key changed since the loop's last iteration to whether it existed at that time. */
   readonly changed: Map<string, boolean>;
   isDue: boolean;
   wake: (() => void) | undefined;
@@ -110,9 +110,9 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   }
 
   /**
-   * Yields all keys, and then the keys that were put or deleted since the last step, until the map
-   * is closed. A slow reader gets them merged. The set is empty if only `error` or `revision` has
-   * changed. Leaving the loop does not close the map.
+   * Yields the set of all keys, and then each time the keys that were put or deleted since the last
+   * iteration, until the map is closed. A slow reader gets several changes in one set. The set is
+   * empty if only `error` or `revision` has changed. Leaving the loop does not close the map.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<ReadonlySet<string>, void, void> {
     const changed = new Map([...this.keys()].map((key) => [key, false]));
@@ -142,7 +142,10 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     this.close();
   }
 
-  /** Reads page by page at one revision, and begins again if that revision disappears. */
+  /**
+   * Reads all keys under the prefix in pages, at one revision. Starts over if a compaction or
+   * restore removes that revision.
+   */
   async #list(): Promise<Listing> {
     const { core, kv } = this.#context;
     const { signal } = this.#scope;

@@ -30,9 +30,10 @@ export function failureOf(error: unknown, mayBeApplied: boolean): unknown {
 }
 
 /**
- * Makes one write. Rejects with OutcomeUnknownError unless a failure is certain. The server may
- * return `NoSpace` after applying the write, but never applies it later, so in that case
- * `isUnchanged` is called to find out.
+ * Sends one write. If it fails but may have been applied, rejects with OutcomeUnknownError.
+ *
+ * A write that fails with `NoSpace` may already have been applied, but cannot be applied later. For
+ * that error, `isUnchanged` is called to check whether the write took effect.
  */
 export async function write<R>(
   options: UnaryOptions,

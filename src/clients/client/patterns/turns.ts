@@ -9,9 +9,9 @@ import { ClientError } from "../error.ts";
 import { WAITING_CALLS_MAX } from "../limits.ts";
 
 export interface Turn {
-  /** Resolves when all earlier turns for its keys have ended. */
+  /** Resolves when all earlier updates of this update's keys have ended their turns. */
   readonly ready: Promise<unknown>;
-  /** Whether no later turn waits for any of its keys. */
+  /** Whether no later update is queued for any of this update's keys. */
   isLast(): boolean;
   /** Starts the turn. It ends after `limitMs` at the latest, even if the update never returns. */
   begin(limitMs: number): void;

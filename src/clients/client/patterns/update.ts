@@ -35,7 +35,10 @@ interface Committer {
 type Values = (Buffer | undefined)[];
 export type UpdateFunction = (values: Values) => unknown;
 
-/** A key as it was read, and what is to become of it: null deletes it, undefined leaves it. */
+/**
+ * One key of an update: the pair that was read, and the new value. A new value of null deletes the
+ * key, and undefined leaves it unchanged.
+ */
 interface Step {
   readonly key: Buffer;
   readonly before: KeyValue | undefined;
@@ -45,7 +48,10 @@ interface Step {
 /** What the attempts of one update have in common. */
 export interface Run extends UpdateOptions {
   readonly signal: AbortSignal;
-  /** Set if a repeatable write was sent twice and conflicted, perhaps with its own first copy. */
+  /**
+   * Whether an earlier attempt may have been applied. Set if a repeatable write was resent and then
+   * hit a conflict, which the first send may have caused.
+   */
   mayBeApplied: boolean;
 }
 
@@ -118,7 +124,10 @@ export class Updater {
     return jitter(backoffMs(conflicts - 1, CONFLICT_MS_MIN, CONFLICT_MS_MAX));
   }
 
-  /** Returns the revision of the result, or undefined after a conflict. */
+  /**
+   * Writes the new values unless a key has changed since `read`. Returns the resulting revision, or
+   * undefined after a conflict.
+   */
   async #commit(steps: readonly Step[], read: TxnResponse, options: Run) {
     const txn: TxnParts = {
       compare: steps.map(({ key, before }) =>
@@ -147,7 +156,7 @@ export class Updater {
     }
   }
 
-  /** Whether a second read proves that the steps have not been written since `read`. */
+  /** Reads the keys again, and returns whether that proves that the update was not applied. */
   async #isUnchanged(steps: readonly Step[], read: TxnResponse, options: CallOptions) {
     const success = steps.map(({ key }) => op.get(key, { keysOnly: true }));
     const reads = { compare: [], success, failure: [] };
@@ -164,7 +173,10 @@ export class Updater {
     );
   }
 
-  /** Finds out what became of `txn`, whose response was lost. See the top of the file. */
+  /**
+   * Determines the outcome of `txn`, whose response was lost, by sending it again (see the top of
+   * the file). Returns the revision of the write, "conflict" or "unknown".
+   */
   async #settle(steps: readonly Step[], txn: TxnParts, read: TxnResponse, options: CallOptions) {
     const anchor = steps.find(isAnchor);
     if (anchor === undefined) return "unknown";
@@ -175,8 +187,9 @@ export class Updater {
     const changed = steps.filter(
       ({ before }, at) => before !== undefined && before.modRevision !== now[at]?.modRevision,
     );
-    // The retry failed only because missing keys were created. If those keys are deleted again, the
-    // delayed first attempt can still succeed.
+    // If no key that existed has changed, the retry failed only because a missing key was created.
+    // The outcome is then unknown: if that key is deleted again, the delayed first attempt can
+    // still succeed.
     if (changed.length === 0) return "unknown";
     if (!changed.includes(anchor)) return "conflict";
     const next = await this.#nextChange(anchor.key, read, options);

@@ -66,7 +66,7 @@ export function parseAddress(text: unknown, family?: Family): Cidr | undefined {
   return cidrOf(found, found === 4 ? ipv4Value(text) : ipv6Value(text), BITS[found]);
 }
 
-/** "10.1.2.1/24" gives the block 10.1.2.0/24. */
+/** Parses CIDR notation, and clears the host bits: "10.1.2.1/24" gives the block 10.1.2.0/24. */
 export function parseCidr(text: unknown, family?: Family): Cidr | undefined {
   const match = typeof text === "string" ? /^([^/]+)\/(\d{1,3})$/.exec(text) : null;
   const address = parseAddress(match?.[1], family);

@@ -53,7 +53,10 @@ export interface LeaseRecord {
 export interface SubnetLease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
-  /** Written by a host other than the owner: after a data loss, or to see if the owner is alive. */
+  /**
+   * Whether a host other than the owner wrote this record, either to restore it after a data loss
+   * or to test whether the owner is alive.
+   */
   readonly isRestored: boolean;
 }
 

@@ -32,7 +32,7 @@ export interface NetworkConfig {
   readonly v6: Pool | undefined;
   readonly backend: Backend;
   readonly useNftables: boolean;
-  /** Fields that flannel ignores too; most likely misspelled. */
+  /** The names of unrecognized fields, which are probably misspelled. flannel ignores them too. */
   readonly unknownFields: readonly string[];
 }
 
@@ -69,7 +69,7 @@ function parsePool(fields: JsonFields, family: Family): Pool {
     fields.read(name, `a network such as "${example}"`, (value) => parseCidr(value, family)),
     name,
   );
-  // At least four subnets must fit, because the first one is not handed out.
+  // Require space for at least four subnets, because the network's first subnet is not handed out.
   const lengthMin = network.prefixLength + 2;
   if (lengthMin > lengthMax) {
     throw new FormatError(`${name} ${network.text} is too small: the minimum is /${lengthMax - 2}`);
