@@ -2,7 +2,7 @@
  * Checks of the bootstrap flags, with etcd's messages. They apply only to a member that has no WAL
  * yet.
  */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { pathsOf } from "#datadir";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -23,8 +23,9 @@ export function needsInitialCluster(
 ): boolean {
   const paths = pathsOf(config.dataDirectory, config.walDirectory);
   const { peers, etcdStore, journal, oldRecovery, rejoin } = paths;
-  if ([peers, etcdStore, journal, oldRecovery, rejoin].some((path) => existsSync(path)))
-    return false;
+  if ([peers, journal, oldRecovery, rejoin].some((path) => existsSync(path))) return false;
+  // A directory at this path is only Holdfast's guard against etcd.
+  if (existsSync(etcdStore) && !statSync(etcdStore).isDirectory()) return false;
   try {
     return !readdirSync(paths.wal).some((name) => name.endsWith(".wal"));
   } catch (error) {

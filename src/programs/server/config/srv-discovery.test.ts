@@ -7,7 +7,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { pathsOf } from "#datadir";
+import { openDataDirectory, pathsOf } from "#datadir";
+import { hostDisk } from "#host";
 import type { Logger } from "#io";
 import { refuseDiscoveryService } from "./bootstrap-checks.ts";
 import type { ServerConfig } from "./config.ts";
@@ -83,6 +84,12 @@ function discover(peerUrl: string, more: Record<string, string> = {}): Promise<S
   return withDiscoveredCluster(resolveConfig(new Map(Object.entries(given))).config, silent);
 }
 
+function writeEtcdData(root: string): void {
+  const { wal, snapshots, etcdStore } = pathsOf(root);
+  for (const path of [wal, snapshots]) mkdirSync(path, { recursive: true });
+  writeFileSync(etcdStore, "");
+}
+
 test("SRV discovery: the records → the initial cluster, with this member found by address", async () => {
   for (const host of ["localhost", "127.0.0.1"]) {
     assert.equal(
@@ -116,9 +123,7 @@ test("SRV discovery: no records, or none for this member → an error; with data
     () => discover("http://localhost:1", { "initial-cluster": "me=http://localhost:1" }),
     /multiple discovery or bootstrap flags are set/,
   );
-  for (const name of ["wal", "snap/db"]) {
-    mkdirSync(join(directory, "old", "member", name), { recursive: true });
-  }
+  writeEtcdData(join(directory, "old"));
   const old = await discover("http://localhost:1", {
     ...unknown,
     "data-dir": join(directory, "old"),
@@ -130,18 +135,16 @@ test("discovery service: at the first start → refused; on a member with data �
   const given = { discovery: "http://127.0.0.1:1/token", "data-dir": join(directory, "token") };
   const { config } = resolveConfig(new Map(Object.entries(given)));
   assert.throws(() => refuseDiscoveryService(config), /cannot bootstrap with --discovery:/);
-  for (const name of ["wal", "snap/db"]) {
-    mkdirSync(join(directory, "token", "member", name), { recursive: true });
-  }
+  writeEtcdData(join(directory, "token"));
   assert.doesNotThrow(() => refuseDiscoveryService(config));
 });
 
 test("SRV discovery: a first start that failed before it had a WAL → the next one asks again", async () => {
-  const { root, wal, format } = pathsOf(join(directory, "failed"));
+  const { root, wal } = pathsOf(join(directory, "failed"));
   const count = async () =>
     (await discover("http://localhost:1", { "data-dir": root })).initialCluster.length;
+  await openDataDirectory(hostDisk, root);
   mkdirSync(wal, { recursive: true });
-  writeFileSync(format, "");
   assert.equal(await count(), 3);
   writeFileSync(join(wal, "0000000000000000-0000000000000000.wal"), "");
   assert.equal(await count(), 1);
