@@ -1,4 +1,7 @@
-/** An operator's choice between two timelines, made on a cluster that has a leader. No I/O. */
+/**
+ * Helpers for `holdfast disaster` on a cluster that has forked but still has a leader. The operator
+ * chooses which timeline to keep, and the members of the other timeline then stop. No I/O.
+ */
 import { isWithout, permitByConsent, SPANS } from "#lineage";
 import { array, type Infer, object } from "#schema";
 import type { DisasterPlan } from "./disaster-check.ts";

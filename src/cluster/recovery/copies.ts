@@ -18,7 +18,10 @@ function memberIdOf({ member, stored }: HostFacts): string | undefined {
   return member?.id ?? stored?.memberId;
 }
 
-/** Decides what a host with copied member data does. Undefined if it may run the member. */
+/**
+ * Decides what `self` does if another host also has the data of its member. Returns undefined if
+ * `self` may run the member.
+ */
 export function decideCopy(
   self: HostFacts,
   others: readonly HostFacts[],

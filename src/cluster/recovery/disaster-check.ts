@@ -1,4 +1,7 @@
-/** What `holdfast disaster` shows on a host whose agent or member is running, before any change. */
+/**
+ * Builds the report and the plan that `holdfast disaster` presents for confirmation on a host whose
+ * agent or member is running. Nothing is changed here.
+ */
 import { timeText } from "#base";
 import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
 import { quorumSize } from "#quorum";
@@ -76,7 +79,7 @@ export interface DisasterCheck {
   readonly text: string;
   /** Why this host must not recover the cluster now; undefined if it may. */
   readonly refusal?: string | undefined;
-  /** What happens if the operator agrees. Undefined with a refusal. */
+  /** What happens if the operator agrees. Undefined if `refusal` is set. */
   readonly plan?: DisasterPlan;
 }
 

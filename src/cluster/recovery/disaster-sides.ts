@@ -13,7 +13,7 @@ import type { ClusterRef, HostFacts } from "./facts.ts";
 import { storedWritesIn } from "./forks.ts";
 import { isLeader, isSameCluster } from "./hosts.ts";
 
-/** The newest state of one timeline in the host's backup location. */
+/** The newest backed-up state of one timeline (one side of a fork) in the backup location. */
 export interface BackupSide {
   readonly name: string;
   readonly incarnation: string;

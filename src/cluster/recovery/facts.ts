@@ -8,13 +8,17 @@ export const CLUSTER_REF = object({
   incarnation: string.optional(),
 });
 
-/** The part of the fleet record that `holdfast disaster` writes, even without agents. */
+/**
+ * The fields of the fleet record that say which clusters this cluster came from. `holdfast
+ * disaster` writes them even in a cluster that does not use agents.
+ */
 export const SUCCESSION_FIELDS = {
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
   /**
-   * The predecessor clusters of an offline recovery, listed here until an agent starts. The agent's
-   * address then shows whether this cluster replaces them or is only a copy.
+   * The clusters that an offline `holdfast disaster` recovered this cluster from. They stay listed
+   * here until an agent starts, because only the agent's address shows whether this cluster
+   * replaces them (same address) or is a copy (different address).
    */
   unsettled: array(CLUSTER_REF).optional(),
   /**
@@ -77,7 +81,7 @@ const MEMBER_FACTS = object({
   }).optional(),
 });
 
-/** The member whose data a host has. */
+/** Identifies the member whose data is on a host's disk. */
 export type StoredMember = Infer<typeof STORED_MEMBER>;
 const STORED_MEMBER = object({
   memberId: hexId,
@@ -94,8 +98,8 @@ export const HOST_FIELDS = {
    */
   unconfirmed: array(string).optional(),
   /**
-   * The unconfirmed URL at which the host found its cluster running. While set, the host is treated
-   * as a copy and stays out of service.
+   * The URL from `unconfirmed` at which the host found its cluster running. While this is set, the
+   * host is treated as a copy and stays out of service.
    */
   originalAt: string.optional(),
   /** The cluster that the host belongs to, as a member or as a standby. */

@@ -1,5 +1,6 @@
 /**
- * During a split, keeps a member fenced (refusing clients) through short interruptions of the
+ * When a cluster has split in two, only one side serves clients. The members of the other side are
+ * fenced: they refuse clients. This class keeps a member fenced through short interruptions of the
  * serving side, such as an election or a few missed polls.
  */
 import type { Hosts } from "./facts.ts";

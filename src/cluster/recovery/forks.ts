@@ -1,4 +1,4 @@
-/** Compares the data of hosts by their reports. Pure. */
+/** Compares the reports of hosts to find out whether their data is related or has forked. Pure. */
 import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
 import { isAt, isLeader, isSameCluster, lists, sharesUrl, succeeds, voterRows } from "./hosts.ts";
@@ -69,7 +69,8 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
   if (first?.id !== second?.id) return false;
   // Check for shared addresses, because a cluster that was restored on other hosts is a copy.
   const isInPlace = lists(a, b) || lists(b, a);
-  // A restored etcd snapshot or a second bootstrap shares no writes, so compare addresses.
+  // A cluster that was restored from an etcd snapshot, or bootstrapped a second time, has no writes
+  // in common with the old cluster. Only their addresses can show that the two are related.
   if ((a.member?.isJustRestored && lists(b, a)) || (b.member?.isJustRestored && lists(a, b)))
     return true;
   if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
@@ -115,7 +116,8 @@ export function hasOwnWrites(other: HostFacts, host: HostFacts): boolean {
     // A leader never receives entries from a clone with its own member ID.
     (isLeader(host) && host.member?.id === member.id) ||
     host.member?.removed.includes(member.id) === true ||
-    // `host` has already applied different entries at the indexes of those writes.
+    // `host` has applied its log up to the index of the last write of `other`, and still lacks
+    // writes. So it has different entries at those indexes.
     (host.member?.applied ?? 0) >= (lineage?.spans.at(-1)?.index ?? 0) ||
     (member.leader === undefined && !host.member?.members.some(({ id }) => id === member.id))
   );

@@ -91,7 +91,10 @@ export function voterRows(member: MemberFacts | undefined): MemberRow[] {
   return member?.members.filter(({ isLearner }) => !isLearner) ?? [];
 }
 
-/** Treats replaced members as stopped. Without an agent they keep running, but refuse clients. */
+/**
+ * Rewrites the reports so that the members of replaced clusters appear to be stopped. Such a member
+ * keeps running if it has no agent, but it refuses clients.
+ */
 export function withReplacedStopped([self, ...others]: Hosts): Hosts {
   const counted = (host: HostFacts): HostFacts =>
     host.replacedBy === undefined || host.member === undefined

@@ -148,8 +148,9 @@ export function successorOf(self: HostFacts, others: readonly HostFacts[]): Clus
 }
 
 /**
- * The verdict for a host with a WAL but an empty data directory. The WAL is moved aside only if the
- * lineages prove that this is safe, because there is no other evidence.
+ * The verdict for a host with a WAL but an empty data directory. The WAL is moved aside only if a
+ * comparison of lineages proves that the leader, `successor`, has all of the WAL's writes or that
+ * an operator has discarded them.
  */
 function withWalOnly(
   self: HostFacts,
@@ -211,9 +212,9 @@ function leaveFor(
   reason: LeaveReason,
 ): DataVerdict {
   const own = writesToPreserve(self);
-  // Wait until the successor's lineage is known, unless there is no successor and some members send
-  // this host no report (`servers`), as when they run without an agent. Going ahead is then safe,
-  // because those members announce a removal only if they have the removed member's writes.
+  // Keep the data until the successor's lineage is known. The exception is when no host reports as
+  // the successor, but members without host reports are running (`servers`). Such members announce
+  // a removal only if they have the removed member's writes, so it is safe to go ahead.
   const isUnseen =
     successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
   // If lineages are unavailable, trust the removal or the operator's choice, as 0.5.0 did.

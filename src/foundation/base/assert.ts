@@ -1,5 +1,5 @@
 /**
- * Assertions for what only a bug in Holdfast can break. They stay on in production.
+ * Assertions for conditions that only a bug in Holdfast can violate. They stay on in production.
  *
  * Never assert on data that a client, peer, disk or operator can influence: validate it and return
  * an error. Keep the message static, because a template string is built even when the condition

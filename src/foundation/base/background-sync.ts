@@ -1,4 +1,6 @@
-/** Syncs a file while it is being written, so that the disk and the processor work at once. */
+/**
+ * Runs fsync in the background while a file is being written, so that disk and CPU work overlap.
+ */
 export class BackgroundSync {
   readonly #sync: () => Promise<void>;
   /** The running sync, if any. A failed sync stays here, which prevents any further sync. */

@@ -12,7 +12,7 @@
 import { MalformedError } from "./malformed.ts";
 import { fromHalves, readUint64Be } from "./uint64.ts";
 
-/** How deep unknown groups may nest in each other. */
+/** The maximum nesting depth of protobuf groups in a field that is being skipped. */
 const GROUP_DEPTH_MAX = 64;
 
 const scratch64 = new BigUint64Array(1);

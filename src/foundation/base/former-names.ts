@@ -1,4 +1,4 @@
-/** Names that releases up to 0.2.0 used, and that users still rely on. */
+/** Names that changed after release 0.2.0. The old names are kept because users rely on them. */
 
 /** The path at which releases up to 0.2.0 serve what is now /health/details. */
 export const FORMER_DETAILS_PATH = "/care";

@@ -26,7 +26,7 @@ export function bytesFromLatin1(key: Key): Buffer {
   return Buffer.from(key, "latin1");
 }
 
-/** UTF-8 text (a flag, a name) as a key. */
+/** Converts text, such as a flag value, to the key that consists of the text's UTF-8 bytes. */
 export function latin1FromText(text: string): Key {
   return Buffer.from(text, "utf8").latin1Slice();
 }

@@ -30,5 +30,8 @@ export function withinBudget(bytesMax: number, budgetBytes: number | undefined):
 
 /** `health` and deploy/monitoring/alerts.yaml warn when this share of the memory limit is used. */
 export const MEMORY_WARNED_SHARE = 0.7;
-/** The warning threshold for the storage quota, the key index's memory, and file descriptors. */
+/**
+ * A warning is raised once this share of a limit is used. It applies to the storage quota, the key
+ * index's memory, and file descriptors.
+ */
 export const NEARLY_USED_SHARE = 0.8;

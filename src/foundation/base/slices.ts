@@ -56,7 +56,7 @@ export class WorkBudget {
 
 /** A computation that has yielded and is unfinished. Its owner must finish or cancel it. */
 export class SlicedTask<T extends object> {
-  /** What the next `step` should wait for. */
+  /** If set, a promise that the caller should await before it calls `step` again. */
   wait: Wait;
   readonly #work: Sliced<T | undefined>;
 

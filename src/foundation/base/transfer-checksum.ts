@@ -1,10 +1,11 @@
 /**
- * A rewindable checksum for file transfers. When a connection breaks, both sides resume without
- * rereading what was sent. Rereading would outlast the peer's timeout, and the free pages of a live
- * store's file have changed by then.
+ * A checksum for file transfers that can be rewound to an earlier offset. When a connection breaks,
+ * both sides can then resume without rereading the bytes that were already sent. Rereading would
+ * take longer than the peer's timeout. It could also give other bytes, because a running store
+ * reuses the free pages of its file.
  *
- * It is a hash chain: each link is the digest of the previous link and the next MiB. The checksum
- * is the digest of the last link and the remaining bytes, if any.
+ * The checksum is a hash chain: each link is the digest of the previous link and the next MiB. The
+ * result is the digest of the last link and the remaining bytes, if any.
  */
 
 const LINK_BYTES = 1024 * 1024;

@@ -47,7 +47,8 @@ export class UserTextDecoder {
     let bytes = chunk;
     if (this.#decoder === undefined) {
       this.#head = Buffer.concat([this.#head, chunk]);
-      // Wait for enough bytes to detect the encoding, but never hold back a complete typed line.
+      // Wait for enough bytes to detect the encoding, unless a line is already complete: a user at
+      // a terminal may be waiting for a response to it.
       if (stream && this.#head.length < HEAD_BYTES && !this.#head.includes(LINE_FEED)) return "";
       this.#decoder = new TextDecoder(this.#encoding(), { fatal: this.#isStrict });
       bytes = this.#head;

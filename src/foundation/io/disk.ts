@@ -37,7 +37,7 @@ export interface Disk {
   list(directory: string): Promise<string[]>;
   /** Like `list`, but slower, and does not block the event loop on a very large directory. */
   listInSlices?(directory: string): Promise<string[]>;
-  /** Lets the event loop run, between the slices of work on a long listing. */
+  /** Yields to the event loop. Callers use it while they process a long directory listing. */
   pause?(): Promise<void>;
   exists(path: string): Promise<boolean>;
   makeDirectory(path: string, mode?: number): Promise<void>;

@@ -32,7 +32,7 @@ export interface HttpBody {
 /** A request whose head has arrived. */
 export interface HttpStreamRequest {
   readonly method: string;
-  /** The decoded path of the request URL, without the query. */
+  /** The path of the request URL, without the query. It is still percent-encoded. */
   readonly path: string;
   readonly query: URLSearchParams;
   readonly headers: HttpHeaders;

@@ -1,4 +1,4 @@
-/** The memory of this process, as a control group's limit counts it. */
+/** Measures and reduces the memory that counts against this process's cgroup memory limit. */
 export interface ProcessMemory {
   /** The bytes in use that the kernel cannot reclaim. Excludes the page cache and mapped files. */
   usedBytes(): number;

@@ -1,6 +1,6 @@
 /** Who is at the other end of a connection. */
 export interface PeerInfo {
-  /** `host:port`, or the path of a unix socket. */
+  /** The remote address as `host:port`, or "unix" for a unix socket. */
   readonly address: string;
   /** Subject common name of a verified client certificate; empty if it has none. */
   readonly certificateCommonName?: string;
@@ -32,7 +32,10 @@ export interface ConnectionEvents {
 /** A byte stream, plain or TLS. */
 export interface Connection {
   readonly peer: PeerInfo;
-  /** Set by the owner before it returns from the listener's callback. */
+  /**
+   * The connection's callbacks. Whoever receives a new connection must set them synchronously,
+   * because data is delivered right afterwards.
+   */
   events: ConnectionEvents;
   /** Queues `bytes` and takes ownership of them. If it returns false, wait for `onDrain`. */
   write(bytes: Uint8Array): boolean;

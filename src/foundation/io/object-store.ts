@@ -13,7 +13,7 @@ export interface ObjectStore {
    * `after`, only names that sort after it are listed.
    */
   list(directory: string, after?: string): Promise<ObjectListing>;
-  /** Lets the event loop run, between the slices of work on a long listing. */
+  /** Yields to the event loop. Callers use it while they process a long listing. */
   pause?(): Promise<void>;
   /** Streams an object from `offset` on. Ending the iteration early releases it. */
   read(name: string, offset?: number): AsyncIterable<Uint8Array>;

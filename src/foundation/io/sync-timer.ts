@@ -1,11 +1,14 @@
-/** Times syncs, and separates disk time from time waiting for a CPU (docs/internals/health.md). */
+/**
+ * Measures how long fsync calls take, and separates the time spent on the disk from the time spent
+ * waiting for a CPU (docs/internals/health.md).
+ */
 import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";
 
 /**
- * The age at which the running measurement of CPU waits is restarted before a sync. A fresh
- * measurement is more precise, but restarting is expensive. The short `alert` age is therefore used
- * only for ALERT_MS after a slow sync.
+ * The time that threads wait for a CPU is measured from a baseline reading. A new baseline is taken
+ * before a sync if the last one is older than this. A recent baseline is more precise, but taking
+ * one is expensive. The short `alert` age therefore applies only for ALERT_MS after a slow sync.
  */
 const AGE_MS_MAX = { usual: 10_000, alert: 50 };
 const ALERT_MS = 30_000;

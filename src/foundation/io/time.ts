@@ -17,7 +17,10 @@ export interface Timer {
 }
 
 export interface Timers {
-  /** Calls `run` once, `delayMs` from now or later. Does not keep the process alive. */
+  /**
+   * Calls `run` once, `delayMs` from now or later. Whether the timer keeps the process alive
+   * depends on the implementation.
+   */
   after(delayMs: number, run: () => void): Timer;
   every(periodMs: number, run: () => void): Timer;
   /** Calls `run` after the I/O of the current event-loop iteration has been handled. */

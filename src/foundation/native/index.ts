@@ -18,7 +18,7 @@ export interface NativeLibrary<Name extends string> {
 export const IS_LINUX: boolean =
   process.platform === "linux" && process.env["HOLDFAST_PORTABLE"] !== "1";
 
-/** The addon is loaded on first use. */
+/** Loads koffi, the foreign function interface addon, on first use. */
 const loadKoffi = () => createRequire(import.meta.url)("koffi") as typeof Koffi;
 
 /**
@@ -47,7 +47,7 @@ export function bindNative<Name extends string>(
   };
 }
 
-/** A `uv_signal_cb` that lasts as long as the process. */
+/** Wraps `handle` as a C function pointer of libuv's type `uv_signal_cb`. It is never freed. */
 export function signalCallback(handle: (signal: number) => void): bigint {
   const koffi = loadKoffi();
   const type = koffi.pointer(koffi.proto("void", ["void *", "int"]));

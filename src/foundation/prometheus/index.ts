@@ -1,4 +1,7 @@
-/** The Prometheus text format, version 0.0.4, from plain fields that are read at scrape time. */
+/**
+ * Renders metrics in the Prometheus text format, version 0.0.4. Each metric has a callback that
+ * reads its current value at scrape time.
+ */
 import type { Histogram } from "#base";
 
 export type Labels = Readonly<Record<string, string>>;

@@ -10,8 +10,8 @@ const PERIOD_MS = 250;
 /** How long contention is assumed to last after a light client was seen among heavy clients. */
 const HOLD_MS = 2_000;
 /**
- * A flow is light if the average flow costs this many times as much. Each connection has two flows:
- * its small requests, and all its other requests.
+ * A flow of requests is considered light if the average flow costs more than this many times as
+ * much. Each connection has two flows: its small requests, and all its other requests.
  */
 const LIGHT_RATIO = 8;
 

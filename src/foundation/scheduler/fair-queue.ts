@@ -1,10 +1,12 @@
 /**
- * Fair queueing by cost on three levels: identities, the connections of each, and the lanes of each
- * connection. Every level is a deficit round robin that serves new flows before backlogged ones, as
- * FQ-CoDel does (RFC 8290), so a client that asks for little does not wait for a round.
+ * A queue that shares processing cost fairly on three levels: among client identities, among the
+ * connections of an identity, and among the lanes (request classes) of a connection. Each of these
+ * is called a flow. Every level is a deficit round robin that serves new flows before backlogged
+ * ones, as FQ-CoDel does (RFC 8290). A client with few requests therefore does not wait for a full
+ * round.
  *
- * An item is charged after it is taken, when its cost is known. A flow that overdraws its credit
- * sits out rounds until the debt is paid.
+ * An item is charged after it is taken, when its cost is known. A flow that overdraws its credit is
+ * skipped in later rounds until the debt is paid.
  *
  * Invariants: the size and weight of a flow are the sums over its children; each child is in
  * exactly one of its parent's two lists; an empty flow is forgotten once it has no debt.
@@ -18,7 +20,10 @@ import type { Lane, Requester } from "./requester.ts";
  * served. This keeps backlogged flows from starving.
  */
 const NEW_FLOW_QUANTA = 8;
-/** The most quanta charged for one item, since its measured time may include a GC pause. */
+/**
+ * The cost charged for one item is capped at this many per-turn allowances (quanta), because the
+ * item's measured time may include a GC pause.
+ */
 const CHARGE_QUANTA_MAX = 64;
 /**
  * A lower cap on the charge for a new flow, so that a GC pause does not penalize a light client.

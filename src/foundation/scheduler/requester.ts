@@ -31,7 +31,10 @@ export function isInternal(identity: string): boolean {
   return identity.startsWith("\0");
 }
 
-/** The queues of one connection. Order is kept within a lane, and not between lanes. */
+/**
+ * Each connection has three queues, called lanes: for small requests, for large requests, and for
+ * the continuations of long work. Order is kept within a lane, but not between lanes.
+ */
 export const Lane = { SMALL: 0, LARGE: 1, SLICES: 2 } as const;
 export type Lane = (typeof Lane)[keyof typeof Lane];
 

@@ -17,13 +17,14 @@ import { Lane, laneOf, type Requester } from "./requester.ts";
 /** The time that client work may take in one iteration of the event loop. */
 const TURN_MS = 4;
 /**
- * During contention, the budget is this share of the time that the rest of the event-loop iteration
- * took, but at least CONTENDED_TURN_MS_MIN. It scales so that work outside the scheduler cannot
+ * While a light client competes with heavy clients, client work gets a shorter time budget per
+ * event-loop iteration. The budget is this share of the time that the rest of the iteration took,
+ * between CONTENDED_TURN_MS_MIN and TURN_MS. It scales so that work outside the scheduler cannot
  * starve the queue.
  */
 const CONTENDED_SHARE = 0.5;
 const CONTENDED_TURN_MS_MIN = 0.5;
-/** The time that a flow may use before the next flow is served. */
+/** How long one client's work may run before the fair queue moves on to the next client. */
 const QUANTUM_MS = 0.1;
 /** The minimum charge for a job, so that a turn ends even if the clock does not advance. */
 const JOB_MS_MIN = 0.001;
@@ -129,7 +130,10 @@ export class Scheduler {
     this.#schedule();
   }
 
-  /** Counts a request that is queued elsewhere, such as a forwarded proposal, for `isContended`. */
+  /**
+   * Includes a request in the detection of contention (`isContended`), although this scheduler does
+   * not run it. An example is a proposal that a follower has forwarded.
+   */
   observe({ peer }: Requester, bytes: number): void {
     const cost = (bytes + REQUEST_OVERHEAD_BYTES) * ESTIMATED_MS_PER_BYTE;
     this.#contention.add(peer.address, laneOf(bytes), cost, this.#clock.monotonicMs());

@@ -1,6 +1,7 @@
 /**
- * One end of a call between two threads. Both ends are alike: each sends items under flow control,
- * and ends with a value or an error. The caller's items are the call's input.
+ * One end of a call between two threads. The caller and the called thread each have a ThreadCall.
+ * Each end can stream items to the other under flow control, and then finishes with a value or an
+ * error.
  */
 import type { Transferable } from "node:worker_threads";
 import { errorText, toError } from "#base";

@@ -1,4 +1,4 @@
-/** A thread for supervised-thread.test.ts, which does what it is told. */
+/** A worker thread for supervised-thread.test.ts. It throws, exits or hangs on request. */
 import { noteProgress, type ServedCall, serveCalls } from "./parent.ts";
 
 const counter = { produced: 0, isCounting: false };

@@ -1,4 +1,4 @@
-/** The side of a SupervisedThread that runs in the thread. */
+/** The code that runs inside a SupervisedThread's worker. It serves the parent thread's calls. */
 import { performance } from "node:perf_hooks";
 import { type MessagePort, parentPort, type Transferable } from "node:worker_threads";
 import { ThreadCall, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";

@@ -71,7 +71,10 @@ export interface ThreadCallOptions {
   readonly ownsInput?: boolean;
 }
 
-/** A call got no result, because the thread was stopped, or has failed with `cause`. */
+/**
+ * The error of a call whose thread was stopped or has failed. After a failure, `cause` holds the
+ * thread's error.
+ */
 export class ThreadLost extends Error {}
 
 /** The thread starts with the first call, and keeps the process alive only during calls. */
@@ -95,7 +98,10 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     this.#options = options;
   }
 
-  /** Starts the thread, unless it runs, has failed or is closed. Returns whether it now runs. */
+  /**
+   * Starts the thread, unless it is already running, has failed or was closed. Returns whether it
+   * is now running.
+   */
   start(): boolean {
     if (this.#worker !== undefined) return true;
     if (this.#isClosed || this.#failure !== undefined) return false;

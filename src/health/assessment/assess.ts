@@ -18,7 +18,8 @@ export interface Assessment {
   readonly voters: number;
   readonly answeringVoters: number;
   /**
-   * The number of voters that run but give no report. `failureTolerance` counts them as available.
+   * The number of voters that are running but sent no health report. `failureTolerance` counts them
+   * as available.
    */
   readonly unknownVoters: number;
   /** How many more voters can fail. If negative, how many are missing for a quorum. */

@@ -1,4 +1,7 @@
-/** Links each symptom to its cause, using the relations declared in the runbook. */
+/**
+ * Works out which health findings are only symptoms of other findings. The runbook declares, for
+ * each type of finding, which other findings it can explain or replace.
+ */
 import { stringsOf } from "#base";
 import { type Finding, KINDS, relationsOf } from "#runbook";
 import type { Host } from "./hosts.ts";

@@ -28,7 +28,7 @@ export const STANDBY_REASON = "this host is a standby and has no member";
 
 export const FINDING = unknown.assert<Finding>((value) => parseFindings([value]).length === 1);
 
-/** What a member knows of its connection to another. */
+/** A member's view of its connection to one peer. */
 export type LinkReport = Infer<typeof LINK>;
 const LINK = object({
   id: hexId,
@@ -112,7 +112,8 @@ const AGENT_STATE = object({
 
 export const HEALTH_REPORT = {
   /**
-   * Whether the client built this report from other responses, because the member provides none.
+   * Set if the member provides no health report, so that the client that checks health built this
+   * one from the member's other responses.
    */
   isPartial: boolean.optional(),
   place: object({

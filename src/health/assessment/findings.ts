@@ -24,7 +24,7 @@ const LAG_ENTRIES_MAX = 1_000;
  */
 const REPLICA_LAG_SECONDS_MAX = 10;
 
-/** What a comparison of the members' settings reveals. */
+/** Returns the findings that come from comparing the members' leader priorities and client URLs. */
 export function clusterFindings(
   clusterReport: ClusterReport,
   rows: readonly MemberRow[],
@@ -146,7 +146,10 @@ export function hostFindings(
   ];
 }
 
-/** If two hosts share a name, as after a rebuild, makes the drain command use the peer URL. */
+/**
+ * Rewrites the `fleet drain` command in a finding's advice to use the host's peer URL, if another
+ * host has the same name. That can happen after a host is rebuilt.
+ */
 function unambiguous(
   finding: Finding,
   { name, peerUrls: [url] = [] }: Pick<ReportedStandby, "name" | "peerUrls">,

@@ -1,4 +1,7 @@
-/** A common view of members and standbys, including any fleet operation in progress on each. */
+/**
+ * Converts the members and standbys of a cluster report to a common `Host` type. It includes any
+ * fleet operation, such as a restart, that is in progress on the host.
+ */
 import type { Work } from "#runbook";
 import type { MemberRow, HostRole } from "./member-row.ts";
 import type {

@@ -1,4 +1,7 @@
-/** The findings as an operator reads them: each cause, with its symptoms. */
+/**
+ * Groups health findings into incidents for display. An incident is a root cause together with its
+ * symptoms.
+ */
 import { printable } from "#base";
 import { type Finding, findingText } from "#runbook";
 

@@ -1,12 +1,15 @@
-/** The round-trip times between members, and whether their timeouts suit them. */
+/**
+ * Collects the round-trip times between members, and checks that the election timeout is long
+ * enough for them.
+ */
 import { ELECTION_MS_MAX, secondsText } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import { nameOf, placeOf } from "./member-row.ts";
 import type { ClusterReport, ReportedMember } from "./cluster-report.ts";
 
 /**
- * The election timeout should be at least this many round trips. etcd's tuning guide advises that,
- * and a heartbeat about once per round trip.
+ * The election timeout should be at least this many round trips. This follows etcd's tuning guide,
+ * which also recommends a heartbeat interval of about one round trip.
  */
 const ELECTION_ROUND_TRIPS = 10;
 /**

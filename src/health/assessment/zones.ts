@@ -1,4 +1,7 @@
-/** Whether a cluster survives the loss of each zone, and the findings if it does not. */
+/**
+ * Checks whether the cluster would keep its quorum after the loss of any one zone, and returns
+ * findings if it would not.
+ */
 import {
   fatalZones,
   quorumSize,

@@ -9,7 +9,10 @@ const STALLED_SECONDS = 600;
 
 type Host = Pick<HostHealth, "name" | "place" | "secrets" | "settings" | "unchangedSeconds">;
 
-/** Compares each setting among the hosts that report it, since releases have different settings. */
+/**
+ * Returns a finding for each setting on which the hosts disagree. A setting is compared only among
+ * the hosts that report it, because not every release has it.
+ */
 export function agreementFindings(hosts: readonly Host[]): Finding[] {
   const newestFirst = hosts.toSorted((a, b) => a.unchangedSeconds - b.unchangedSeconds);
   const names = new Set(hosts.flatMap(({ settings }) => Object.keys(settings)));

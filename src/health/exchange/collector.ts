@@ -19,7 +19,7 @@ import { handshakeFindings } from "./handshakes.ts";
 import type { HostHealth } from "./report-routes.ts";
 
 const PERIOD_MS = 10_000;
-/** In background rounds, a report of this age is treated as missing. */
+/** The periodic collection treats a host's report as missing if it is older than this. */
 const AGE_MS_MAX = 3 * PERIOD_MS;
 
 export interface KnownMember extends Omit<ReportedMember, "report" | "absence"> {
@@ -75,7 +75,10 @@ export class Collector {
     return this.#compose(health, sinceMs, isRoot);
   }
 
-  /** A background round. Never rejects: health reports must not stop the store. */
+  /**
+   * Runs one periodic collection, and passes the cluster report to `onRound`. Never rejects,
+   * because a failure to collect health reports must not stop the member.
+   */
   async round(): Promise<void> {
     const { own, clock, onRound, logger } = this.#options;
     try {

@@ -16,8 +16,8 @@ import {
 } from "./report-routes.ts";
 
 /**
- * The response size limit, which fits the revocations of the largest secret file. A larger response
- * is reported as unreadable.
+ * The size limit of a response from another host. It is large enough for all the certificate
+ * revocations that a cluster secret file can hold. A larger response is reported as unreadable.
  */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 /**

@@ -1,4 +1,7 @@
-/** Hosts pass their health reports over the peer port, and any member collects them. */
+/**
+ * The exchange of health reports. Each host serves its own report on its peer port, and any member
+ * can collect the reports of all hosts.
+ */
 export * from "./collector.ts";
 export { Exchange, type Sender } from "./exchange.ts";
 export { Relay, type RelayedClient, relayedRoutes } from "./relay.ts";

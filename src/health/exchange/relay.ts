@@ -97,7 +97,7 @@ export class Relay {
   readonly #chainOf: ChainOf;
   #relays = 0;
 
-  /** `memberUrls` are peer URLs, tried in turn. */
+  /** `memberUrls` returns the peer URLs of the members to forward to, in the order to try them. */
   constructor(http: HttpClient, memberUrls: () => readonly string[], chainOf: ChainOf) {
     this.#http = http;
     this.#memberUrls = memberUrls;

@@ -25,7 +25,7 @@ export const HOST_HEALTH = object({
   findingsForUsers: array(FINDING),
   /** A fingerprint of each setting on which hosts must agree, by its name. */
   settings: record(string),
-  /** The time since the host started, or since a file changed one of `settings`. */
+  /** The time since the host started, or since a reloaded file last changed one of `settings`. */
   unchangedSeconds: number,
   /** The host's clock when it made the report, in Unix milliseconds. */
   wallMs: number.optional(),

@@ -1,4 +1,4 @@
-/** Hosts disagree on something that they must agree on. */
+/** Findings about settings, files and versions that must be the same on all hosts, but differ. */
 import { plural, shellLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { REFUSAL_EFFECTS, related, type RelationsOf } from "./relations.ts";

@@ -4,7 +4,10 @@ import { flagsAt, replacement } from "./place.ts";
 import { related, type Relations, TWO_TIMELINES, VOTER_EFFECTS } from "./relations.ts";
 import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } from "./row.ts";
 
-/** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
+/**
+ * Describes one side of a conflict in which a cluster was bootstrapped or restored twice, and
+ * members of both incarnations are running.
+ */
 export interface IncarnationSide {
   /** The random ID of the cluster's bootstrap. Undefined on a restored member until an election. */
   readonly incarnation: string | undefined;

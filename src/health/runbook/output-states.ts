@@ -1,4 +1,4 @@
-/** Problems of the files that a member writes beside its store. */
+/** Findings about a member's backup files, rollback witness file and log outputs. */
 import { type Facts, warning } from "./row.ts";
 
 export const OUTPUT_STATES = {

@@ -33,7 +33,7 @@ function podOf(name: string): string {
   return /^[a-z0-9][a-z0-9.-]*$/.test(name) ? name : "POD";
 }
 
-/** How to see whether the member's process runs. */
+/** Returns advice on how to check whether the member's process is running. */
 export function inspection({ name, place }: Omit<Subject, "id">): string {
   switch (place?.runner) {
     case "systemd":
@@ -64,7 +64,10 @@ export function replacement({ name, id, place }: Subject): string {
   return `run \`${volume}\` and \`${kubectl(place, "delete", "pod", podOf(name))}\``;
 }
 
-/** Where the server's flags are set, to append to advice that changes one. */
+/**
+ * Returns a note that says where the server's flags are configured. It is appended to any advice
+ * that asks the operator to change a flag.
+ */
 export function flagsAt(place: Place | undefined): string {
   switch (place?.runner) {
     case "systemd":

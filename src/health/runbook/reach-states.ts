@@ -1,4 +1,7 @@
-/** Hosts do not respond, or do not reach each other. The advice depends on the cluster's state. */
+/**
+ * Findings about hosts that do not respond, or that cannot reach each other. The advice depends on
+ * the cluster's state, such as whether it has a quorum.
+ */
 import { ctlLine } from "#base";
 import { inspection, recovery, replacement } from "./place.ts";
 import {
@@ -101,8 +104,8 @@ const OUTAGE: Relations = {
 };
 const MEMBER_ABSENT: Relations = { kind: "absence", explains: VOTER_EFFECTS };
 /**
- * The relations of an unreachable replica. It is the cause of a blocked fleet ("shortage") only
- * while the fleet is restarting that replica.
+ * Which other findings an unreachable replica explains. While the fleet is restarting the replica,
+ * it explains why the fleet is blocked (the kind "shortage"). Otherwise it explains none.
  */
 const REPLICA_ABSENT: RelationsOf = ({ work }) => ({
   kind: "absence",

@@ -93,8 +93,9 @@ export const TWO_TIMELINES: Relations = {
 export type RelationsOf = (parameters: Readonly<Record<string, unknown>>) => Relations;
 
 /**
- * Attaches relations to a runbook row. Relations are looked up by finding code, so they also apply
- * to findings that older releases report.
+ * Attaches cause-and-effect relations to `row`, the function that builds a finding's texts.
+ * Relations are looked up by finding code, so they also apply to findings that older releases
+ * report.
  */
 export function related<Facts>(
   relations: Relations | RelationsOf,

@@ -1,4 +1,7 @@
-/** Something could not be checked: a report is missing, or this caller cannot reach or read it. */
+/**
+ * Findings from collecting the hosts' health reports: reports that are missing or hidden, URLs that
+ * are wrong or unreachable, and standbys that could not run a member.
+ */
 import { ctlLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { related, VOTER_EFFECTS } from "./relations.ts";

@@ -32,7 +32,10 @@ export interface BackupFailure {
   readonly isQuarantined?: boolean;
   /** Whether the last backup failed because the member's store was quarantined as faulty. */
   readonly wasQuarantined?: boolean;
-  /** Set if this member lacks a shared backup directory: the members that share it at that path. */
+  /**
+   * Set if other members share one backup directory, but the same path leads to a different
+   * directory on this member. Lists the names of those other members.
+   */
   readonly sharedBy?: readonly string[];
 }
 

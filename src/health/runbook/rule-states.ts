@@ -14,7 +14,10 @@ function moveLeader(leaderUrls: string, id: string): string {
   return `ETCDCTL_ENDPOINTS=${shellLine(leaderUrls)} ${ctlLine("move-leader", [id])}`;
 }
 
-/** The finding kind for each planner rule that is usually a symptom of another finding. */
+/**
+ * The fleet's planner reports the rule that blocks its next change. This maps each rule that is
+ * usually a symptom of another problem to a finding kind, so that it is shown under that cause.
+ */
 const RULE_KINDS = new Map<unknown, Kind>([
   ["no-link", "link"],
   ["dead-after", "redundancy"],

@@ -1,6 +1,7 @@
 /**
- * Tells apart the clusters behind the endpoints. Clusters that were started with the same flags
- * have the same cluster ID and member IDs, and differ only in their incarnation.
+ * Detects that the endpoints given to a command belong to more than one cluster. Clusters that were
+ * started with the same flags have the same cluster ID and member IDs, so their incarnation IDs are
+ * compared too.
  */
 
 /** The cluster behind an endpoint. IDs that it does not report are undefined. */

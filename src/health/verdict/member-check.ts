@@ -72,7 +72,10 @@ function isHealthyPage(body: string): boolean {
 
 class NotHealthPage extends Error {}
 
-/** Go's error text. Go 1.14, used by etcdctl 3.4 and later, began to quote the URL. */
+/**
+ * Formats a failed GET request as etcdctl prints it. The URL is quoted from etcdctl 3.4 on, because
+ * Go 1.14 began to quote it.
+ */
 function goGetText(url: string, error: Error, minor: number): string {
   if (error instanceof NotHealthPage) return error.message;
   if (minor > DEGRADED_SINCE) return `Get "${url}": ${error.message}`;

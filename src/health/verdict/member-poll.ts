@@ -27,7 +27,7 @@ export interface MemberPoll {
   readonly conflicts?: readonly Finding[] | undefined;
   /** If another cluster responds at this address: its cluster report. */
   readonly foreignReport?: ClusterReportPage | undefined;
-  /** Undefined if the caller lacks permission to read the repair log. */
+  /** The events in the member's repair log. Undefined if the caller may not read that log. */
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
 }
 

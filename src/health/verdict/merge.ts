@@ -5,7 +5,10 @@ import type { MemberAlarm, ClusterReportPage } from "./answers.ts";
 import { differentClusters, type EndpointCluster } from "./endpoint-clusters.ts";
 import type { MemberPoll } from "./member-poll.ts";
 
-/** An endpoint that no member advertises, such as a standby or the near end of a tunnel. */
+/**
+ * An endpoint that is not any member's advertised client URL. It may belong to a standby, or be a
+ * local port that is forwarded to a member.
+ */
 export interface OtherEndpoint {
   readonly url: string;
   readonly clusterReport: ClusterReportPage | undefined;
@@ -25,7 +28,7 @@ export interface Answers {
   readonly alarms: readonly MemberAlarm[] | undefined;
   /** The client URLs that the caller should be able to reach. */
   readonly expected: readonly string[];
-  /** The standbys that run, and whose client URL could not be used. */
+  /** The standbys that are running, but whose client URL the caller could not connect to. */
   readonly closedStandbys: readonly { name: string; url: string; absence: Absence }[];
 }
 

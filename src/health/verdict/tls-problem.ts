@@ -15,7 +15,10 @@ const OUT_OF_DATE = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/;
 const OWN_OUT_OF_DATE = /_ALERT_CERTIFICATE_EXPIRED/;
 const COMPARE_CLOCKS = "compare its host's clock with this one (`date -u`)";
 
-/** Advice for a TLS error: a flag to pass, or the certificate's fault. Otherwise undefined. */
+/**
+ * Returns advice for a TLS error: which flag to pass, or what is wrong with a certificate. Returns
+ * undefined for any other error.
+ */
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_CA.test(code)) {
@@ -44,7 +47,10 @@ export function tlsProblemOf(error: Error & { code?: string }): string | undefin
   return `replace its certificate, which is not valid: ${error.message}`;
 }
 
-/** Advice for calls that failed to connect. Undefined if TLS is ruled out. */
+/**
+ * Returns TLS advice for a call that failed to connect, or undefined if the error does not suggest
+ * a TLS problem.
+ */
 export function tlsRemedyOf(error: unknown): string | undefined {
   if (error instanceof AggregateError) return error.errors.map(tlsRemedyOf).find(Boolean);
   return (error as { connectionCodes?: readonly string[] }).connectionCodes

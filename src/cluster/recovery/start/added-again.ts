@@ -1,4 +1,7 @@
-/** Decides whether a host rejoins as the new member that its cluster lists at its address. Pure. */
+/**
+ * Plans how a host with unusable old data rejoins its cluster, as the member that the cluster now
+ * lists at the host's address. Pure.
+ */
 import { asideLabel, type KnownPeers } from "#datadir";
 import { type Lineage, permitToDiscard } from "#lineage";
 import type { PeerReport } from "#peer-api";
@@ -18,8 +21,8 @@ interface Removed extends Pick<PeerReport, "id" | "clusterId" | "incarnation"> {
 }
 
 /**
- * Plans the rejoin of a removed member. Undefined if the cluster lists no new member at its URL, or
- * lacks one of its writes.
+ * Plans the rejoin of a member that was removed and then added again. Returns undefined if the
+ * cluster lists no new member at this member's peer URL, or lacks one of this member's writes.
  */
 export function planNewRegistration(
   self: Removed,

@@ -1,4 +1,7 @@
-/** Recognizes a copy of a member's data at its start, before it sends a Raft message. Pure. */
+/**
+ * Checks that let a starting member recognize that its data directory is a copy of another
+ * member's, before it sends any Raft message. Pure.
+ */
 import type { KnownPeers } from "#datadir";
 import type { PeerMember } from "#peer-api";
 import { isAt } from "../hosts.ts";
@@ -17,8 +20,8 @@ export function runsMember(
   there: { readonly memberId: bigint; readonly incarnation: string | undefined } | undefined,
 ): boolean | undefined {
   if (there?.memberId && there.memberId !== known.id) return false;
-  // Compare incarnations, which are random. Separate clusters with the same flags have the same
-  // IDs.
+  // Compare the incarnation IDs, which are random. Member and cluster IDs are not enough, because
+  // two clusters that were started with the same flags have the same ones.
   if (known.incarnation !== undefined && there?.incarnation !== undefined)
     return known.incarnation === there.incarnation;
   // Without incarnations to compare, the process may belong to a separate cluster with equal IDs.

@@ -73,7 +73,7 @@ export type StartDecision =
   | { readonly kind: "replace-wal"; readonly cause: Error; readonly known: KnownPeers }
   /** Records that the data must be moved aside, so that the member can join another incarnation. */
   | { readonly kind: "change-incarnation"; readonly note: Rejoin; readonly permit: Permit }
-  /** Records that a store and another member's WAL are both to be moved aside. */
+  /** The store and the WAL belong to different members. Records that both must be moved aside. */
   | { readonly kind: "replace-both"; readonly note: Rejoin; readonly permit: Permit }
   /** Starts with the existing data. With `force`, first removes all other members. */
   | { readonly kind: "resume"; readonly force: Permit | undefined }
@@ -136,8 +136,9 @@ export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerRe
 
 /** The value of --join-incarnation, unless the member has that incarnation or is joining it. */
 export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): string | undefined {
-  // A rejoin that still waits for the member to be replaced is not treated as under way. The peers
-  // are then queried again, because they may have lost the quorum that a replacement needs.
+  // If the member is still waiting for the cluster to replace it, do not treat its rejoin as under
+  // way. The caller then queries the peers again, because they may have lost the quorum that a
+  // replacement needs.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
   const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
   return wanted === own || isUnderway ? undefined : wanted;

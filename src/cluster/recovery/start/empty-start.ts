@@ -32,7 +32,10 @@ export type EmptyStart =
   | { readonly kind: "awaited"; readonly report: PeerReport }
   /** A listed peer runs a recovered or restored cluster, which does not have this member yet. */
   | { readonly kind: "succeeded"; readonly report: PeerReport }
-  /** The member's peers run etcd, which cannot replace a member automatically. */
+  /**
+   * The member has run before and lost its data. Its peers run etcd, which cannot replace a member
+   * automatically.
+   */
   | { readonly kind: "bootstrapped"; readonly row: PeerMember };
 
 const CONFIGURED = { kind: "configured" } as const;

@@ -20,7 +20,10 @@ export interface JoinIncarnationOptions {
   readonly wallMs: number;
 }
 
-/** Returns the record that makes startup move the data aside. Pure. */
+/**
+ * Plans the move to the incarnation `options.wanted`. Returns a rejoin record, which tells the
+ * startup code to move the data aside, or an error if the member cannot join. Pure.
+ */
 export function planJoinIncarnation(
   options: JoinIncarnationOptions,
   reports: readonly PeerReport[],

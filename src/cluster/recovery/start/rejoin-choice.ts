@@ -16,13 +16,19 @@ interface MemberWithoutData extends Provenance, Identity {
   readonly memberCount: number;
 }
 
-/** Whether exactly one of the two clusters was restored. False if both have incarnation IDs. */
+/**
+ * Whether one cluster was restored from a backup and the other began empty. Always false if both
+ * have incarnation IDs, because those can be compared instead.
+ */
 export function isOtherOrigin(self: Provenance, { incarnation, origin }: Provenance): boolean {
   if (incarnation !== undefined && self.incarnation !== undefined) return false;
   return origin !== undefined && origin !== (self.origin ?? origin);
 }
 
-/** Whether the peer has this member's cluster ID or token. Earlier releases report no tokens. */
+/**
+ * Whether the peer has this member's cluster ID or --initial-cluster-token. Also true for a peer of
+ * an earlier release, which does not report its token.
+ */
 export function isRelated(self: Identity, { clusterId, tokenIds }: PeerReport): boolean {
   if (clusterId === self.clusterId || tokenIds === undefined) return true;
   return self.tokenId !== undefined && tokenIds.includes(self.tokenId);

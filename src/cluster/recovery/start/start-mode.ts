@@ -11,7 +11,10 @@ export type StartMode =
   /** Bootstraps a new cluster. Every member must be given the same list (RA-06). */
   { readonly kind: "bootstrap"; readonly members: readonly BootstrapMember[] } | JoinMode;
 
-/** Joining an existing cluster, as its members describe it. `id` is this member's ID there. */
+/**
+ * Joins an existing cluster. The fields come from the cluster's running members, and `id` is the ID
+ * under which they list this member.
+ */
 export interface JoinMode {
   readonly kind: "join";
   readonly clusterId: bigint;

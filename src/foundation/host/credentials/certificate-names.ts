@@ -1,4 +1,7 @@
-/** The names in a certificate, matched by Go's rules, which are stricter than OpenSSL's. */
+/**
+ * Matches host names and addresses against a certificate. It follows Go's rules, as etcd does,
+ * which are stricter than OpenSSL's.
+ */
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 

@@ -1,12 +1,13 @@
-/** The certificates of the clients that are connected, for a warning before one expires. */
+/** Tracks the certificates of connected clients, in order to warn before one expires. */
 import type { X509Certificate } from "node:crypto";
 import { warningPeriodMs } from "./certificate-expiry.ts";
 import { commonNameOf } from "./certificate-names.ts";
 
 const DAY_MS = 86_400_000;
 /**
- * Warn at least this long before expiry. The alert rule uses the same period, so `health` can
- * always show which client triggered the alert.
+ * Warn at least this long before a certificate expires. The Prometheus alert for client
+ * certificates uses the same period, so `holdfast health` can always show which client triggered
+ * it.
  */
 const WARNING_PERIOD_MS_MIN = 7 * DAY_MS;
 

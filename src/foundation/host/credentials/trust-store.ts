@@ -1,4 +1,4 @@
-/** Which CAs are trusted, decided as Go's crypto/x509 decides it. */
+/** Selects the trusted CA certificates in the same way as Go's crypto/x509, which etcd uses. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";

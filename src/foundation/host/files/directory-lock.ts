@@ -117,8 +117,8 @@ function holderOf(descriptor: number): string {
 
 function recordHolder(descriptor: number): void {
   const holder = `${process.pid} ${hostname()}\n`;
-  // Record the holder in the file, but ignore a full disk, which must not prevent a start. The lock
-  // works without the record.
+  // Ignore a full disk, which must not prevent a start. The holder's name is only used in error
+  // messages, and the lock works without it.
   unlessCode(["ENOSPC", "EDQUOT"], () =>
     ftruncateSync(descriptor, writeSync(descriptor, holder, 0)),
   );

@@ -1,4 +1,7 @@
-/** Checks some files repeatedly, and reports a check that hangs because of their file system. */
+/**
+ * Runs a caller's check of some files on request, and remembers the result. A check that does not
+ * finish in time is reported as a hung file system.
+ */
 import { systemClock } from "../system/clock.ts";
 
 /**

@@ -18,7 +18,10 @@ export async function respondsInTime(request: Promise<unknown>): Promise<boolean
   return hasResponded;
 }
 
-/** Settles as `request` does, and calls `onHung` regularly for as long as it is overdue. */
+/**
+ * Waits for a file system request and returns its result. If the request takes longer than
+ * RESPONSE_MS_MAX, calls `onHung`, and then again every REMINDER_MS until it finishes.
+ */
 export async function reportingHang<T>(request: Promise<T>, onHung: () => void): Promise<T> {
   if (await respondsInTime(request)) return await request;
   onHung();

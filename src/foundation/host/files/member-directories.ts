@@ -29,7 +29,10 @@ export async function makeMemberDirectories(directories: MemberDirectories): Pro
   }
 }
 
-/** Locks the data directory and, if it exists, the WAL directory. Rejects as lockDirectory. */
+/**
+ * Locks the data directory and, if it is separate and exists, the WAL directory. Rejects with the
+ * same errors as `lockDirectory`.
+ */
 export async function lockMemberDirectories(
   directories: MemberDirectories,
 ): Promise<DirectoryLock> {

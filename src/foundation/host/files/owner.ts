@@ -1,4 +1,7 @@
-/** Gives files created by an operator's command to the user that the service runs as. */
+/**
+ * When root runs a command that creates files, hands those files over to the user that the service
+ * runs as, so that the service can still open them.
+ */
 import { chownSync, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DATA_NAMES } from "#io";

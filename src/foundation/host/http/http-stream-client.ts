@@ -34,8 +34,8 @@ export interface HttpClientOptions {
   /** Use `tls` for http URLs too. Peers advertise http URLs until their move to TLS is complete. */
   readonly isAlwaysTls?: boolean;
   /**
-   * Set during a transition to the cluster secret. Each connection tries the secret first, and
-   * falls back to the URL's scheme and `tls`.
+   * Set while a running cluster is being switched to a cluster secret. Each connection first tries
+   * TLS with the secret's certificate, and falls back to the URL's scheme and `tls`.
    */
   readonly transition?:
     | {
@@ -327,8 +327,9 @@ function isWhole(body: HttpClientRequest["body"]): body is Buffer | undefined {
 }
 
 /**
- * Writes the body with back-pressure, and stops as soon as any response arrives. The source may
- * reuse a chunk once the next is requested, so small chunks, which may still be queued, are copied.
+ * Writes a streamed request body with back-pressure, and stops as soon as a response arrives.
+ * `body` may reuse a chunk's memory once the next chunk is requested. A small chunk may still be in
+ * the socket's queue at that time, so it is copied.
  */
 async function pump(
   outgoing: ClientRequest,

@@ -19,8 +19,8 @@ export interface HttpStreamServerOptions {
   readonly headersTimeoutMs: number;
   readonly logger: Logger;
   /**
-   * Whether the port is short of connections. If so, each connection is closed after its response.
-   * An etcd peer keeps up to 1 024 idle connections, which would otherwise use up the connection
+   * Whether the port is close to its connection limit. If so, each connection is closed after its
+   * response. An etcd peer keeps up to 1 024 idle connections, which would otherwise use up the
    * limit and lock out Raft streams.
    */
   readonly isCrowded: () => boolean;

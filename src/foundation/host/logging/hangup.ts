@@ -19,7 +19,7 @@ const TOGETHER_MS = 2_000;
  * returned function is called.
  */
 export function handleHangup(): () => void {
-  // The standard streams that are attached to a terminal. Under nohup there are none.
+  // Find the standard streams that are attached to a terminal. Under nohup there are none.
   const descriptors = [0, 1, 2].filter((descriptor) => isatty(descriptor));
   // Also watch for the loss of the controlling terminal. When a shell exits, its terminal may stay
   // open, so `isatty` alone would not notice.

@@ -43,7 +43,10 @@ export class LineWriter implements LineSink {
   #batch: Buffer = Buffer.alloc(0);
   /** Settles when nothing is left to write. Undefined while idle. */
   #writing: Promise<void> | undefined;
-  /** Used to detect a stall: when a line was last written, or was added to an empty backlog. */
+  /**
+   * When the writer last made progress: a line was written, or a line arrived while nothing was
+   * queued. Used to detect a stall.
+   */
   #progressMs = 0;
   #isClosed = false;
   #isReopenDue = false;

@@ -16,7 +16,10 @@ const APPEND = O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK;
 const ROTATION_RETRY_MS = 5_000;
 
 export class LogFile {
-  /** Settles when the backups made so far are compressed and pruned. Never rejects. */
+  /**
+   * Resolves when the old log files from all rotations so far have been compressed or deleted, as
+   * configured. Never rejects.
+   */
   tidied: Promise<void> = Promise.resolve();
   readonly path: string;
   readonly #rotation: LogRotation | undefined;

@@ -1,6 +1,7 @@
 /**
- * Rotates a log file asynchronously, with etcd's settings and backup names. The new file and the
- * backups keep the old file's mode and owner, and a symbolic link to the log stays valid.
+ * Rotates a log file asynchronously. The settings and the names of the rotated files (called
+ * backups) are the same as in etcd. The new file and the backups keep the old file's mode and
+ * owner, and a symbolic link to the log stays valid.
  */
 import { createReadStream, createWriteStream, type Stats } from "node:fs";
 import { open, readdir, realpath, rename, rm, stat, truncate } from "node:fs/promises";

@@ -91,7 +91,10 @@ function problemOf({ name, writer: { failure, rotationError } }: Output): string
   return rotationError ? [`${name} cannot be rotated: ${rotationError.message}`] : [];
 }
 
-/** `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`, for people. */
+/**
+ * Converts a JSON log line to the console format:
+ * `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`.
+ */
 function consoleLine(json: string): string {
   const { level, ts, caller, msg, ...fields } = JSON.parse(json) as Record<string, unknown>;
   const rest = Object.keys(fields).length === 0 ? "" : `\t${JSON.stringify(fields)}`;

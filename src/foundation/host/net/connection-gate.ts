@@ -161,5 +161,8 @@ export class ConnectionGate {
   }
 }
 
-/** Ignore the error: the "close" event that follows handles it. */
+/**
+ * The error handler of a waiting socket. A socket that fails is destroyed, and is skipped when its
+ * turn comes.
+ */
 function ignore(): void {}

@@ -4,8 +4,8 @@ import type { Connection, ConnectionEvents, PeerInfo } from "#io";
 import { systemTimers } from "../system/timers.ts";
 
 /**
- * For a closing connection: the idle timeout while data is still unsent, and the longest time that
- * it keeps reading after everything is sent.
+ * The timeout for closing a connection. While data is still unsent, the connection may be idle for
+ * this long. Once everything is sent, it waits at most this long for the peer to close.
  */
 const LINGER_MS = 10_000;
 /** Once everything is sent, close after this much idle time without waiting for the peer's FIN. */

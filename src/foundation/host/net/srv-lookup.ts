@@ -1,4 +1,7 @@
-/** SRV lookups with resolv.conf's search list, which Node.js applies to address lookups only. */
+/**
+ * Looks up DNS SRV records, trying the search domains from resolv.conf. Node.js itself applies
+ * those domains only to address lookups.
+ */
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { unlessCode } from "#base";
@@ -23,7 +26,10 @@ export interface ResolverConfig {
  */
 const NEGATIVE = new Set<unknown>(["ENOTFOUND", "ENODATA", "ESERVFAIL", "EREFUSED", "EBADNAME"]);
 
-/** The names to ask for, in order, as resolv.conf(5) describes. */
+/**
+ * Expands `name` with the DNS search domains. Returns the names to query, in the order that
+ * resolv.conf(5) specifies.
+ */
 export function searchNames(name: string, config: ResolverConfig): string[] {
   if (name.endsWith(".")) return [name];
   const { file, env } = config;

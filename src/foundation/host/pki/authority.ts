@@ -1,4 +1,8 @@
-/** One port's CAs, one for each secret in the file: issues certificates and checks them. */
+/**
+ * Issues and checks the TLS certificates for either the client port or the peer port. The cluster
+ * secret file holds one secret, or several during a rotation, and a certificate authority (CA) is
+ * derived from each.
+ */
 import { createPublicKey, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
 import type { PeerMismatch } from "#io";
 import { commonNameOf } from "../credentials/certificate-names.ts";
@@ -72,7 +76,7 @@ export interface Holder {
 export class Authority {
   readonly file: SecretFile;
   readonly port: Port;
-  /** One CA per secret in the file, starting with the CA of the current secret. */
+  /** One CA for each secret in the cluster secret file, starting with the current secret's CA. */
   readonly #cas: readonly [Ca, ...Ca[]];
 
   constructor(file: SecretFile, port: Port) {
@@ -85,7 +89,10 @@ export class Authority {
     }) as [Ca, ...Ca[]];
   }
 
-  /** The current CA's certificate. Only its signature differs from one call to the next. */
+  /**
+   * Returns the self-signed certificate of the current secret's CA, as PEM. It is signed again on
+   * each call, so only its signature varies.
+   */
   currentCa(): string {
     return caCertificate(this.#cas[0], this.#cas[0]);
   }
@@ -101,9 +108,9 @@ export class Authority {
   }
 
   /**
-   * Issues a key with a chain that clients can verify with the ca.pem of any secret in the file, or
-   * of a recently dropped secret. The chain is a certificate from the newest CA, followed by each
-   * CA's certificate signed by the next older CA.
+   * Issues a key with a certificate chain. A client can verify the chain with a ca.pem that was
+   * made from any secret in the secret file, or from a recently dropped secret. The chain is a
+   * certificate from the newest CA, followed by each CA's certificate signed by the next older CA.
    *
    * A CA must never sign an older CA. Anyone could keep that certificate, and the older secret
    * would stay trusted after it has been dropped.
@@ -179,7 +186,10 @@ export class Authority {
     return { secretId: ca.secretId, name: commonNameOf(leaf), serial, isIssued, expiresAtMs };
   }
 
-  /** Says why the holder is no longer accepted, or returns undefined. */
+  /**
+   * Returns the reason to refuse a certificate: its secret was dropped, or it was revoked. Returns
+   * undefined if it is still accepted. `learned` holds the revocations that other hosts reported.
+   */
   refusalOf(holder: Holder, learned: readonly LearnedRevocations[] = []): string | undefined {
     const { secretId, name, serial, isIssued } = holder;
     if (!this.#cas.some((ca) => ca.secretId === secretId)) {
@@ -198,7 +208,8 @@ export class Authority {
   peerMismatchOf(leaf: X509Certificate, nowMs: number): PeerMismatch | undefined {
     const { port, secretId: theirs = "" } = claimedIssuerOf(leaf) ?? {};
     if (port !== this.port) return undefined;
-    // A host renews its certificate every hour, so the start date approximates that host's clock.
+    // Estimate the peer's clock from its certificate. A host renews its certificate every hour, and
+    // backdates the start date by CLOCK_SKEW_MS_MAX.
     const skewMs = Math.abs(leaf.validFromDate.getTime() + CLOCK_SKEW_MS_MAX - nowMs);
     if (skewMs > CLOCK_SKEW_MS_MAX && this.holderOf(leaf)?.isIssued === false) {
       return { kind: "clock", seconds: skewMs / 1000 };

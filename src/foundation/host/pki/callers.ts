@@ -3,8 +3,8 @@ import type { Socket } from "node:net";
 import type { Holder } from "./authority.ts";
 
 /**
- * How many issued certificates are remembered after their clients have disconnected. The oldest is
- * dropped first.
+ * How many certificates from `holdfast pki client` are remembered after their clients have
+ * disconnected. The oldest is dropped first.
  */
 export const RECENT_MAX = 1_000;
 

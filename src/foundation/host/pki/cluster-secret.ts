@@ -1,4 +1,4 @@
-/** The cluster secret of a running process, kept up to date with its file. */
+/** Holds the contents of the cluster secret file in memory, and reloads them when it changes. */
 import { codeOf, errorText } from "#base";
 import type { Logger } from "#io";
 import { FileCheck } from "../files/file-check.ts";
@@ -7,7 +7,8 @@ import { readSecretFile, secretFileStamp } from "./secret-file.ts";
 import { formatSecretFile, type LearnedRevocations, type SecretFile } from "./secret-format.ts";
 
 /**
- * The warning about lost revocations lists at most this many names and this many serial numbers.
+ * If a reloaded secret file lacks earlier revocations, a warning lists them. It lists at most this
+ * many names and this many serial numbers.
  */
 const LOST_LOGGED_MAX = 20;
 

@@ -6,7 +6,10 @@ import { createECDH, createPrivateKey, hkdfSync, type KeyObject } from "node:cry
 
 export const SECRET_BYTES = 32;
 
-/** Each port has its own CA, so that a client certificate is worthless on the peer port. */
+/**
+ * The client port and the peer port have separate CAs, so that a client's certificate cannot be
+ * used to connect as a peer.
+ */
 export type Port = "client" | "peer";
 
 const SALT = "holdfast cluster secret v1";

@@ -78,7 +78,8 @@ export class PortCredentials {
   }
 
   /**
-   * Applies changes to the secret file and revocations, and closes connections that they forbid.
+   * Picks up changes to the secret file and to the revocations learned from other hosts. Closes the
+   * connections whose certificates are no longer accepted.
    */
   async refresh(): Promise<void> {
     const { secret, port, logger } = this.#options;

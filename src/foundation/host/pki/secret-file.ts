@@ -6,9 +6,15 @@ import { failureOf, HostError } from "../system/host-error.ts";
 import { FileDraft } from "../files/replace-file.ts";
 import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";
 
-/** The largest secret file. It matches a Kubernetes Secret, and fits 20 000 revocations. */
+/**
+ * The size limit of the secret file. It is the same as that of a Kubernetes Secret, and is enough
+ * for 20 000 revocations.
+ */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** Docker and Podman mount secrets here with mode 0444, for one container's processes only. */
+/**
+ * A secret file in this directory may be world-readable. Docker and Podman mount secrets here with
+ * mode 0444, and only the container's own processes can see them.
+ */
 const CONTAINER_SECRETS = "/run/secrets/";
 const OTHERS_WRITE = 0o002;
 const OTHERS_READ_WRITE = 0o006;

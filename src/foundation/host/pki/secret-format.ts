@@ -1,4 +1,4 @@
-/** The text of a cluster secret file (docs/reference/formats.md#cluster-secret-file). */
+/** Parses and formats the cluster secret file (docs/reference/formats.md#cluster-secret-file). */
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { HostError } from "../system/host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
@@ -29,7 +29,10 @@ export interface SecretFile {
   readonly crossSigned?: readonly string[];
 }
 
-/** The revocations in another host's secret file. They apply to certificates of `secretIds`. */
+/**
+ * The revocations in another host's secret file. They apply only to certificates that were issued
+ * from one of the secrets in `secretIds`.
+ */
 export interface LearnedRevocations extends Pick<SecretFile, "revokedSerials" | "revokedNames"> {
   readonly secretIds: readonly string[];
 }

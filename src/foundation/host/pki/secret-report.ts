@@ -34,7 +34,10 @@ export function summaryOf(file: SecretFile): FileSummary {
   return { current: current.id, next: next?.id, previous: previous?.id, revocations };
 }
 
-/** Adds the report to a peer port. Only a caller with a verified peer certificate may ask. */
+/**
+ * Wraps the peer port's handler, `next`, so that it also serves this host's SecretReport. The
+ * caller must have a verified peer certificate.
+ */
 export function withSecretReport(
   secret: ClusterSecret,
   host: Pick<SecretReport, "name" | "peerUrls">,

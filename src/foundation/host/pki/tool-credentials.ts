@@ -5,7 +5,10 @@ import type { Port } from "./derivation.ts";
 import type { Credentials } from "./port-credentials.ts";
 import type { SecretFile } from "./secret-format.ts";
 
-/** A client certificate for `name`, which may be empty, and the port's CAs. */
+/**
+ * Issues a client certificate with the common name `name`, which may be empty. Returns it with its
+ * key and the CA certificates that verify the servers on `port`.
+ */
 export function toolCredentials(file: SecretFile, port: Port, name: string): Credentials {
   const authority = new Authority(file, port);
   const own = authority.issue({ kind: "transient", name, purposes: ["client"], nowMs: Date.now() });

@@ -163,7 +163,8 @@ function extensionsOf({ subject, issuer, purposes, hosts = [] }: CertificateSpec
 function generalNameOf(given: string): asn.GeneralName {
   const host = given.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, "");
   if (isIP(host) === 0) return new asn.GeneralName({ dNSName: host });
-  // The URL parser rewrites a dotted IPv4 tail in hex, which the library needs.
+  // The ASN.1 library needs IPv6 addresses in pure hex, not in a form such as "::ffff:1.2.3.4". The
+  // URL parser does that conversion.
   const address = isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1);
   return new asn.GeneralName({ iPAddress: address });
 }

@@ -1,4 +1,7 @@
-/** Starts, waits for and replaces Linux processes with more control than node:child_process has. */
+/**
+ * Linux system calls to spawn, reap and exec processes, for cases in which node:child_process gives
+ * too little control.
+ */
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import { call, O_CLOEXEC, O_NONBLOCK, systemError } from "../system/libc.ts";
@@ -127,8 +130,9 @@ export function spawnGroupLeader(words: readonly [string, ...string[]]): number 
 }
 
 /**
- * Returns a function that execs `words` in place of this process, or throws. It searches the PATH
- * of `env` as a shell does. All strings have one byte per character.
+ * Returns a function that replaces this process with the command line `words`, and throws if the
+ * exec fails. It searches the PATH of `env` as a shell does. All strings must be latin1, with one
+ * character for each byte.
  */
 export function prepareExec(words: readonly string[], env: readonly string[]): () => void {
   const path = env.find((entry) => entry.startsWith("PATH="));

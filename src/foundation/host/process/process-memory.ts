@@ -1,4 +1,4 @@
-/** Measures this process's memory, and gives back what it does not need. */
+/** Measures this process's memory use, and returns unused memory to the operating system. */
 import { existsSync, openSync, readSync } from "node:fs";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

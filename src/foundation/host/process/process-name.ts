@@ -1,4 +1,7 @@
-/** The name by which ps, pgrep and killall find this process. Node.js calls it MainThread. */
+/**
+ * Sets the name by which ps, pgrep and killall find this process. Node.js would otherwise name it
+ * "MainThread".
+ */
 import { writeFileSync } from "node:fs";
 import { isSea } from "node:sea";
 import { IS_LINUX } from "#native";

@@ -1,4 +1,7 @@
-/** Linux signals by number. Node has no names for real-time signals, and no access to the mask. */
+/**
+ * Handles, blocks and raises Linux signals by number. Node's own API cannot handle real-time
+ * signals or change the signal mask.
+ */
 import { signalCallback } from "#native";
 import { call } from "../system/libc.ts";
 
@@ -40,7 +43,10 @@ function actionOf(isIgnored: boolean): BigUint64Array {
   return BigUint64Array.of(isIgnored ? SIG_IGN : 0n, 0n, 0n, 0n);
 }
 
-/** Ignores the signals of the set and gives all others their default action, before an exec. */
+/**
+ * Prepares for an exec: ignores the signals in `ignored`, and resets all others to their default
+ * action.
+ */
 export function resetSignalActions(ignored: bigint): void {
   for (let signal = 1; signal <= SIGNAL_MAX; signal += 1) {
     swapAction(signal, actionOf((ignored & signalSet(signal)) !== 0n));

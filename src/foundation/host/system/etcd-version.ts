@@ -1,4 +1,4 @@
-/** The versions of etcd that the server and the tools can respond as. */
+/** The etcd versions that Holdfast's server and tools can emulate. */
 import { getAsset, isSea } from "node:sea";
 
 /** For each minor version of etcd, the newest patch release that Holdfast was compared with. */

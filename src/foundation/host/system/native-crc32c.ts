@@ -1,11 +1,14 @@
-/** CRC-32C with the processor's own instruction, from a prebuilt addon: four times as fast. */
+/**
+ * Loads a prebuilt addon that computes CRC-32C with a CPU instruction. It is four times as fast as
+ * the JavaScript implementation.
+ */
 import { createRequire } from "node:module";
 import { errorText, type NativeCrc32c, useNativeCrc32c } from "#base";
 import { IS_LINUX } from "#native";
 
 /**
- * Speeds up `crc32c` on this thread, on Linux. If the addon does not load, it returns the reason,
- * and `crc32c` goes on in JavaScript.
+ * Makes `crc32c` use the native addon on this thread. Does nothing except on Linux. If the addon
+ * fails to load, returns the reason, and `crc32c` keeps using JavaScript.
  */
 export function loadNativeCrc32c(): string | undefined {
   if (!IS_LINUX) return undefined;

@@ -1,4 +1,7 @@
-/** Lets one host check the certificates that a client has presented to another. */
+/**
+ * Supports hosts that forward a client's requests. The forwarding host keeps the client's
+ * certificate chain and sends it along, so that the receiving host can apply its own checks to it.
+ */
 import { X509Certificate } from "node:crypto";
 import type { PeerInfo } from "#io";
 import type { TlsMaterial } from "./tls-material.ts";

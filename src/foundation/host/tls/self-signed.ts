@@ -14,8 +14,9 @@ export interface CertificateFiles {
 }
 
 /**
- * The key pair in `directory`, generated if it is missing or about to expire. Clients may have
- * pinned the certificate, so it is not renewed any earlier. Call it at least once an hour.
+ * Returns the paths of the certificate and key in `directory`. Generates them first if they are
+ * missing or expire within two hours. Clients may have pinned the certificate, so it is not renewed
+ * any earlier. Call this at least once an hour.
  */
 export async function keepSelfSigned(
   directory: string,

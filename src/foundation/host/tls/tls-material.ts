@@ -39,7 +39,10 @@ export interface TlsOptions extends TlsProtocol {
   /** Require client certificates. Without `trustedCaFile`, the system's CAs verify them. */
   readonly clientCertAuth?: boolean;
   readonly crlFile?: string;
-  /** The other side's certificate must match one of these. At most one list may be set. */
+  /**
+   * The remote side's certificate must have one of these common names, or be valid for one of
+   * `allowedHostnames`. At most one of the two lists may be set.
+   */
   readonly allowedCommonNames?: readonly string[];
   readonly allowedHostnames?: readonly string[];
   /** Check a client's source address against its certificate, as etcd does for peers (TL-03). */
@@ -295,7 +298,10 @@ export class TlsMaterial {
     return revocationBy(this.revokedSerials, chain) ?? revocationBy(this.#alsoRevoked, chain);
   }
 
-  /** Says why the allowed names exclude the other side's certificate, or returns undefined. */
+  /**
+   * Checks the remote side's certificate against the allowed common names or hostnames. Returns the
+   * reason to refuse it, or undefined.
+   */
   disallowedName(leaf: X509Certificate): string | undefined {
     const { allowedCommonNames: commonNames = [], allowedHostnames: hosts = [] } = this.#options;
     if (commonNames.length > 0 && !commonNames.includes(commonNameOf(leaf))) {

@@ -1,8 +1,8 @@
 /**
- * During a transition, a port accepts both the cluster secret and its previous setup: plain text,
- * or a separate certificate. A port with two certificates must present the one that the caller
- * trusts. Members that have the secret announce it in their ClientHello, and every other caller
- * gets the old certificate.
+ * Lets a running cluster switch to a cluster secret. During this transition, a port accepts both
+ * the secret and its previous setup: plain text, or a separate certificate. A port with two
+ * certificates must present the one that the caller trusts. Members that have the secret announce
+ * it in their ClientHello, and every other caller gets the old certificate.
  */
 import type { Socket } from "node:net";
 import type { TlsMaterial } from "./tls-material.ts";
