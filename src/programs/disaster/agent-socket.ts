@@ -1,6 +1,7 @@
 /**
- * How `holdfast disaster` talks to a running agent or member: one JSON line each way, on a unix
- * socket in the data directory. Whoever can open it could also recover the files directly.
+ * How `holdfast disaster` talks to a running agent or member: one request line and one line of JSON
+ * in reply, on a unix socket in the data directory. The socket needs no authentication, because
+ * whoever can open it could also recover the files directly.
  */
 import { randomInt } from "node:crypto";
 import { chmodSync, existsSync, rmSync } from "node:fs";

@@ -25,7 +25,8 @@ export async function compareHashes(
   const divergent = divergentIn(intact);
   const sound = intact.filter(({ log }) => !divergent.has(log.memberId));
   const best = mostAdvanced(sound);
-  // Skip forked survivors, whose hashes differ without any corruption.
+  // Skip survivors on another side of a fork. They applied different writes, so their hashes differ
+  // even if nothing is corrupt.
   const trusted = best === undefined ? [] : sameTimeline(best, sound);
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));

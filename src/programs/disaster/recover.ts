@@ -64,8 +64,9 @@ import { pause, type SurvivorPaths, readSurvivor, type Survivor } from "./surviv
 import { type IntactSurvivor, isIntact } from "./verdict.ts";
 
 /**
- * A recovery adds this to the revision, as etcd's documentation advises. No member lags by this
- * many writes, and revisions stay below 2^53 for nine million recoveries.
+ * A recovery adds this to the revision, as etcd's documentation advises, so that clients never see
+ * the revision go backward. No member lags by this many writes, and revisions stay below 2^53 for
+ * nine million recoveries.
  */
 export const REVISION_BUMP = 1_000_000_000;
 
@@ -74,7 +75,10 @@ const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 export interface RecoverOptions {
   readonly disk: Disk;
-  /** The result of `permitToBegin` for a state that has all writes in the survivor's log. */
+  /**
+   * Permission to replace the survivor's data. The caller gets it by calling `permitToBegin` for a
+   * state that has all writes in the survivor's log.
+   */
   readonly permit: Permit;
   /** The highest revision on other hosts and in backups. The new cluster starts above it. */
   readonly revisionSeen?: number;
@@ -90,7 +94,10 @@ export interface RecoverOptions {
   readonly onStep: (text: string) => void;
 }
 
-/** Recovers with an operator's consent to discard the writes in `shown`. `text` is the summary. */
+/**
+ * Recovers `survivor` after the operator has agreed to discard the writes in `shown`. Returns the
+ * recovered member and a summary to print.
+ */
 export async function recoverByConsent(
   survivor: IntactSurvivor,
   { shown, ...options }: Omit<RecoverOptions, "disk" | "permit"> & Pick<DisasterPlan, "shown">,
@@ -313,7 +320,8 @@ function recordSuccession(
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   const earlier = ancestorsIn(backend.get("cluster", CLUSTER_ANCESTRY));
-  // A copy does not succeed its original, so a restore must never prefer its backups.
+  // A recovered copy of a cluster that still runs elsewhere gets no ancestors. Otherwise a restore
+  // would take it for the original's successor, and prefer its backups to those of the original.
   writeAncestors(
     backend,
     clusterId,

@@ -19,7 +19,10 @@ interface Closable {
   close(): void;
 }
 
-/** Runs in the member: opens the socket while it is requested. Throws if watching fails. */
+/**
+ * Keeps a member's recovery socket open for as long as `directory` contains the request file that
+ * `holdfast disaster` creates. Throws if the directory cannot be watched.
+ */
 export function openOnRequest(
   directory: string,
   open: () => Promise<Closable>,
@@ -56,7 +59,10 @@ export function openOnRequest(
   };
 }
 
-/** Runs in the command: requests the socket, and calls `use` once it exists or WAIT_MS is over. */
+/**
+ * Asks the member that runs on `directory` to open its recovery socket, by creating a request file
+ * there. Calls `use` as soon as the socket exists, or after WAIT_MS if it does not appear.
+ */
 export async function withRequestedSocket<T>(directory: string, use: () => Promise<T>): Promise<T> {
   const { socketRequest, agentSocket } = pathsOf(directory);
   // Remove the file and create it exclusively, so that no symbolic link is followed. The

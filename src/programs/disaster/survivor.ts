@@ -99,7 +99,7 @@ export interface Survivor extends SurvivorPaths {
   /** Which writes the member has. Unknown if its store or WAL cannot be read. */
   readonly storedWrites: StoredWrites;
   readonly repair: RepairFacts;
-  /** The cluster's members as this one last knew them, sorted by ID. */
+  /** The cluster's members as the inspected member last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
   /** The IDs of the members that were started with --replica, and are learners. */
   readonly replicas: readonly bigint[];
@@ -107,7 +107,7 @@ export interface Survivor extends SurvivorPaths {
   readonly currentAtMs: number | undefined;
   /** Whether the member joined as a learner and never caught up. If so, it may lack any data. */
   readonly isIncomplete: boolean;
-  /** The IDs of members marked as corrupt, as far as this one knows. */
+  /** The IDs of members marked as corrupt, as far as the inspected member knows. */
   readonly divergent: readonly bigint[];
   /** The path of the store that was read; undefined if there is none. */
   readonly storeDirectory: string | undefined;

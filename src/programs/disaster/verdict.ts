@@ -1,5 +1,7 @@
 /**
- * Compares stopped members by the rules of #recovery, and adds what only their files show. No I/O.
+ * Chooses which stopped member to recover from, and reports which writes may be lost. It uses the
+ * rules that #recovery applies to running hosts, and also considers what only a member's files
+ * show, such as corruption. No I/O.
  *
  * An acknowledged write is on a majority of the voters. So if fewer than a majority are lost, some
  * survivor has it, and the most advanced survivor has all such writes.
@@ -141,7 +143,8 @@ export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor |
 
 function isBehind(one: Survivor, other: Survivor): boolean {
   if (standing(one.storedWrites, other.storedWrites) === "behind") return true;
-  // If the lineages cannot be compared, let the caller order the survivors by their logs. A stopped
+  // If the lineages (the records of which writes each member has) cannot be compared, let the
+  // caller order the survivors by their logs. Their revisions would mislead, because a stopped
   // member's store may lack recent writes.
   if (coverage(one.storedWrites.logged, other.storedWrites.logged) === "unknown") return false;
   return isAhead(factsOf(other), factsOf(one));

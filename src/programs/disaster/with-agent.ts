@@ -1,4 +1,7 @@
-/** Both sides of `holdfast disaster` on a running host: the command, and the agent or member. */
+/**
+ * Recovery on a host whose agent or member is running. `holdfast disaster` shows the plan and asks
+ * the operator to confirm it, and the running process carries it out.
+ */
 import type { DisasterPlan } from "#recovery";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
 import { recoverByConsent } from "./recover.ts";
@@ -41,7 +44,9 @@ export async function recoverThroughAgent(
   return confirm(directory, rest, dialog, HALF_DONE);
 }
 
-/** Shows the offer, and has the agent carry it out if the operator agrees. */
+/**
+ * Shows the action that the agent proposes, and has the agent carry it out if the operator agrees.
+ */
 async function confirm(
   directory: string,
   { text, offer }: AgentReply,

@@ -5,10 +5,12 @@
  * alarm for any member ID, though, so the set has a limit (ALARMS_MAX). The limit is part of the
  * state machine: every member rejects the same entry.
  *
- * Optional alarms, which older releases skip, are kept apart and never affect the required ones.
- * Required alarms must follow the rules of 0.1.0, or stored entries would apply differently.
+ * An alarm is "optional" if older releases skip it, and "required" otherwise. Optional alarms are
+ * kept apart and never affect required alarms. Those must follow the rules of release 0.1.0, or
+ * entries already in a log would apply differently.
  *
- * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
+ * Covers MA-01 and MA-02. Each row of the `alarm` table has an encoded AlarmMember as its key, and
+ * an empty value.
  */
 import { type Backend, type Row, scanAll } from "#backend";
 import { unlessMalformed } from "#base";
@@ -74,7 +76,10 @@ export function openAlarms(backend: Backend): AlarmSet {
   return new StoredAlarms(required, optional);
 }
 
-/** The rows of the table whose keys end with `suffix`. */
+/**
+ * The alarms whose keys in the `alarm` table end with `suffix`. The suffix separates optional
+ * alarms, which older releases skip, from required alarms.
+ */
 class AlarmRows {
   /** Invariant: this list holds exactly the alarms in the table's rows, without duplicates. */
   readonly alarms: AlarmMember[] = [];

@@ -1,4 +1,7 @@
-/** Alarms as a stored feature. A restored cluster raises an alarm again if its cause remains. */
+/**
+ * Defines how alarms are applied, audited, restored and exported. A restore drops all alarms; the
+ * restored cluster raises an alarm again if its cause remains.
+ */
 import { EtcdError } from "#errors";
 import { type AuditLineFields, idText, type StoredFeature } from "#feature";
 import {

@@ -1,6 +1,7 @@
 /**
- * The row `confState` of table `meta`: raftpb.ConfState as JSON, under etcd's names.
- * Its ids are bare numbers up to 2^64 - 1, which JSON.parse alone would round (DV-10).
+ * Encodes and decodes the Raft configuration in row `confState` of table `meta`. The row is a
+ * raftpb.ConfState as JSON, with etcd's field names. Its member IDs are unquoted numbers up to 2^64
+ * - 1, which JSON.parse would round (DV-10).
  */
 import { parseJson } from "#base";
 import type { ConfState } from "#wire";

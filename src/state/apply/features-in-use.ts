@@ -1,7 +1,8 @@
 /**
- * Updates the feature record while applying the entry that begins or ends a feature's use. The
- * leader proposes its own update only later. A member that was downgraded in between would
- * otherwise serve without a feature that is in use, or stop because of one that no longer is.
+ * Keeps the replicated list of features in use (the feature record) up to date, by changing it
+ * while applying the entry that begins or ends a feature's use. The leader proposes its own update
+ * only later. A member that was downgraded in between would otherwise serve without a feature that
+ * is in use, or stop because of a feature that is no longer used.
  *
  * The record is not part of the state digest, so members of earlier releases can skip this step. An
  * updated record is marked `isAmended`, which makes the leader replicate a complete record for
@@ -12,7 +13,9 @@ import { NEGOTIATED_FEATURES, type States } from "./stored-features.ts";
 
 export class FeaturesInUse {
   readonly #stored: States;
-  /** The record's text that `#listed` was read from. */
+  /**
+   * The feature record's JSON when `#listed` was last parsed from it, to avoid parsing it again.
+   */
   #text: string | undefined;
   #listed: readonly string[] = [];
 

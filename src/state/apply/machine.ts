@@ -184,7 +184,8 @@ class StateMachine implements Machine {
 
   advance(index: number, term: number): void {
     if (index <= this.#backend.applied.index) return;
-    // Each term begins with an empty entry, which is applied through this method.
+    // Each term begins with an empty entry, which is applied through this method. So this is where
+    // the bootstrap record learns that the first leader has been elected.
     this.bootstrap.enterTerm(term);
     this.#setApplied(index, term, undefined);
   }

@@ -1,6 +1,7 @@
 /**
- * Rows of the tables `members` and `members_removed`: id in hex -> JSON. The id
- * in the JSON is a bare number up to 2^64 - 1, which JSON.parse alone would round (DV-10).
+ * Stores the cluster's membership. Table `members` maps a member ID in hex to the member's JSON
+ * record, and table `members_removed` lists the IDs of removed members. The ID in the JSON is an
+ * unquoted number up to 2^64 - 1, which JSON.parse would round (DV-10).
  */
 import { parseJsonObject, stringsOf } from "#base";
 import { type Backend, scanAll } from "#backend";

@@ -18,7 +18,10 @@ export function unitsToRead(record: Buffer): number {
   return 1 + record.length / BYTES_PER_UNIT;
 }
 
-/** Prefetches records ahead of a loop that reads them, whenever the store is cold. */
+/**
+ * Prefetches records ahead of a loop that reads them, so that the loop does not block on the disk.
+ * Does nothing unless the store is cold, which means that reads are missing the page cache.
+ */
 export class RecordsAhead {
   readonly #store: Prefetching;
   readonly #refs: readonly RecordRef[];

@@ -1,4 +1,7 @@
-/** Read-only transactions. They bypass the log and yield periodically, but read one revision. */
+/**
+ * Runs read-only transactions, which do not go through the Raft log. A large one yields to the
+ * event loop periodically, but still reads the store as it was when the transaction began.
+ */
 import { type Sliced, SlicedTask, WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { Store } from "#mvcc";

@@ -52,7 +52,8 @@ export class ResponseRecords {
     const query = queryOf(request, view.revision);
     yield* waitFor(view.prefetching.prepareCount(query));
     response.count = view.count(query);
-    // Counting at a past revision can take a whole slice, so charge all of the remaining budget.
+    // Counting a range at a past revision can be slow. Charge it all of the remaining work budget,
+    // which forces a yield to the event loop.
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;

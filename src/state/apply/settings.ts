@@ -1,7 +1,10 @@
 import { RESPONSE_BYTES_MAX } from "#base";
 import type { ResponseSettings } from "./response-records.ts";
 
-/** Settings for responses and for the work done between yields. They never affect the state. */
+/**
+ * Limits on the size of a response, and on the work done before yielding to the event loop. Members
+ * may use different values, because these limits never affect the replicated state.
+ */
 export interface ApplySettings extends ResponseSettings {
   /** How many keys are deleted, compared or read before yielding to the event loop. */
   readonly sliceUnits: number;

@@ -1,6 +1,7 @@
 /**
- * The features that have replicated state. Apply, the audit log, restore, export, import and
- * negotiation all work from this table, so a new feature is entered in this file alone.
+ * Lists the features that have replicated state, such as leases and authentication. Applying
+ * entries, the audit log, restore, export, import and feature negotiation all use this list, so a
+ * new feature needs to be registered only in this file.
  */
 import { ALARM_FEATURE, type AlarmResult, type AlarmSet } from "#alarm";
 import { AUTH_FEATURE, type AuthResult, AuthStore } from "#auth";
@@ -14,7 +15,10 @@ import type { RaftOperation } from "#wire";
 import { recordFeature, StoredRecord } from "./stored-record.ts";
 import { VOTER_ZONES_FEATURE, VoterZones } from "./voter-zones.ts";
 
-/** Add rows at the end. Members announce a negotiated feature by its name, so never rename one. */
+/**
+ * All stored features, by name. Add new features at the end. Never rename one, because members use
+ * these names to tell each other which features they support.
+ */
 export const STORED_FEATURES = {
   alarms: ALARM_FEATURE,
   auth: AUTH_FEATURE,
@@ -76,7 +80,7 @@ export const NEGOTIATED_FEATURES = FEATURE_ROWS.flatMap(({ name, downgrade }) =>
   downgrade === "compatible" ? [] : [{ name, ...downgrade }],
 );
 
-/** The names that this release announces to its peers. */
+/** The names of the features that a member of this release tells its peers it supports. */
 export const PEER_FEATURES: readonly string[] = NEGOTIATED_FEATURES.map(({ name }) => name);
 
 /** Lets every feature correct a store that etcd has written. */

@@ -1,4 +1,7 @@
-/** A replicated record (RECORDS in #wire) as a stored feature. */
+/**
+ * Stores a cluster-wide text value, such as the fleet record, in one row of the `cluster` table.
+ * RECORDS in #wire defines each such record's key, and how an update is applied to it.
+ */
 import type { Backend } from "#backend";
 import type { StoredFeature } from "#feature";
 import { type RecordName, RECORDS } from "#wire";

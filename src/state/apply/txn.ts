@@ -1,10 +1,11 @@
 /**
- * Transactions: decide, check, then execute.
+ * Runs a transaction in three phases: decide, check, then execute.
  *
- * All comparisons, those of nested transactions too, are decided on the state before the first
- * operation (TX-09). Then everything that could refuse is checked on that same state (TX-13). Only
- * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
- * cover ranges of any size, so they run in slices.
+ * First all comparisons, including those of nested transactions, are evaluated against the state
+ * before the transaction (TX-09). Then every operation that could fail is checked against that same
+ * state (TX-13). Only then is anything written, so a transaction is never partly applied.
+ * Comparisons, deletes and reads can cover ranges of any size, so they periodically yield to the
+ * event loop.
  */
 import { assert, type Sliced, waitFor, type WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";

@@ -91,8 +91,9 @@ export interface Machine {
   readonly v2: V2Reader;
   readonly quotas: QuotaReader;
   /**
-   * 16 random hex digits that distinguish clusters with the same ids and revisions. A restore gets
-   * a new one (docs/concepts.md#incarnation). Undefined until decided.
+   * 16 random hex digits that distinguish clusters with the same IDs and revisions. A restored
+   * cluster gets a new value (docs/concepts.md#incarnation). Undefined until the entry that sets it
+   * has been applied.
    */
   readonly incarnation: string | undefined;
   /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */

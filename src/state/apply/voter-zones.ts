@@ -1,7 +1,8 @@
 /**
- * A fleet's voter zones as a negotiated feature. They are a field of the fleet record, which every
- * release stores. They still need negotiation, because a leader before 0.5.0 would promote or
- * remove the replicas.
+ * Registers voter zones (the zones whose hosts may become voters) as a feature that every member
+ * must support before it is used. The zones are a field of the fleet record, which every release
+ * stores. But a leader before 0.5.0 ignores the field, and would promote or remove the replicas in
+ * the other zones.
  */
 import { parseJsonObject, stringsOf } from "#base";
 import type { StoredFeature } from "#feature";
@@ -12,7 +13,7 @@ const CLEAR = "run `holdfast ctl fleet voter-zones --clear`";
 
 export class VoterZones {
   readonly #fleet: StoredRecord;
-  /** The record's text that `#fields` were read from. */
+  /** The fleet record's JSON when `#fields` was last parsed from it, to avoid parsing it again. */
   #text: string | undefined;
   #fields = { isSet: false, lastIndex: 0 };
 

@@ -29,11 +29,13 @@ export function writeAuthMode(backend: Rows, mode: "off" | "on"): void {
 }
 
 /**
- * Adds the enforcement row if authentication is on and the row is missing. Each member does this
- * when it first opens the store, so call it before entries are applied, outside the state digest.
+ * If authentication is on, makes sure that the store has the row that says whether it is enforced
+ * or suspended. Each member does this when it first opens the store, so call it before entries are
+ * applied, outside the state digest.
  *
- * etcd never updates the state digest, and Holdfast after 0.1.0 writes the enforcement row no later
- * than the digest. So a store with a current digest is from 0.1.0, and any other is from etcd.
+ * A store without the row was last written either by Holdfast 0.1.0, which did not enforce
+ * authentication, or by etcd, which did. The state digest tells them apart: 0.1.0 kept it current,
+ * and etcd never updates it. Later releases write the row no later than the digest.
  */
 export function migrateAuthMode(backend: Rows & Pick<Backend, "applied">): void {
   if (readAuthMode(backend) === "off" || backend.get("auth", ENFORCEMENT_KEY) !== undefined) return;

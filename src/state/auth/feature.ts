@@ -1,4 +1,7 @@
-/** Users, roles and the authentication switch as a stored feature. */
+/**
+ * Defines how users, roles and the authentication setting are changed by log entries, audited,
+ * restored and exported.
+ */
 import { latin1FromBytes } from "#base";
 import { clip, type AuditLineFields, rangeFields, type StoredFeature } from "#feature";
 import type { AuthRequest, OperationOf } from "#wire";
@@ -38,7 +41,8 @@ export const AUTH_FEATURE: StoredFeature<AuthStore, OperationOf<"auth">, AuthRes
     return { warning: "authentication was suspended by a restore, and etcd will enforce it" };
   },
   afterEtcd(backend, source) {
-    // etcd enforced authentication, so keep it on even if it was suspended before an export.
+    // The store comes from etcd, which enforces authentication whenever it is enabled. Keep
+    // enforcing it, even if Holdfast had suspended it before the store was exported to etcd.
     if (source === "import" && readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
   },
   downgrade: { isInUse: (store) => store.isUsed, fence: "permanent" },

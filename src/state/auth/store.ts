@@ -1,6 +1,6 @@
 /**
- * Users, roles and the auth revision: etcd's tables `auth`, `authUsers` and `authRoles`, held in
- * memory and written through. changes.ts has the rules for changing them.
+ * Stores users, roles and the auth revision in etcd's tables `auth`, `authUsers` and `authRoles`.
+ * Reads are served from a copy in memory. changes.ts has the rules for changing them.
  */
 import { type Backend, scanAll } from "#backend";
 import { bytesFromLatin1, type Key } from "#base";

@@ -1,6 +1,8 @@
 /**
- * <data>/member/epoch (docs/internals/integrity.md): the boot epoch (a count of starts), the recent
- * starts, and why the member is quarantined, if it is. Checksummed JSON (sealed-file.ts).
+ * Reads and writes the file <data>/member/epoch, which helps to detect that a member's disk was
+ * rolled back (docs/internals/integrity.md). It holds the boot epoch (how often the member has
+ * started), a list of recent starts, and why the member is quarantined, if it is. The format is
+ * checksummed JSON (sealed-file.ts).
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";

@@ -50,8 +50,8 @@ export async function prepareDataDirectory(
     await disk.syncDirectory(parentOf(directory));
   }
   await checkFormat(disk, paths, { repairs: true });
-  // Create the guard against etcd last. Earlier releases would mistake a directory that holds only
-  // the guard for etcd's data.
+  // Finally, create the guard that keeps etcd from starting on this directory. If it came first, a
+  // crash could leave only the guard, which earlier releases would mistake for etcd's data.
   await guardAgainstEtcd(disk, root);
   return paths;
 }

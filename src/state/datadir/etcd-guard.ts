@@ -37,14 +37,20 @@ const STAND_IN = Buffer.from(
     "If it is still here after a finished export to etcd, delete it.\n",
 );
 
-/** What is at `member/snap/db`. */
+/**
+ * Returns what `member/snap/db` is: etcd's database file, the guard directory that keeps etcd from
+ * starting, or nothing.
+ */
 export async function findEtcdStore(disk: Disk, root: string): Promise<"file" | "guard" | "none"> {
   const path = pathsOf(root).etcdStore;
   if (!(await disk.exists(path))) return "none";
   return (await isDirectory(disk, path)) ? "guard" : "file";
 }
 
-/** Whether the directory at `path` is a guard, or a copy of one under any name. */
+/**
+ * Whether `path` is the guard directory that keeps etcd from starting on Holdfast's data. It is
+ * recognized by its README, so a copy under another name matches too.
+ */
 export async function isEtcdGuard(disk: Disk, path: string): Promise<boolean> {
   const note = await disk.readFile(`${path}/README`).catch(ignoring("ENOENT", "EISDIR"));
   return note?.toString().startsWith(GUARD_OWNER) === true;

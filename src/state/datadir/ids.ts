@@ -1,5 +1,5 @@
 /**
- * Member and cluster ids, as etcd derives them, so that the same flags give the same ids.
+ * Derives member and cluster IDs exactly as etcd does, so that the same flags give the same IDs.
  */
 import type { Digests } from "#io";
 

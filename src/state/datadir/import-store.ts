@@ -198,8 +198,9 @@ function isOwnMeta(table: EtcdTable, row: BucketRow): boolean {
 }
 
 /**
- * Returns the lease row to store, restoring a checkpoint that was hidden from etcd. The checkpoint
- * is not restored if etcd has run since, because etcd may have renewed the lease.
+ * Returns the lease row to store. A snapshot that Holdfast made for etcd keeps each lease's
+ * remaining TTL (its checkpoint) in a form that etcd ignores. This function restores the
+ * checkpoint, unless etcd has applied entries since and so may have renewed the lease.
  */
 function storedLease(value: Buffer, { index }: AppliedPoint): Buffer {
   const lease = decodeHiddenLease(value);

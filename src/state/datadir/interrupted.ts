@@ -1,4 +1,7 @@
-/** Finishes interrupted renames. Every process does this before it reads a data directory. */
+/**
+ * Finishes a conversion, recovery or move that crashed partway through renaming files. Every
+ * process does this before it reads a data directory.
+ */
 import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
 import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
 

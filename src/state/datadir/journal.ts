@@ -39,7 +39,7 @@ export interface Journal {
   /** A "move" and a "rejoin" only set files aside. The others also install new ones. */
   readonly kind: "conversion" | "recovery" | "move" | "rejoin";
   readonly renames: readonly Rename[];
-  /** Working directories, removed with the journal. */
+  /** Temporary directories that are removed when the renames are finished or abandoned. */
   readonly scratch?: readonly JournalPath[];
 }
 
@@ -52,8 +52,8 @@ interface StoredJournal extends Journal {
 }
 
 /**
- * This prefix makes the file fail its checksum in releases up to 0.5.0, so they refuse to start.
- * Its length is part of the format.
+ * The first line of the journal file. Releases up to 0.5.0 cannot finish a journal; this line makes
+ * the file fail their checksum test, so they refuse to start. Its length is part of the format.
  */
 const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than 0.5.0 here.\n");
 
@@ -179,7 +179,8 @@ async function complete(
 async function removeJournal(place: DataPlace, { kind, scratch = [] }: Journal): Promise<void> {
   const { disk, paths } = place;
   for (const path of scratch) await removeDurably(disk, pathOf(place, path));
-  // After a rejoin, etcd stays locked out until the new `member` directory has its guard.
+  // Remove the temporary file that keeps etcd from starting. After a rejoin, leave it until the new
+  // `member` directory has its own guard against etcd.
   if (kind !== "rejoin") await endRenames(disk, paths.root);
   await removeDurably(disk, paths.journal);
 }

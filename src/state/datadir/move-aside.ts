@@ -1,6 +1,6 @@
 /**
- * Moves all of a member's data aside, in one journal. A separate WAL is moved file by file, because
- * its directory holds a lock and may be a mount point.
+ * Atomically moves all of a member's data aside (journal.ts). A separate WAL is moved file by file,
+ * because its directory holds a lock and may be a mount point. The data ends up in:
  *
  *   <data>/member.quarantine-<label>        after a move or a rejoin
  *   <wal>/<file>.quarantine-<label>
@@ -61,8 +61,9 @@ export function moveMemberAside(
 }
 
 /**
- * Performs a move that an earlier run has already decided and recorded. It takes no permit, so
- * index.ts must not export it.
+ * Moves the member's data aside without checking a permit. Call it directly only to finish a move
+ * that an earlier run has decided and recorded. index.ts must not export it, so that other modules
+ * cannot skip the check.
  */
 export async function resumeMove(
   place: DataPlace,
@@ -104,7 +105,8 @@ async function quarantine(place: DataPlace, { kind, label }: Quarantine): Promis
     ...(await separateWalFiles(place)).map((name): JournalPath => `<wal>/${name}`),
   ]);
   const targetOf = (source: JournalPath): JournalPath => `${source}${suffix}`;
-  // Labels have a resolution of one second, so two moves can have the same label.
+  // If a target already exists, lengthen the suffix. The label in it is a time in seconds, so two
+  // moves can have the same label.
   while ((await existing(place, sources.map(targetOf))).length > 0) suffix += "+";
   await runJournal(place, { kind, renames: sources.map((from) => ({ from, to: targetOf(from) })) });
   return member + suffix;

@@ -54,7 +54,10 @@ export class OldCluster {
     }
   }
 
-  /** The snapshot's lineage. Writes applied by etcd or an earlier release are not in any span. */
+  /**
+   * Which writes the snapshot holds. Writes applied by etcd or by an earlier release were not
+   * recorded, so none of the lineage's spans covers them.
+   */
   get lineage(): Lineage {
     return LineageRecorder.open({
       applied: { index: this.#appliedIndex, term: this.#appliedTerm },

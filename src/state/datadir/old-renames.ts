@@ -1,7 +1,8 @@
 /**
- * Finishes the renames that a release up to 0.5.0 left half done, by handing the rest to the
- * journal. An interrupted rejoin of such a release needs nothing here: rejoin.json is unchanged,
- * and a move can be repeated.
+ * Finishes the file renames of a conversion, move or recovery that was interrupted under a release
+ * up to 0.5.0. Those releases recorded their progress in other formats, so this file works out the
+ * remaining renames and has journal.ts perform them. An interrupted rejoin needs nothing here,
+ * because the format of rejoin.json has not changed and its renames can be repeated.
  */
 import { parentOf } from "#base";
 import { type Area, renameIn } from "./etcd/conversion.ts";
@@ -47,8 +48,8 @@ export async function finishOldMove(place: DataPlace): Promise<Finished> {
   const suffix = (await readWhole(disk, oldMove))?.toString();
   if (suffix === undefined) return undefined;
   if (suffix === "") throw stuck(place.paths, "move", `${oldMove} is damaged`);
-  // Finish only a move that is half done. A member that has not been moved yet, or was created
-  // after the move, may have been run since without an agent.
+  // Finish the move only if it is half done. If `member` has not been moved yet, or was created
+  // after the move, it may since have been run without an agent and hold new writes.
   const isHalfDone = (await disk.exists(member + suffix))
     ? await isVacant(disk, member)
     : await disk.exists(rejoin + suffix);
@@ -116,7 +117,8 @@ async function followPlan(place: DataPlace, { keptDirectory, log }: Plan): Promi
   }
   const ready: JournalPath = `<data>/${entryName("oldRecovery")}`;
   if (await has(`${ready}/member`)) renames.push(...between(ready, "<data>", ["member"]));
-  // List no scratch directories: if the journal is dropped, the next attempt needs the new files.
+  // Do not pass the directories with the new files as `scratch`. After a crash before the first
+  // rename they would be deleted, and the next attempt still needs them.
   await runJournal(place, { kind: "recovery", renames });
   if (wal !== undefined) await removeDurably(place.disk, pathOf(place, wal.draft));
 }

@@ -1,6 +1,7 @@
 /**
- * This member's identity and its last known member list, kept outside the store and the WAL so that
- * it can find its peers if either is lost. Only a hint, never authoritative.
+ * Reads and writes peers.json, which holds this member's identity and its last known member list.
+ * The file is separate from the store and the WAL, so that the member can still find its peers if
+ * either is lost. The list may be out of date, so it is only a hint.
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
@@ -15,7 +16,10 @@ export interface KnownPeers {
   readonly id: bigint;
   /** Includes this member. */
   readonly members: readonly PeerMember[];
-  /** The cluster incarnation ID of this data. Missing until applied, and in Holdfast 0.1.0. */
+  /**
+   * The ID of the cluster incarnation that this data belongs to. Missing until the member has
+   * applied the entry that sets it, and in files written by Holdfast 0.1.0.
+   */
   readonly incarnation?: string | undefined;
   /** Whether the joined cluster began empty or restored. Known before any data is received. */
   readonly origin?: ClusterOrigin | undefined;

@@ -24,7 +24,10 @@ import { readWhole, writeWhole } from "./whole-file.ts";
 
 /** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
-/** The content of the marker file `waived`, which exempts a moved-aside copy from KEPT_MAX. */
+/**
+ * The content of the marker file `waived`. Moved-aside data that contains this file is never
+ * deleted automatically.
+ */
 const DISCARD_MARKER_TEXT =
   "This data may hold writes that its cluster lacks. Only you delete it.\n";
 

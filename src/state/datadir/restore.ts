@@ -72,7 +72,10 @@ export interface RestoreOptions {
    * The name under which the old cluster stored backups. Used if its data has no incarnation ID.
    */
   readonly parent?: string | undefined;
-  /** Returns the permit to start a new incarnation from the restored writes, or throws. */
+  /**
+   * Called with the writes that the restored data holds. Returns permission to start a new cluster
+   * from them, or throws to refuse the restore.
+   */
   readonly permit: (restored: Lineage) => Permit;
   /** Applies later log entries to the imported store, and resolves with its revision after them. */
   readonly replay?: ((backend: Backend) => Promise<number>) | undefined;

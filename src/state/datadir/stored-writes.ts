@@ -20,7 +20,11 @@ export interface KnownStoredWrites {
   readonly logged: Lineage;
 }
 
-/** Adds the unapplied log `entries` to the store's lineage. They are committed up to `commit`. */
+/**
+ * Returns which writes a member holds, by adding the log `entries` that it has not applied yet to
+ * those in its store. `logged` includes all entries, and `committed` only those up to index
+ * `commit`.
+ */
 export function storedWritesOf(
   applied: Pick<LineageRecorder, "copy">,
   entries: readonly Entry[],

@@ -151,7 +151,10 @@ function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOption
   );
 }
 
-/** Empties table `local`, except for dictionaries and the row of the received index checkpoint. */
+/**
+ * Deletes the sender's private rows from table `local`. Keeps the compression dictionaries, which
+ * are needed to read values, and the row that describes the received key index checkpoint.
+ */
 function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
   const rows = [...scanAll(backend, "local")];
   for (const { key, value } of rows) {

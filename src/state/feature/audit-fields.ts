@@ -1,4 +1,7 @@
-/** Fields for the audit log. Each is picked by name, so that no value or password gets in. */
+/**
+ * Helpers that format keys, names and IDs as audit log fields. Callers pick each field explicitly
+ * instead of logging a whole request, so that stored values and passwords never reach the log.
+ */
 import { bytesFromLatin1, type Key } from "#base";
 
 /** Some of the fields of an audit log line. Undefined fields are left out. */

@@ -1,6 +1,7 @@
 /**
- * What a feature with replicated state declares. Every field is required, so that a new feature
- * cannot overlook restore, export or downgrade. STORED_FEATURES in apply/ lists the declarations.
+ * The interface that each feature with replicated state, such as leases or authentication,
+ * implements. Every field is required, so that a new feature cannot overlook restore, export or
+ * downgrade. STORED_FEATURES in apply/ lists the implementations.
  */
 import type { Backend, EtcdTable } from "#backend";
 import type { Key, Sliced, WorkBudget } from "#base";
@@ -102,7 +103,8 @@ export interface Negotiation<State = unknown> {
   /**
    * How to keep the feature's entries from members that lack it, or "permanent" if its use can
    * never end. While the feature is in use, the leader replicates nothing to such a member.
-   * Afterwards the log is released up to `lastIndex`, so the member gets a snapshot instead.
+   * Afterwards the leader drops its log up to `lastIndex`, so that the member gets a snapshot
+   * instead of those entries.
    */
   readonly fence: { lastIndex(state: State): number; readonly message: string } | "permanent";
 }

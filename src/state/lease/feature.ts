@@ -1,4 +1,7 @@
-/** Leases as a stored feature. */
+/**
+ * Applies and audits the log entries that grant, revoke and checkpoint leases, and defines what
+ * happens to leases in a restore or export.
+ */
 import { assert, type Sliced } from "#base";
 import { type EtcdError, errors } from "#errors";
 import { type EntryContext, idText, type StoredFeature } from "#feature";

@@ -25,7 +25,10 @@ class StoredLessor implements Lessor {
   readonly #deadlines = new LeaseDeadlines();
   /** How many leases have a checkpoint. */
   #checkpointed = 0;
-  /** The lease whose keys are being deleted, which can take many slices. */
+  /**
+   * The lease that is being revoked. Deleting its keys can take many turns of the event loop, and
+   * it must not be renewed meanwhile.
+   */
   #revoking: bigint | undefined;
   isPrimary = false;
 

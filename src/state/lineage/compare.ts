@@ -1,4 +1,8 @@
-/** Compares lineages, to tell whether one store, host or backup has the writes of another. Pure. */
+/**
+ * Tells whether one store, host or backup has all the writes of another, by comparing their
+ * lineages. A lineage lists the writes that a store holds as spans, which are runs of writes by one
+ * leader (lineage.ts). No I/O.
+ */
 import { type Lineage, type LineageSpan, SPANS_MAX } from "./lineage.ts";
 
 /**
@@ -23,7 +27,10 @@ function reaches(spans: readonly LineageSpan[], { name, index }: LineageSpan): b
   return spans.some((span) => span.name === name && span.index >= index);
 }
 
-/** Whether `holder` has all writes of `other`. Checking the last span of `other` is enough. */
+/**
+ * Whether `holder` has all writes of `other`. It is enough to check the last span (run of writes)
+ * of `other`, because a store that has a write also has all writes before it.
+ */
 export function coverage(holder: Lineage | undefined, other: Lineage | undefined): Coverage {
   const mark = other?.spans.at(-1);
   if (mark === undefined) return other?.unnamedUpTo === 0 ? "holds" : "unknown";
@@ -36,8 +43,9 @@ export function coverage(holder: Lineage | undefined, other: Lineage | undefined
 /** Whether `holder` holds or has discarded any span of `other`, which shows a common past. */
 export function knowsPartOf(holder: Lineage | undefined, other: Lineage | undefined): boolean {
   if (holder === undefined || other === undefined) return false;
-  // Ignore spans that were discarded by a decision in `other` itself. They say nothing about the
-  // timeline that was kept, whose old spans `holder` may have dropped.
+  // `holder` may list spans as discarded because of an operator's decision that `other` contains
+  // too. Ignore those spans. They describe the discarded side of that fork, and say nothing about
+  // the side that was kept, whose oldest spans `holder` may no longer list.
   const decisions = byName(other.spans);
   const known = byName([...holder.spans, ...holder.waived.filter(({ by }) => !decisions.has(by))]);
   return other.spans.some(({ name }) => known.has(name));

@@ -15,7 +15,10 @@ import { EMPTY_LINEAGE, type Lineage, type LineageSpan } from "./lineage.ts";
 
 class Permit {
   readonly #covered: readonly (Lineage | undefined)[];
-  /** The discarded spans, which the new timeline must record with `withDecision`. */
+  /**
+   * The runs of writes that an operator agreed to discard. The caller must record them in the
+   * lineage of the data that is kept, with `withDecision`.
+   */
   readonly waived: readonly LineageSpan[];
   /** Whether acknowledged writes are discarded. Such data is never deleted by automation. */
   readonly losesWrites: boolean;
@@ -63,15 +66,17 @@ export function permitToDiscard(
 }
 
 /**
- * A permit that covers no writes, for a member that never stored any or whose files are unreadable.
+ * Returns a permit that does not allow discarding any known write. Use it for a member that never
+ * stored a write, or whose files are unreadable.
  */
 export function permitWithoutData(): Permit {
   return new Permit([EMPTY_LINEAGE], false);
 }
 
 /**
- * A permit to move aside data whose lineage has been saved elsewhere. Replacing the member later
- * requires another permit, for the saved lineage.
+ * Returns a permit to move data aside after the caller has saved its lineage (the record of which
+ * writes it holds) elsewhere. The writes are not discarded yet: replacing the member later requires
+ * another permit, which is checked against the saved lineage.
  */
 export function permitOnRecord(recorded: Lineage | undefined): Permit {
   return new Permit([recorded], false);

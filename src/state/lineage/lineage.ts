@@ -1,10 +1,12 @@
 /**
- * The record of which writes a store holds (docs/internals/integrity.md#timelines).
+ * Defines a lineage: the record of which writes a store holds
+ * (docs/internals/integrity.md#timelines).
  *
- * A span is a run of writes that one leader committed in one term. Its name comes from its first
- * write, so two stores with a span of that name have the same writes up to the lower of their two
- * indexes. A copied or rolled-back disk must elect a leader before it can write, and so begins a
- * span of its own without knowing that it has forked.
+ * A lineage is a list of spans. A span is a run of writes that one leader committed in one term.
+ * Its name is derived from its first write, so two stores with a span of the same name have the
+ * same writes up to the lower of their two indexes. A member on a copied or rolled-back disk must
+ * elect a leader before it can write, so it begins a new span even if it does not know that it has
+ * forked.
  *
  * Invariant: `spans` are the store's last writes, in order and without a gap.
  */
@@ -31,7 +33,8 @@ export const LINEAGE = object({
   /** Oldest first. The last span, called the mark, identifies the store's newest write. */
   spans: SPANS,
   /**
-   * Writes of other timelines that an operator discarded. `by` is the name of the decision's span.
+   * Writes on another side of a fork that an operator chose to discard. `by` is the name of the
+   * span that records the operator's decision.
    */
   waived: array(object({ ...SPAN_FIELDS, by: hexId })),
   /** Up to this log index, the store may hold writes that are in no span. */

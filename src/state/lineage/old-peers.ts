@@ -1,7 +1,8 @@
 /**
- * Comparisons without lineages, as releases up to 0.5.0 made them. They are still used where
- * `coverage` is "unknown": for etcd, for earlier releases, and for a member that has applied no
- * write since its upgrade.
+ * Fallback checks for whether a member has writes that another lacks, for use when their lineages
+ * cannot be compared. That is the case for etcd, for releases up to 0.5.0, and for a member that
+ * has applied no write since its upgrade. Like those releases, the checks rely on revisions and on
+ * the number of voters.
  */
 import { coverage } from "./compare.ts";
 import type { Lineage } from "./lineage.ts";
@@ -18,8 +19,9 @@ export function isMissingWrites(holder: LineagePosition, other: LineagePosition)
 }
 
 /**
- * Whether a clone of a member may have committed writes without its peers. That is possible only in
- * a cluster with one voter.
+ * Whether a clone of a member may have committed writes of its own that the lineages cannot reveal.
+ * That requires lineages that cannot be compared, and a cluster with one voter, in which the clone
+ * needs no peer to commit.
  */
 export function mayHaveWrittenAlone(
   original: Lineage | undefined,

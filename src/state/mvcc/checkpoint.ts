@@ -34,8 +34,8 @@ const BLOCK_HEADER_BYTES = 8;
  */
 const BLOCK_BYTES = 256 * 1024;
 /**
- * How many revisions are encoded between yields. Kept small, because a concurrent put needs four
- * event-loop turns and may wait for a slice in each.
+ * How many revisions are encoded before yielding to the event loop. The number is small because a
+ * concurrent put needs four turns of the event loop, and may wait for this much work in each turn.
  */
 const SLICE_REVISIONS = 250;
 

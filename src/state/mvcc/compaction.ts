@@ -24,7 +24,8 @@ export class Compaction {
   revision = -1;
   isRunning = false;
   /**
-   * Records below this revision may be deleted. It lags `revision` while readers delay deletion.
+   * Records below this revision may already be deleted. It stays behind `revision` while the
+   * compaction waits for readers of older revisions.
    */
   scrubbedRevision = -1;
   /** The open readers, each at one revision. Compaction waits a limited time for them. */

@@ -1,8 +1,9 @@
 /**
- * The in-memory index: maps each key to its revisions since the last compaction.
+ * The in-memory key index, which maps each key to its revisions since the last compaction. It holds
+ * no values.
  *
- * A key written once costs one slot, which holds its bytes, and one tree entry. Older revisions are
- * in a shared history. The index holds no values.
+ * Each key has an entry in a B+ tree and a slot, which is a small record with the key's bytes and
+ * its newest revision. The older revisions of all keys are kept in one RevisionHistory.
  *
  * See docs/internals/storage.md.
  */
@@ -39,7 +40,10 @@ export class KeyIndex {
   #keptRevision = -1;
   /** The last key that the running `compact` pass has visited; undefined once the pass is done. */
   #countedTo: Key | undefined;
-  /** Results of the last `locate`, `isNewest` or `put`. */
+  /**
+   * The revisions and version that the last call of `locate`, `isNewest` or `put` found. They are
+   * returned through these fields to avoid allocating an object per call.
+   */
   main = 0;
   sub = 0;
   create = 0;
@@ -254,14 +258,20 @@ export class KeyIndex {
     return next;
   }
 
-  /** Adds the key to `kept` if it was deleted exactly at the compacted `revision`. */
+  /**
+   * A compaction keeps the tombstone of a key that was deleted exactly at its `revision`. If this
+   * is such a key, adds its size to `kept`.
+   */
   countIfKept(slot: number, revision: number): void {
     if (this.slots.main(slot) !== revision || this.slots.version(slot) !== 0) return;
     this.#keptRevision = revision;
     this.#addToKept(slot, 1);
   }
 
-  /** Subtracts a deleted key from `kept` when the key is written again. */
+  /**
+   * Subtracts a key's size from the total of kept tombstones, because the key is being written
+   * again. Does nothing if the running compaction has not counted the key yet.
+   */
   #revive(slot: number, key: Key): void {
     if (this.#countedTo === undefined || key <= this.#countedTo) this.#addToKept(slot, -1);
   }
@@ -296,7 +306,7 @@ export class KeyIndex {
     return undefined;
   }
 
-  /** Bulk-loads an empty index from filled slots in key order. */
+  /** Returns a loader that fills this empty index. Keys must be added to it in ascending order. */
   loader(): KeyTreeLoader {
     return this.#tree.loader();
   }
@@ -324,7 +334,7 @@ export class KeyIndex {
     slots.setOlder(slot, older);
   }
 
-  /** Like `locate`, for a slot. */
+  /** Like `locate`, but takes the key's slot, which saves the lookup in the tree. */
   locateSlot(slot: number, revision: number): boolean {
     const { slots } = this;
     const main = slots.main(slot);

@@ -33,7 +33,10 @@ const UNKNOWN = -1;
 /** Marks a node's cached count of live keys (`liveBefore`) as unknown. */
 export const UNCOUNTED = -1;
 
-/** Gives each node its page of typed memory. */
+/**
+ * Allocates the memory of tree nodes. Each node gets a fixed-size part (a page) of a large
+ * Int32Array, and the pages of removed nodes are reused.
+ */
 export class NodePages {
   #words = new Int32Array(0);
   #base = 0;
@@ -196,7 +199,10 @@ export function moveEntries(from: Leaf, position: number, to: Leaf): void {
   from.count = position;
 }
 
-/** Appends an entry, without computing its cached key head. */
+/**
+ * Appends a key's slot to a leaf. The key bytes that the leaf caches for searching are not filled
+ * in, so call `setFences` before the leaf is searched.
+ */
 export function appendSlot(leaf: Leaf, slot: number): void {
   leaf.words[leaf.base + FANOUT + leaf.count] = slot;
   leaf.count += 1;

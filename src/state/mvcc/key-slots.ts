@@ -20,7 +20,10 @@ import { cellBytes, LongKeys } from "./long-keys.ts";
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
 const CHUNK_MASK = CHUNK_UNITS - 1;
-/** A slot's second word: the revision's upper bits, the key length, and HAS_REST (sign bit). */
+/**
+ * Bit fields of the second 32-bit word in a key's header: the revision's upper bits, the key
+ * length, and HAS_REST, which is set if the key has a second record with more fields.
+ */
 const MAIN_MASK = (1 << 21) - 1;
 const LENGTH_SHIFT = 21;
 const LENGTH_MASK = (1 << 10) - 1;
@@ -50,7 +53,7 @@ interface Chunk {
 }
 
 export class KeySlots {
-  /** The slots of each lease, kept up to date by `setLease`. */
+  /** Lists the keys that are attached to each lease. `setLease` keeps it up to date. */
   readonly leases = new LeaseLists();
   readonly #chunks: Chunk[] = [];
   /** The offset of the unused space in the last chunk, in 8-byte units. */

@@ -1,4 +1,4 @@
-/** The keys of a lease in key order, which is the order in which a revocation deletes them. */
+/** Sorts the keys of a lease, because revoking a lease must delete its keys in key order. */
 import type { Sliced, WorkBudget } from "#base";
 import type { KeySlots } from "./key-slots.ts";
 
@@ -6,8 +6,9 @@ import type { KeySlots } from "./key-slots.ts";
 const VISIT_UNITS = 1 / 16;
 
 /**
- * Returns the slots of a lease's keys in key order. Sorts in slices, outside the V8 heap. No key
- * may be written or compacted meanwhile.
+ * Returns the index slots of a lease's keys, sorted by key. A lease can have very many keys, so the
+ * sort yields periodically and uses memory outside the V8 heap. No key may be written or compacted
+ * until it is done.
  */
 export function* sortedSlotsOf(
   slots: KeySlots,
@@ -30,8 +31,9 @@ export function* sortedSlotsOf(
 }
 
 /**
- * Sorts slots by key with a bottom-up merge sort. Skips merging runs that are already in order,
- * which is true of all runs after a restart.
+ * Sorts slots by key with a bottom-up merge sort. Skips merging runs that are already in order.
+ * That is common, because loading a checkpoint of the index attaches keys to their leases in key
+ * order.
  */
 function* mergeSort(items: Int32Array, slots: KeySlots, budget: WorkBudget): Sliced<void> {
   const isBefore = (a: number | undefined, b: number | undefined): boolean =>

@@ -22,7 +22,10 @@ export const NEXT_CHANGE_KEYS = 64;
 export const SLICE_KEYS = 5_000;
 /** Minimum number of records written between two checkpoints of the key index. */
 export const CHECKPOINT_RECORDS = 100_000;
-/** For checkpoints, this many bytes of values cost as much to replay as one more record. */
+/**
+ * When deciding whether to save the key index, this many bytes of written values count as one more
+ * record, because they take as long to replay at startup.
+ */
 export const CHECKPOINT_RECORD_BYTES = 4_096;
 /**
  * A checkpoint is due when the number of records written since the last checkpoint reaches this
@@ -30,7 +33,10 @@ export const CHECKPOINT_RECORD_BYTES = 4_096;
  * that checkpoints write ten revisions for each put.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
-/** A checkpoint is also due when the new records reach this share of the number of keys. */
+/**
+ * The key index is also saved when the number of records written since its last checkpoint reaches
+ * this fraction of the number of keys.
+ */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
  * For each record written to the store during an index checkpoint, the checkpoint must save this
@@ -41,8 +47,9 @@ export const CHECKPOINT_PACE = 20;
 /** Share of the free disk space that a checkpoint may use. A larger one is abandoned. */
 export const CHECKPOINT_SPACE_SHARE = 0.5;
 /**
- * Before a shutdown or transfer, save the key index if new records exceed this share of the keys:
- * replaying a record takes as long as saving ten keys (docs/internals/replication.md).
+ * Before the store is closed or sent to another member, the key index is saved if the records
+ * written since its last checkpoint exceed this fraction of the keys. Replaying one record takes as
+ * long as saving ten keys (docs/internals/replication.md).
  */
 export const CHECKPOINT_LAST_SHARE = 0.1;
 

@@ -1,9 +1,12 @@
 /**
- * The bytes of keys that are too long for a slot (key-slots.ts), outside the V8 heap.
+ * Stores keys that are too long to be kept inline in the key index (key-slots.ts), outside the V8
+ * heap.
  *
- * Shape: a cell is the key's length (u32) and the key. Its size is rounded up by at most an eighth,
- *   so that released cells fit other keys. A handle is block number * BLOCK_BYTES + offset.
- * Limits: a block is freed with its last key. A very long key gets its own block.
+ * Memory is allocated in blocks, which are divided into cells. A cell holds a key's length (u32)
+ * and its bytes. Its size is rounded up by at most an eighth, so that a released cell fits other
+ * keys too. A cell's handle is its block number * BLOCK_BYTES + its offset.
+ *
+ * A block is freed only when its last key is released. A very long key gets its own block.
  */
 const BLOCK_BYTES = 1024 * 1024;
 const SHARED_CELL_BYTES_MAX = BLOCK_BYTES / 16;

@@ -29,8 +29,8 @@ interface Position {
 }
 
 /**
- * Reads a range in batches, keeping only its bounds and revision in between. Compaction waits until
- * it is closed, for at most READERS_STEPS_MAX steps.
+ * Reads a range in batches, and remembers only its bounds and revision between them. A compaction
+ * of that revision waits for the cursor to be closed, but for at most READERS_STEPS_MAX steps.
  */
 export class StoreCursor implements RangeCursor {
   readonly revision: number;

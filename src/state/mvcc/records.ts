@@ -22,7 +22,8 @@ export class LostRecord extends Error {
 }
 
 /**
- * Reads a record by revision. Throws LostRecord or CorruptRecord. `isBorrowed`: see `Backend.get`.
+ * Reads a record by revision. Throws LostRecord or CorruptRecord. With `isBorrowed`, the result may
+ * share the backend's memory and must be used at once (see `Backend.get`).
  */
 export function readRecord(
   backend: Backend,
@@ -47,7 +48,10 @@ export function rowKeyOf(main: number, sub: number): Buffer {
   return Buffer.from(revisionKey(main, sub, false));
 }
 
-/** A record in the store, by its revision. */
+/**
+ * A reference to a record in the store. It holds only the key and revision, and reads the record on
+ * demand.
+ */
 export class StoredRecord implements RecordRef {
   readonly key: Key;
   readonly #backend: Backend;
@@ -122,7 +126,10 @@ export class LoadedRecord implements RecordRef {
   }
 }
 
-/** The record without its value. The newest revision is built from the index alone (KV-06). */
+/**
+ * Returns the record that the index has just located, without its value. If that is the key's
+ * newest revision, it is built from the index without reading the store (KV-06).
+ */
 export function keyOnlyRecord(
   backend: Backend,
   index: KeyIndex,

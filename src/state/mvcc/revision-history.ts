@@ -1,13 +1,13 @@
 /**
- * The revisions of all keys that newer ones have superseded: per key a list, newest first.
+ * Stores each key's older revisions as a linked list, newest first. A key that was written only
+ * once has no list.
  *
- * All lists share chunks of typed memory (24 bytes a revision, no object, nothing for the garbage
- * collector to visit); a key that was written once has none. Each node also points further down
- * its list, so that finding an old revision takes O(log n) steps even in a key with millions.
+ * All lists share large typed arrays, so a revision takes 24 bytes and adds no work for the garbage
+ * collector. Each node also has a `jump` pointer further down its list, so that finding an old
+ * revision takes O(log n) steps (E. W. Myers, An applicative random-access stack, 1983).
  *
- * Shape:     node = main f64 | sub and tombstone bit u32 | older u32 | jump u32 | depth u32.
- *   Node 0 is the end of every list. Intervals (jump, node] nest or are disjoint.
- * Source:    E. W. Myers, An applicative random-access stack, 1983.
+ * A node is: main f64 | sub and tombstone bit u32 | older u32 | jump u32 | depth u32. Node 0 is the
+ * end of every list. Any two intervals (jump, node] are nested or disjoint.
  */
 const CHUNK_BITS = 13;
 const CHUNK_NODES = 1 << CHUNK_BITS;

@@ -1,6 +1,7 @@
 /**
- * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, followed by `t` for
- * a tombstone (DB-03).
+ * Encodes revisions as the row keys of table `key`, in etcd's format (DB-03). A row key is the main
+ * revision (8 bytes, big-endian), `_`, and the sub-revision (8 bytes, big-endian). The key of a
+ * tombstone ends with an extra `t`.
  */
 import { fromHalves, readUint32, writeUint32 } from "#base";
 

@@ -1,8 +1,10 @@
 /**
- * The multi-version store over a backend: revisions, reads at any of them, one writer.
+ * The multi-version key-value store. Each write transaction creates a revision, and only one can be
+ * open at a time. Readers can read at any revision that has not been compacted.
  *
- * Reads go from the index to the record; the write path is synchronous and touches neither clocks
- * nor promises. Read next: key-index.ts, write-transaction.ts, compaction.ts, restore.ts.
+ * A read looks up the key's revision in the in-memory index, and then reads that record from the
+ * backend. Writes are synchronous, and use no clock. Read next: key-index.ts, write-transaction.ts,
+ * compaction.ts, restore.ts.
  */
 import { type Backend, BackendFailed } from "#backend";
 import { assert, type Key, type Wait } from "#base";

@@ -1,4 +1,7 @@
-/** Changes read back from table `key`, for watchers. Rows of an open transaction are never seen. */
+/**
+ * Reads past changes from the store, for watchers that are catching up. Reads stop at the last
+ * completed revision, so they never see the writes of an open transaction.
+ */
 import { type Backend, keyAfter } from "#backend";
 import type { Wait } from "#base";
 import { CHANGES_BYTES_MAX, LISTED_CHANGES_MAX } from "./limits.ts";

@@ -1,11 +1,12 @@
 /**
- * The multi-version store: what the layers above rely on.
+ * The interfaces of the multi-version store.
  *
- * Everything is synchronous. `range` over many keys is meant for bounded work; a large read goes
- * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller. A write
- * transaction may stay open while the event loop runs: readers see nothing of it until it ends.
+ * Reads and writes are synchronous. `range` only reads one key or counts keys. A large read uses a
+ * `RangeCursor`, which stays at one revision while its caller reads it in batches. A write
+ * transaction may stay open while the event loop runs; readers see none of its writes until it
+ * ends.
  *
- * A read that needs the disk, or a count at an old revision, would pause the event loop. Callers
+ * A read that needs the disk, or a count at an old revision, would block the event loop. Callers
  * avoid that by first waiting for the matching `prefetch` or `prepare` method.
  */
 import type { ByteWriter, Key, Sliced, Wait, WorkBudget } from "#base";
@@ -90,7 +91,10 @@ export interface ChangeCursor {
   close(): void;
 }
 
-/** Keeps reads from pausing the event loop. */
+/**
+ * Methods that do the slow part of a read in advance and asynchronously, so that the synchronous
+ * read that follows does not block the event loop.
+ */
 export interface Prefetching {
   /** Whether recent reads missed the page cache. If not, the prefetch methods do nothing. */
   readonly isCold: boolean;
@@ -285,10 +289,10 @@ export interface CheckpointingStore extends Store {
    */
   isCheckpointDue(isLast: boolean): boolean;
   /**
-   * Writes the key index to its file to speed up the next start. Works in slices while the store
-   * stays in use, and awaits `rest` after each unless writes are outrunning it. Returns false if a
-   * compaction or checkpoint is running, or there is no checkpoint directory. Rejects on a disk
-   * error; the previous checkpoint then stays valid.
+   * Writes the key index to a file, to speed up the next start. Works in small steps while the
+   * store stays in use. It awaits `rest` after each step, unless so many writes arrive that it
+   * would fall behind. Returns false if a compaction or checkpoint is running, or there is no
+   * checkpoint directory. Rejects on a disk error; the previous checkpoint then stays valid.
    */
   checkpoint(rest?: () => Promise<void>): Promise<boolean>;
 }

@@ -123,7 +123,10 @@ export class StoreTransaction implements WriteTransaction {
     return this.#host.prefetch(this.locate(query));
   }
 
-  /** Whether deletes may wait for the disk, because the observer reads each old value's size. */
+  /**
+   * Whether a delete may have to wait for the disk. That happens if recent reads missed the page
+   * cache, and a write observer (quota accounting) looks up the size of each deleted value.
+   */
   get #readsColdRecords(): boolean {
     return this.#observer !== undefined && this.#host.isCold;
   }

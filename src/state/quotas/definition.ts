@@ -1,4 +1,4 @@
-/** Which quota definitions are valid, and how messages name a quota. */
+/** Validates quota definitions, and formats a quota's prefix or user for error messages. */
 import { bytesFromLatin1, quote } from "#base";
 import { Code, EtcdError } from "#errors";
 import type { QuotaSpec } from "#wire";

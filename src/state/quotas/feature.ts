@@ -1,4 +1,7 @@
-/** Quotas as a stored feature. etcd and Holdfast before 0.3.0 lack them. */
+/**
+ * Applies and audits the log entries that change quotas, and defines what happens to quotas in a
+ * restore, export or downgrade. etcd, and Holdfast before 0.3.0, do not support them.
+ */
 import { waitFor } from "#base";
 import { errors } from "#errors";
 import { clip, keyField, type StoredFeature } from "#feature";
@@ -15,7 +18,9 @@ export const QUOTA_FEATURE: StoredFeature<QuotaTable, OperationOf<"quota">, Quot
       yield* waitFor(quotas.prefetchCount(quota));
       quotas.noteEntry(index);
       if (alarms.isCorrupt) return errors.Corrupt;
-      // A "count" entry needs no permission: the leader proposes it itself, not for a user.
+      // Only root may set or delete a quota. A "count" entry, which measures the existing keys
+      // under a new quota, needs no permission, because the leader proposes it and no user is
+      // involved.
       const denial = action === "count" ? undefined : authorizer.checkRoot(caller);
       return denial ?? quotas.apply(action, quota, budget) ?? { kind: "quota" };
     },

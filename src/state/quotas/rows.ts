@@ -28,8 +28,8 @@ export interface StoredQuotas {
 const writer = new ByteWriter();
 
 /**
- * Whether a row of table `cluster` defines a quota. A restore keeps these rows, but drops the row
- * "quota/index".
+ * Whether a row of table `cluster` defines a quota. A restore keeps these rows. It drops the row
+ * "quota/index", which holds an index into the old cluster's log.
  */
 export function isQuotaDefinitionRow(key: Buffer): boolean {
   return key.subarray(0, FIRST_ROW.length).equals(FIRST_ROW) && !key.equals(INDEX_ROW);
@@ -39,7 +39,10 @@ function allRows(backend: Backend): Row[] {
   return backend.scan("cluster", FIRST_ROW, ROWS_END, Number.POSITIVE_INFINITY);
 }
 
-/** Deletes all quotas of a store from etcd, which neither enforced them nor updated their usage. */
+/**
+ * Deletes all quotas. Used on a store that etcd has written, because etcd neither enforced the
+ * quotas nor updated their usage.
+ */
 export function deleteQuotas(backend: Backend): void {
   for (const { key } of allRows(backend)) backend.delete("cluster", key);
 }

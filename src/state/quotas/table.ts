@@ -1,9 +1,9 @@
 /**
- * The cluster's quotas and the usage of each prefix, as part of the state machine.
+ * Holds the cluster's quotas and the usage of each prefix, as part of the state machine.
  *
- * Usage follows each write as it is applied. Keys that are older than their quota are counted in
- * steps, one log entry each, so that every member has the same count at the same index, and other
- * entries are applied in between.
+ * Usage is updated as each write is applied. Keys that already exist when a quota is created are
+ * counted in batches, one per log entry. That way every member has the same count at the same
+ * index, and a large prefix does not hold up other entries.
  */
 import type { Backend } from "#backend";
 import { humanBytes, type Sliced, type Wait, type WorkBudget } from "#base";
@@ -31,7 +31,10 @@ import { keysIn, prefetchKeys, spanOfPrefix } from "./spans.ts";
 import { Tally } from "./tally.ts";
 import type { Excess, PrefixQuota, Usage } from "./types.ts";
 
-/** How many keys one count entry processes. All members must agree, so it can never change. */
+/**
+ * How many existing keys one log entry adds to a new quota's usage. Members of all releases must
+ * count the same keys, so this number can never change.
+ */
 const COUNT_STEP_KEYS = 1_024;
 
 export type QuotaReader = Pick<
@@ -129,7 +132,7 @@ export class QuotaTable {
     this.#index = new PrefixIndex(others);
   }
 
-  /** Prefetches the records that an entry for this quota may count. */
+  /** Prefetches the next batch of existing keys that must be added to this quota's usage. */
   prefetchCount({ prefix, user }: QuotaSpec): Wait {
     if (user !== "" || !this.#store.isCold) return undefined;
     const span = spanOfPrefix(prefix);
@@ -154,7 +157,10 @@ export class QuotaTable {
 
   /* Writes */
 
-  /** Returns the Excess if a validated put must be refused because it would exceed a quota. */
+  /**
+   * Checks a validated put against the prefix quotas. Returns the exceeded limit if the put must be
+   * refused, and otherwise undefined.
+   */
   checkPut({ key, value, ignoreValue }: PutRequest): Excess | undefined {
     if (ignoreValue) return undefined;
     // If the put would fit even as a new key, there is no need to look up the old value.

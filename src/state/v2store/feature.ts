@@ -1,4 +1,7 @@
-/** The keys of the v2 API as a stored feature. */
+/**
+ * Applies and audits the log entries of the v2 API, and defines what happens to v2 keys in a
+ * restore, export or downgrade.
+ */
 import { errors } from "#errors";
 import { keyField, type StoredFeature } from "#feature";
 import type { OperationOf, V2Request } from "#wire";

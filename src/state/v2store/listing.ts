@@ -1,6 +1,7 @@
 /**
- * Lists a directory in slices, as it was at one index. Writes go on between the slices, so the
- * store tells each open listing what it replaces or removes.
+ * Lists a v2 directory as it was when the listing began. A large listing yields to the event loop,
+ * and writes may be applied meanwhile. The store therefore tells each open listing about every node
+ * that it replaces or removes, and the listing keeps the old version.
  */
 import type { Sliced, WorkBudget } from "#base";
 import type { V2Entry } from "./tree.ts";

@@ -1,6 +1,7 @@
 /**
- * The state machine of the v2 API: what each request does to the tree, as in etcd. Deterministic:
- * time comes from the entries alone. Every change goes to the backend at once.
+ * The state machine of the v2 API. It applies each request to the tree of keys as etcd does, and
+ * writes every change to the backend at once. It takes the time from log entries and never from a
+ * clock, so that all members get the same result.
  */
 import type { Backend } from "#backend";
 import { assert, type Key, type Sliced, SlicedTask, WorkBudget } from "#base";

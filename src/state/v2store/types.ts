@@ -1,4 +1,7 @@
-/** The v2 API's tree of keys. Keys and values are one-byte strings (base/latin1). */
+/**
+ * Types of the v2 API's tree of keys. Keys and values are strings with one character per byte
+ * (base/latin1).
+ */
 import type { Key, SlicedTask } from "#base";
 
 /** A file or directory at one moment. Never changed: a write makes a new one. */

@@ -1,4 +1,7 @@
-/** Visits a subtree of any size in slices. Nothing here recurses. */
+/**
+ * Walks a subtree of v2 keys. It yields periodically, so that a large tree does not block the event
+ * loop, and it does not recurse, so that a deep tree cannot overflow the stack.
+ */
 import type { Sliced, WorkBudget } from "#base";
 import type { V2Entry } from "./tree.ts";
 

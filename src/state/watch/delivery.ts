@@ -1,8 +1,9 @@
 /**
- * Writes events to a sink, and advances the watch's cursor past them.
+ * Sends events to a watch's stream, and advances the watch's next revision past them.
  *
- * The common case is one response of shared bytes. The other paths handle large batches, and
- * watches whose cursor lies inside the batch.
+ * Usually the events fit into one response, whose encoded bytes are shared by all watches that
+ * receive them. The remaining code splits large batches, and leaves out events that a watch has
+ * already received.
  */
 import { assert } from "#base";
 import {

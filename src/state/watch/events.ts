@@ -21,7 +21,10 @@ export class ChangeRef {
     this.revision = revision;
   }
 
-  /** The event as protobuf field 11. prev_kv is read from the store on first use (WA-11). */
+  /**
+   * Returns the event, encoded as the `events` field (11) of a WatchResponse. prev_kv is read from
+   * the store on first use (WA-11).
+   */
   encoded(store: WatchedStore, hasPrevKv: boolean): Buffer {
     if (!hasPrevKv) return (this.#plain ??= this.#encode(undefined));
     if (this.#withPrev === undefined) {

@@ -1,9 +1,9 @@
 /**
  * Splits large responses for watches that accept fragments (WA-14).
  *
- * Each fragment is read from history when the sink can take it, so a slow client costs a position,
- * not a buffered response. Nothing else is sent on the stream until the last fragment, because
- * clients merge whatever follows a fragment into it.
+ * Each fragment is read from history only when the stream can take it, so for a slow client the
+ * server keeps only a read position instead of the whole response. Nothing else is sent on the
+ * stream until the last fragment, because clients merge whatever follows a fragment into it.
  */
 import { type ChangeRef, join, refsOf } from "./events.ts";
 import type { WatchedStore } from "./types.ts";

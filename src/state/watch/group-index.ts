@@ -1,6 +1,7 @@
 /**
- * The groups of watches, found by the key of a change: a map for single keys, an interval tree for
- * ranges.
+ * Finds the watches that a changed key concerns. Watches with the same range and options form a
+ * group. Groups that watch a single key are kept in a map, and those that watch a range in an
+ * interval tree.
  */
 import { IntervalTree, type Key } from "#base";
 import type { ChangeRef } from "./events.ts";

@@ -56,8 +56,9 @@ export class History implements WatchedStore {
   }
 
   /**
-   * Adjusts the count of lagging watches. When the first watch falls behind, caches the
-   * `undelivered` changes.
+   * Adjusts the count of lagging watches and unfinished fragmented responses. Changes are cached
+   * only while the count is above 0. When it rises from 0, the cache starts with the `undelivered`
+   * changes.
    */
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);

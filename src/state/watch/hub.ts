@@ -1,8 +1,9 @@
 /**
- * The watch hub: all streams, and the order in which they are served.
+ * The watch hub holds all watch streams, and decides the order in which they are served.
  *
- * Every watch has a cursor into the history, and is either synced (fed new changes by `LiveQueue`)
- * or behind (fed from history by `Laggards`). The cursor alone decides when it switches; see
+ * Every watch has a cursor: the next revision that it needs. A watch is either synced, and gets new
+ * changes from `LiveQueue`, or behind, and gets past changes from `Laggards`. Both follow the same
+ * cursor, so switching between them neither loses nor repeats an event. See
  * docs/internals/watch-and-lease.md.
  */
 import { assert } from "#base";

@@ -1,8 +1,9 @@
 /**
- * A revision with too many changes to handle in one step, such as a large delete.
+ * Collects the watch events of a revision that has too many changes to read in one step, such as a
+ * large delete.
  *
- * It is read once, in slices, and the events of every group that waits for it are encoded on the
- * way. Nothing is sent before the end, because a response holds whole revisions.
+ * One pass reads the revision in batches, and encodes the events for all watches that wait for it.
+ * Nothing is sent until the pass ends, because a response must hold whole revisions.
  */
 import type { DiskWaits } from "./disk-waits.ts";
 import { ChangeRef, type CollectedEvents, join } from "./events.ts";
@@ -66,7 +67,10 @@ export class LargeRevision {
     return waits.forHistory(this.#options.revision, this.#sub, SLICE_CHANGES);
   }
 
-  /** Reads one slice and returns the work done. If the store throws, the pass must be dropped. */
+  /**
+   * Reads the next batch of the revision's changes, and returns the work done. If the store throws,
+   * the caller must discard this object and start the revision again.
+   */
   read(): number | "compacted" {
     const { store, index, revision } = this.#options;
     const slice = store.changesWithin(revision, this.#sub, SLICE_CHANGES);
@@ -97,7 +101,10 @@ export class LargeRevision {
     return collector !== undefined && (collector.chunks !== undefined || watch.isFragmenting);
   }
 
-  /** The events for a watch that this finished pass covers; undefined if no change matches it. */
+  /**
+   * Returns the revision's events for `watch`, or undefined if no change matches it. Call only once
+   * `isRead` is set, and only if `covers(watch)` is true.
+   */
   eventsOf(watch: Watch): CollectedEvents | undefined {
     const collector = this.#collectors.get(watch.group) as Collector;
     const { first, count, chunks } = collector;
@@ -135,7 +142,10 @@ export class LargeRevision {
     collector.encodedEvents = [];
   }
 
-  /** Frees memory by leaving the largest group to a later pass. False if no group qualifies. */
+  /**
+   * Frees memory by dropping the events of the watch group that has collected the most bytes. The
+   * revision is read again for that group later. Returns false if no group can be dropped.
+   */
   #postponeLargest(): boolean {
     const kept = this.#options.watches[0]?.group;
     let largest: WatchGroup | undefined;

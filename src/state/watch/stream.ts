@@ -43,7 +43,7 @@ export interface StreamHost {
 export class HubStream implements WatchStream, WatchOwner {
   readonly sink: WatchSink;
   readonly progressJitterMs: number;
-  /** Watches that wait for history; in no particular order. */
+  /** The watches that are catching up on past events, in no particular order. */
   readonly behind: Watch[] = [];
   /** Watches with progress_notify. */
   readonly progressing = new Set<Watch>();

@@ -38,9 +38,10 @@ export interface WatchSink {
    */
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean;
   /**
-   * Events of one watch in (main, sub) order. `encodedEvents` holds them as consecutive field 11 of
-   * a WatchResponse. It is shared with other watches: it may be kept, but not modified. After this
-   * response (or its last fragment), the watch is complete up to header.revision=`revision`.
+   * Sends events to one watch, in revision order. `encodedEvents` holds them encoded as the
+   * repeated `events` field (11) of a WatchResponse. The buffer is shared with other watches, so it
+   * may be kept but not modified. After this response (or its last fragment), the watch has all its
+   * events up to header.revision=`revision`.
    *
    * With `isFragment`, more of the same response follows, possibly only after `ready()`. Nothing
    * may be sent in between, so the API layer holds back the client's requests until then.
@@ -64,7 +65,10 @@ export interface StreamPosition {
   readonly awaitsProgress: boolean;
 }
 
-/** The hub's end of one stream. Every method may be called at any time and never throws. */
+/**
+ * One client's Watch stream, as the API layer controls it. Unless its comment says otherwise, a
+ * method may be called at any time and never throws.
+ */
 export interface WatchStream {
   /**
    * Creates a watch. Before returning, calls the sink's `created` or `refused`, and then `canceled`
@@ -140,8 +144,8 @@ export interface WatchHub {
    */
   step(workMax: number): boolean;
   /**
-   * Called when new work arrives after `step` returned false. The driver sets it, and must schedule
-   * `step` instead of calling it from the callback.
+   * Called when new work arrives after `step` returned false. The code that calls `step` sets this
+   * callback, which must schedule the next `step` instead of calling it directly.
    */
   onWork: () => void;
   /**

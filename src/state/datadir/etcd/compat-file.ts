@@ -1,7 +1,7 @@
 /**
- * `<data>/member/compat`: the etcd version that an imported member runs as. Without it the cluster
- * version would rise once the last etcd is gone, and the original etcd version could no longer open
- * the data.
+ * Reads and writes `<data>/member/compat`, which holds the etcd version that a member imported from
+ * etcd runs as. Without this file, the cluster version would rise once the last etcd member is
+ * replaced, and the original etcd version could no longer open the data.
  */
 import type { Disk } from "#io";
 import { DataDirectoryError } from "../data-directory.ts";
@@ -19,8 +19,9 @@ export function writeCompat(disk: Disk, root: string, minorVersion: number): Pro
 }
 
 /**
- * The etcd minor version to run as; undefined if the member was not imported. A `given` version is
- * persisted, because the cluster version may rise to it and does not go back down by itself.
+ * Returns the etcd minor version to run as, or undefined if the member was not imported. `given` is
+ * the value of --compat, if set. It replaces the stored version, because the cluster version may
+ * rise to it and does not go back down by itself.
  */
 export async function settleCompat(
   disk: Disk,

@@ -42,7 +42,10 @@ export async function discardStaged({ disk, paths }: DataPlace): Promise<void> {
   }
 }
 
-/** Puts the staged files in place. Resolves with the old files' suffix. */
+/**
+ * Renames the old files aside, and gives the staged files their final names. Resolves with the
+ * suffix that was added to the names of the old files.
+ */
 export async function commitConversion(
   place: DataPlace,
   { kind, wallMs }: { readonly kind: "import" | "export"; readonly wallMs: number },

@@ -61,7 +61,9 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   try {
     await stageStore(options, state, stage("store"));
     await writeChunks(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
-    // Peers may remember log positions from before an export. A new `base` makes them ignore those.
+    // If this member ran Holdfast before, its peers may remember the log positions that it
+    // acknowledged then, and suspect a rollback. A new `base` epoch makes them ignore those
+    // positions.
     const epoch = Math.floor(clock.wallMs() / 1_000);
     await writeBootEpoch(disk, stage("bootEpoch"), { epoch, nonce: 0, base: epoch });
     if (minorVersion !== undefined) {
@@ -113,7 +115,8 @@ async function stageStore(
 }
 
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
-  // A state digest row can only be left over from an export, and etcd did not update it.
+  // Do not import the state digest: it can only be left over from an export, and etcd did not
+  // update it. The Raft configuration is rebuilt from the membership.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
   // After an etcdutl restore, these rows still describe the cluster that the snapshot came from.
   if (table === "cluster") {
