@@ -6,7 +6,8 @@
  */
 const COLLECT_MS = 1_000;
 /**
- * The poll interval. It shrinks with the log period, so that each WAL file is completed on time.
+ * Returns how often to poll the Raft log. A WAL file is due every `logPeriodMs`, so a short period
+ * needs more frequent polls to complete each file on time.
  */
 export function collectMsFor(logPeriodMs: number): number {
   return Math.min(COLLECT_MS, Math.max(50, logPeriodMs / 4));
@@ -21,15 +22,18 @@ export const ARCHIVE_BUFFER_BYTES = 16 * 1024 * 1024;
  */
 export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;
-/** How long to wait for the cluster's incarnation before backups start under the cluster ID. */
+/**
+ * How long a member waits to learn the cluster's incarnation, which names its backup directory.
+ * After that, it names the directory after the cluster ID.
+ */
 export const INCARNATION_WAIT_MS = 30_000;
 /** How often a member lists the backup location to check its contents. */
 export const CHECK_MS = 30_000;
-/** How many older files each check compares with their recorded sizes. */
+/** How many older backup files have their size verified in each periodic check. */
 export const CHECK_FILES = 500;
 /**
- * How often a member compares whole timelines with its log, while the location has a new directory
- * or backups from a copy of the cluster.
+ * How often a member compares all backups in the location with its own Raft log. It does so only
+ * while the location has a new directory, or backups from a copy of the cluster.
  */
 export const SCAN_PERIOD_MS = 120_000;
 /** A listing of recent files starts this much earlier than needed, since hosts' clocks differ. */
@@ -38,7 +42,10 @@ const CLOCK_MARGIN_MS = 60_000;
 export function listedAfter(timeMs: number): string {
   return new Date(Math.max(0, timeMs - CLOCK_MARGIN_MS)).toISOString();
 }
-/** A gap in the archive triggers a snapshot at once, but at most this often. */
+/**
+ * When entries are missing from the archived WAL, a snapshot is taken at once so that later writes
+ * can be restored. This is the minimum interval between such snapshots.
+ */
 export const GAP_SNAPSHOT_MS = 60_000;
 /**
  * Caps on the files in one directory, regardless of retention. Above them, the oldest snapshots are

@@ -63,9 +63,12 @@ export interface BackupSettings extends RetentionPolicy {
    * (snapshot-period.ts).
    */
   readonly isPeriodBySize?: boolean;
-  /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
+  /**
+   * A WAL file is completed after this long. This limits how many recent writes are missing from
+   * the backups if all members are lost.
+   */
   readonly logPeriodMs: number;
-  /** Set under a memory limit, to lower the size at which a buffered WAL file is completed. */
+  /** Reduces the size at which a buffered WAL file is completed. Set when memory is limited. */
   readonly budgetBytes?: number;
 }
 
@@ -74,7 +77,10 @@ export interface BackupParts {
   readonly settings: BackupSettings;
   /** Which other members encrypt their backups. Undefined until they have been asked. */
   readonly peerEncryption: () => PeerEncryption | undefined;
-  /** The incarnations that the fleet replaces, or is a declared copy of. */
+  /**
+   * Returns the markers to store with the backups. Each records that this fleet replaces another
+   * cluster incarnation, or was declared a separate copy of it.
+   */
   readonly relations?: () => readonly Marker[];
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
@@ -94,7 +100,10 @@ export interface BackupParts {
    * does not.
    */
   readonly holdFile?: { readonly disk: Disk; readonly path: string };
-  /** Reads a finished file back from the disk, awaiting `rest` as it goes. */
+  /**
+   * Opens a written snapshot for verification. The reader awaits `rest` between reads, which lets
+   * the caller throttle it.
+   */
   readonly openReader: (
     path: string,
     rest: (bytes: number) => Promise<void>,
@@ -102,8 +111,9 @@ export interface BackupParts {
 }
 
 /**
- * The location has backups that the cluster does not supersede. `own` and `others` are path
- * patterns.
+ * Reports that the backup location also has backups which the running cluster does not supersede.
+ * `own` is a path pattern for this cluster's backups, and `others` has one for each conflicting
+ * timeline.
  */
 export interface TimelineConflict {
   readonly own: string;
@@ -122,7 +132,7 @@ export interface BackupMetrics {
   /** The number of times that the Raft log dropped entries before they were archived. */
   gaps: number;
   bytesWritten: number;
-  /** The newest snapshot in the directory, verified when it was taken; undefined = none. */
+  /** The time and revision of the newest snapshot. Undefined if there is none. */
   lastSnapshot: { readonly timeMs: number; readonly revision: number } | undefined;
   /** The longest time between two snapshots, at the store's present size. */
   periodMs: number;

@@ -1,4 +1,7 @@
-/** The store's worker thread. It checks, rewrites and compresses off the main thread. */
+/**
+ * The store's worker thread. It verifies and defragments the store file and compresses records, so
+ * that this work does not block the main thread.
+ */
 import { serveCalls } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
 import { Compressor } from "./compressor.ts";
@@ -10,8 +13,8 @@ import { TABLE_NAMES } from "./types.ts";
 import { scanTable, verifyFile } from "./verify.ts";
 
 /**
- * The store file of a request. A thread always gets the same file, and nothing writes to it during
- * a request.
+ * Identifies the store file in a request to this thread. All requests to one thread refer to the
+ * same file, and nothing writes to the file during a request.
  */
 interface InFile {
   readonly descriptor: number;
@@ -54,7 +57,10 @@ function verify(request: VerifyRequest): { bytes: number; next: string | undefin
   return { bytes, next: next?.latin1Slice() };
 }
 
-/** Returns the same operations with their records compressed, and puts of new dictionaries. */
+/**
+ * Compresses the records in a batch of encoded write operations. Returns the batch, followed by a
+ * put operation for each compression dictionary that was built along the way.
+ */
 function compress(request: InFile & { readonly operations: Uint8Array }): Uint8Array {
   compressor ??= new Compressor({
     get: (key) => readLocal(request, key),

@@ -1,8 +1,9 @@
 /**
- * Store snapshots: the whole store as a bbolt file, read from one consistent view while
- * writes continue.
+ * Produces a snapshot of the whole store in bbolt format, as etcd does. It reads from one
+ * consistent view while writes continue.
  *
- * `snapshotOfView` works for any backend, on the main thread. LMDB has lmdb-snapshot.ts.
+ * `snapshotOfView` works for any backend, and runs on the main thread. The LMDB backend normally
+ * uses a worker thread instead (lmdb-snapshot.ts).
  */
 import { unlessMalformed } from "#base";
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
@@ -64,8 +65,9 @@ export async function snapshotOfView(
 }
 
 /**
- * Returns the value that a snapshot at `index` writes in place of the first `length` stored bytes,
- * or undefined to write them unchanged. Only lease checkpoints are changed.
+ * Hides or removes the checkpoint (remaining TTL) in a lease row, as `content` requires. The row's
+ * value is the first `length` bytes of `bytes`, and `index` is the snapshot's applied index.
+ * Returns the new value, or undefined if the row goes into the snapshot unchanged.
  */
 export function changedValue(
   content: SnapshotContent,

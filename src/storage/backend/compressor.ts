@@ -15,7 +15,10 @@ import {
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
 import { openZstd, type Zstd } from "./zstd.ts";
 
-/** Dictionary 0, which has no useful content. All later dictionaries also begin with this byte. */
+/**
+ * The placeholder dictionary (ID 0), used until a real one has been built. All later dictionaries
+ * also begin with this byte.
+ */
 const FIRST_DICTIONARY = Buffer.of(0);
 const DICTIONARY_BYTES = 112 * 1024;
 const VALUE_BYTES_MIN = 64;
@@ -32,7 +35,10 @@ const SAMPLE_BYTES_MAX = 16 * 1024;
 const ADOPTED_SHARE_MAX = 0.9;
 const SCRATCH_BYTES = 256 * 1024;
 
-/** Table `local`. Writes are part of the transaction that writes the rows. */
+/**
+ * Access to table `local`, where the dictionaries are stored. A dictionary is written in the same
+ * transaction as the rows that use it.
+ */
 export interface DictionaryTable {
   get(key: Buffer): Buffer | undefined;
   put(key: Buffer, dictionary: Buffer): void;

@@ -47,7 +47,10 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly directory: string;
   /** Skips validating the file's pages, because this process has just done so. */
   readonly isChecked?: boolean;
-  /** Whether records are compressed as they are written. Default: if the store has format 2. */
+  /**
+   * Whether to compress records as they are written. By default they are compressed only if the
+   * store already supports compressed rows (format 2).
+   */
   readonly compresses?: boolean | undefined;
   /**
    * The memory budget for uncommitted writes. After a batch that far exceeds it, LMDB's buffers are

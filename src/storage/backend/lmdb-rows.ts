@@ -52,7 +52,10 @@ export function borrowRecord(
   return verifiedValue(database.decompressor, table, key, stored, true);
 }
 
-/** Returns the value's size without decompressing it. In format 1, the row is not verified. */
+/**
+ * Returns the size of a value without decompressing it. It does not verify the row's checksum,
+ * except for an uncompressed row in a store that also has compressed rows.
+ */
 export function recordSize(database: BinaryDatabase, key: Buffer): number | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
   if (found === undefined) return undefined;
@@ -79,8 +82,8 @@ function valueIn(
 }
 
 /**
- * Rows with lo <= key < hi, with their values in `memory` if it is given. Throws CorruptRecord,
- * DamagedTable. `close` must be called.
+ * Iterates over the rows with lo <= key < hi. If `memory` is given, values are copied into it
+ * instead of into new buffers. The caller must call `close`. Throws CorruptRecord or DamagedTable.
  */
 export function rowsOf(
   database: BinaryDatabase,

@@ -1,6 +1,7 @@
 /**
- * Builds the bbolt file of an LMDB store from one read transaction, and verifies every row. It may
- * wait for the disk, so lmdb-snapshot.ts decides on which thread it runs.
+ * Converts an LMDB store into a snapshot in etcd's bbolt format. It reads from one transaction, and
+ * verifies every row. Its reads can block on the disk, so lmdb-snapshot.ts runs it on a worker
+ * thread unless the store is small.
  */
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
 import { noteProgress } from "#thread";

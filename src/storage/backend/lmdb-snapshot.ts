@@ -1,6 +1,7 @@
 /**
- * A snapshot of an LMDB store. A worker thread builds it (lmdb-snapshot-thread.ts), and the main
- * thread only forwards the chunks. A small store is not worth the start of a thread.
+ * Takes a snapshot of an LMDB store. A worker thread builds it (lmdb-snapshot-thread.ts), and the
+ * main thread only forwards the chunks. For a small store, the main thread builds the snapshot
+ * itself, to avoid the cost of starting a thread.
  */
 import { fstatSync } from "node:fs";
 import { setImmediate as yieldNow } from "node:timers/promises";
@@ -17,7 +18,7 @@ const SMALL_BYTES = 512 * 1024;
 export interface StartedSnapshot {
   /** Resolves once the read transaction is open. The file may then be replaced. */
   readonly viewed: Promise<void>;
-  /** Resolves once the size is known. */
+  /** Resolves with the snapshot once its size has been computed. */
   readonly snapshot: Promise<BboltSnapshot>;
   /** Settles when the file is no longer used; never rejects. */
   readonly ended: Promise<void>;

@@ -92,7 +92,10 @@ class Slice {
     return this;
   }
 
-  /** Adds as many of the operations from `from` on as fit, and returns where the rest begins. */
+  /**
+   * Adds an instruction for each operation, starting at byte offset `from`, until the slice is
+   * full. Returns the offset of the first operation that was not added.
+   */
   fill(operations: Buffer, from: number, tables: readonly number[]): number {
     const bytes = this.#bytes;
     const words = this.#words;

@@ -1,4 +1,7 @@
-/** The backend uses private interfaces of one release of lmdb-js (docs/internals/runtime.md). */
+/**
+ * Checks the installed version of lmdb-js. It must match exactly, because the backend uses that
+ * release's private interfaces (docs/internals/runtime.md).
+ */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";

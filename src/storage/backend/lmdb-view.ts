@@ -1,4 +1,7 @@
-/** A read transaction on a store's file, which sees neither the overlay nor later commits. */
+/**
+ * Implements ReadView with an LMDB read transaction. A view sees only the data that was committed
+ * when it was opened, and not the writes still buffered in memory.
+ */
 import { assert, AssertionError, errorText } from "#base";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, keyTableRoot } from "./lmdb-env.ts";

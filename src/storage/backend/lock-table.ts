@@ -1,7 +1,7 @@
 /**
- * Takes LMDB's table of readers off the data disk. LMDB maps it from the lock file, and every read
- * transaction writes to it. On a frozen file system that write would block the main thread, and the
- * member could not even redirect its clients to other members.
+ * Moves LMDB's table of readers from its lock file into anonymous memory. LMDB memory-maps that
+ * file, and every read transaction writes to it. On a frozen file system the write would block the
+ * main thread, and the member could not even redirect its clients to other members.
  *
  * No other process needs the table, because whoever opens a store holds the directory's lock. The
  * threads of this process share one LMDB environment, and so one table.

@@ -62,7 +62,7 @@ export class OpenFile {
     });
   }
 
-  /** Like `Backend.get`, without the overlay. */
+  /** Like `Backend.get`, but reads only committed data. */
   get(table: Table, key: Buffer, isBorrowed: boolean): Buffer | undefined {
     const database = this.environment.tables.get(table) as BinaryDatabase;
     const readRow = isBorrowed ? borrowRecord : readRecord;

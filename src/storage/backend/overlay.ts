@@ -1,9 +1,10 @@
 /**
- * The overlay holds writes that are not yet durable: the current `Batch` and the sealed ones that
- * are being committed.
+ * The overlay keeps writes in memory until they are durable, so that reads can see them. New writes
+ * go into the current `Batch`. A commit seals that batch, which stays readable until the commit has
+ * finished.
  *
- * A batch is an arena of segments, and each operation (operation.ts) is copied in once, on arrival.
- * A commit reads the same bytes, so sealing copies nothing and causes no long pause.
+ * Each operation (operation.ts) is copied into the batch's buffers once, on arrival. A commit reads
+ * the same bytes, so sealing copies nothing and causes no long pause.
  */
 import { assert, compareKeys, compareShort, copyShort, NumberList } from "#base";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES } from "./operation.ts";

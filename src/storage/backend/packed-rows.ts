@@ -8,8 +8,8 @@ import type { TableRoot } from "./page-tree.ts";
 /** The size limits of a slice, which the main thread processes without yielding. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };
 /**
- * The most table scans that are kept open between slices. Beyond that, a scan must seek to its
- * position again, which only costs time.
+ * The most table scans that are kept open between slices. Beyond that, the open scans are dropped.
+ * Each then seeks to its position again, which only costs time.
  */
 const PASSES_MAX = 4;
 

@@ -18,14 +18,17 @@ const { ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 const UNSUPPORTED: ReadonlySet<number> = new Set([ENOSYS, EOPNOTSUPP, EPERM]);
 const POSIX_FADV_WILLNEED = 3;
 /**
- * The most bytes to request per fadvise call. A call loads at most the device's read-ahead size,
- * which can be this small.
+ * The most bytes to request per fadvise call. Linux loads at most the device's read-ahead size per
+ * call, and that size can be as small as this.
  */
 const ADVICE_BYTES_MAX = 128 * 1024;
 export const READ_BYTES_MAX = 2 * 1024 * 1024;
 /** Adjacent reads are merged up to this size, which fits in the CPU cache. */
 export const JOINED_BYTES_MAX = 256 * 1024;
-/** Reads are joined across gaps of this many pages, since leaves lie between overflow pages. */
+/**
+ * Two reads are merged even if up to this many pages lie between them. The overflow pages of
+ * consecutive rows are often separated by a leaf page.
+ */
 const GAP_PAGES_MAX = 2;
 /**
  * If the kernel cannot report cache misses, a read counts as a miss when it takes longer than this
@@ -120,7 +123,10 @@ export class CachedFile implements PageFile {
     requestRuns(this.#descriptor, this.pageBytes, runs);
   }
 
-  /** Implements ReadAll of page-tree.ts. No run may be longer than READ_BYTES_MAX. */
+  /**
+   * Reads each page range and passes its bytes to `use`, as ReadAll in page-tree.ts describes. No
+   * range may be longer than READ_BYTES_MAX.
+   */
   readAll<R extends Run>(runs: readonly R[], use: (bytes: Buffer, run: R) => void): void {
     const useRead = (run: R): void =>
       unlessDamaged(() => use(this.#buffer.subarray(0, run.bytes), run));

@@ -11,8 +11,8 @@ import { TABLE_NAMES } from "./types.ts";
 const NAMES: ReadonlySet<string> = new Set(TABLE_NAMES.map(storedName));
 
 /**
- * "whole" reads every page in use. "structure" skips the leaves of table `key`, which are nearly
- * all of a large file, and checks only their page numbers.
+ * How much of the file to validate. "whole" reads every page in use. "structure" does not read the
+ * leaves of table `key`, which are nearly all of a large file, and checks only their page numbers.
  */
 export type PageCheck = "structure" | "whole";
 

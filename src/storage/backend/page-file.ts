@@ -1,4 +1,4 @@
-/** Reads the meta pages and the other pages of an LMDB file, without the library. */
+/** Reads the pages of an LMDB file with ordinary file reads, bypassing the LMDB library. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { unlessCode } from "#base";
 import { noteProgress } from "#thread";
@@ -11,7 +11,7 @@ export interface PageFile {
   readonly sizeBytes: number;
   /** Reads a page, which must not be modified. Undefined if it lies past the end of the file. */
   read(page: number): Buffer | undefined;
-  /** Announces reads, so that the disk can work on them in parallel. */
+  /** Hints that these pages will be read soon, so that the disk can load them in parallel. */
   readonly request?: ((runs: readonly Run[]) => void) | undefined;
 }
 

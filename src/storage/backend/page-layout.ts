@@ -1,6 +1,6 @@
 /**
- * The layout of LMDB's meta, branch, leaf and overflow pages, and the checks of a single page.
- * Whatever the bytes are, a function returns or throws DamagedHeader or DamagedPages.
+ * Parses and validates individual LMDB pages: meta, branch, leaf and overflow pages. On corrupt
+ * input, these functions throw only DamagedHeader or DamagedPages.
  *
  * Source: MDB_page_header, MDB_meta, MDB_db, MDB_node and MDB_ovpage in lmdb-js's liblmdb/mdb.c,
  * little-endian and with 8-byte page numbers.
@@ -26,7 +26,7 @@ const OVERFLOW = 0x04;
 const META_KIND = 0x08;
 export const NODE_BIG = 0x01;
 export const NODE_TREE = 0x02;
-/** The free list is keyed by transaction ID. */
+/** The flag of a tree with integer keys. The free list has it: its keys are transaction IDs. */
 export const INTEGER_KEYS = 0x08;
 /** Flags for custom key order and duplicate values, which Holdfast's tables never use. */
 const ORDER_FLAGS = 0x7e;
@@ -223,7 +223,10 @@ export function searchPage(memory: Buffer, page: number, key: Buffer): number {
   return low - 1;
 }
 
-/** The number of a big row's overflow pages. `newest` is as in `checkPageHeader`. */
+/**
+ * Returns the number of overflow pages that hold a large value. Throws DamagedPages if they are too
+ * few for the value, or are from a later transaction than `newest`.
+ */
 export function overflowPagesOf({ memory, keyEnd, size, bytes }: PageNode, newest: number): number {
   const transaction = readNumber(memory, keyEnd + 8);
   const count = readNumber(memory, keyEnd + 16);

@@ -1,11 +1,12 @@
 /**
- * A pass over a table that reads its pages without LMDB, for worker threads.
+ * Scans a table by reading its pages directly from the store file, bypassing LMDB. The reads block,
+ * so it is meant for worker threads.
  *
  * LMDB's memory map fetches 4 KiB for each miss, keeps what it has read resident, and can crash on
- * a corrupt page. This validates every page (page-tree.ts), joins adjacent reads, and has the
- * kernel fetch the next window of rows while the caller works on this one.
+ * a corrupt page. This scan validates every page (page-tree.ts), joins adjacent reads, and has the
+ * kernel load the next group of rows (a window) while the caller works on the current one.
  *
- * The caller must keep the table's pages from being reused, and verify each row.
+ * The caller must keep commits from reusing the table's pages, and verify each row's checksum.
  */
 import { fstatSync, readSync } from "node:fs";
 import { noteProgress } from "#thread";

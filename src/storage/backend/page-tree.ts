@@ -1,8 +1,9 @@
 /**
- * Walks the trees of an LMDB file and validates what the library trusts. LMDB memory-maps the file,
- * so one flipped byte in a page header, node length or page number can cause a crash, an endless
- * loop, or reuse of a live page. This checks only the tree structure; rows have their own
- * checksums, which are verified on read. Everything here throws DamagedPages.
+ * Walks the B-trees of an LMDB file and validates their structure, which LMDB itself does not
+ * check. LMDB memory-maps the file, so one flipped byte in a page header, node length or page
+ * number can cause a crash, an endless loop, or reuse of a live page. The content of rows is not
+ * checked here; rows have their own checksums, which are verified on read. A failed check throws
+ * DamagedPages.
  */
 import { compareShort } from "#base";
 import type { PageFile } from "./page-file.ts";
@@ -262,7 +263,7 @@ export function readTables(file: PageFile, meta: Meta, taken?: Uint8Array): Map<
   return tables;
 }
 
-/** A table as the last commit left it. */
+/** Returns the root of a table's tree, as of the last commit. */
 export function findTable(file: PageFile, table: Table): TableRoot {
   const tables = readTables(file, currentMeta(file));
   return tables.get(storedName(table)) ?? fail(`table "${table}" is missing`);

@@ -1,4 +1,7 @@
-/** One prefetch thread, its queue, and the records that it has read lately. */
+/**
+ * The main thread's handle on one prefetch thread. It queues jobs for that thread, and looks up the
+ * records that the thread has recently read into shared memory.
+ */
 import type { Wait } from "#base";
 import { SupervisedThread, type ThreadMonitor } from "#thread";
 import type { PackedSlice, PackJob } from "./packed-rows.ts";
@@ -12,7 +15,7 @@ import type {
 
 /** The largest fraction of the shared ring buffer that one request may fill. */
 const REQUEST_SHARE = 1 / 4;
-/** Waiting requests for rows are joined up to this many keys. */
+/** Queued requests for rows are merged into one request of at most this many keys. */
 const JOINED_KEYS_MAX = 128;
 const RECORDS_MAX = 16_384;
 /**
@@ -38,7 +41,7 @@ interface Queued {
 
 export class PrefetchLane {
   readonly #options: PrefetchLaneOptions;
-  /** Where records are in the thread's memory, oldest first. */
+  /** Maps the key of each prefetched record to its byte range in `#memory`, oldest first. */
   readonly #records = new Map<string, { readonly start: number; readonly end: number }>();
   /** The pending jobs. The thread is working on the first. */
   readonly #queue: Queued[] = [];
@@ -147,7 +150,7 @@ export class PrefetchLane {
     );
   }
 
-  /** Forgets the records in the next `bytes` of the ring. */
+  /** Frees the next `bytes` of the ring buffer, by dropping the records stored there. */
   #makeSpace(bytes: number, memoryBytes: number): void {
     const before = this.#head;
     const wraps = before + bytes > memoryBytes;

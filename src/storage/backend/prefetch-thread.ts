@@ -40,7 +40,10 @@ export interface PrefetchRequest {
 
 export interface PrefetchReply {
   readonly misses: number;
-  /** For each value in the shared memory, from `start` on: its index in `keys`, and its size. */
+  /**
+   * Two numbers for each value that was read: its index in the job's `keys`, and its size. The
+   * values lie in the shared memory in the same order, beginning at the request's `start`.
+   */
   readonly found: readonly number[];
   readonly slice: PackedSlice | undefined;
 }

@@ -113,7 +113,10 @@ export class Prefetcher {
     return this.#long.read({ kind: "scan", lo: lo.latin1Slice(), limit, bytesMax });
   }
 
-  /** As `ReadView.packedRecords`. The thread fills one slice while the caller works on another. */
+  /**
+   * Implements `ReadView.packedRecords`. A prefetch thread reads the next slice of records while
+   * the caller works on the current one.
+   */
   async *packed(
     rootOf: () => TableRoot,
     lo: Buffer,

@@ -1,4 +1,7 @@
-/** Checks a store's file before it is used, and makes the changes that must precede a commit. */
+/**
+ * Prepares a store file for writing. It checks the file for corruption, creates LMDB's free list if
+ * that is missing, and sets up compression.
+ */
 import { closeSync, openSync } from "node:fs";
 import {
   countRows,
@@ -19,12 +22,15 @@ import { requireMapSpace } from "./map-space.ts";
 import { checkFile, type PageCheck } from "./page-check.ts";
 
 export interface Preparation {
-  /** Created if it is missing. */
+  /** The path of the store file, which is created if it is missing. */
   readonly path: string;
   readonly mode: OpenMode;
   /** How much of the file to check before opening it; undefined if it was just checked. */
   readonly check: PageCheck | undefined;
-  /** Whether to compress records; undefined to do so if the store has format 2. */
+  /**
+   * Whether to compress new records. If undefined, they are compressed only if the store already
+   * supports compressed rows (format 2).
+   */
   readonly compresses: boolean | undefined;
 }
 

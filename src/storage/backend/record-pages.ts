@@ -24,7 +24,7 @@ export class RecordPages {
   readonly file: CachedFile;
   readonly #walks = new Map<Table, TreeWalk>();
 
-  /** Takes the arguments of CachedFile. */
+  /** If `mayWait` is false, pages that are not in the page cache are skipped instead of read. */
   constructor(descriptor: number, pageBytes: number, mayWait: boolean) {
     this.file = new CachedFile(descriptor, pageBytes, mayWait);
   }

@@ -1,6 +1,6 @@
 /**
- * Memory that a pass over the store reuses for the values of each scan. With a new buffer for each
- * value, garbage collection takes a third of HashKV's CPU time.
+ * A reusable buffer for the values that a scan returns. With a new buffer for each value, garbage
+ * collection would take a third of HashKV's CPU time.
  */
 import { copyOf } from "./lmdb-env.ts";
 

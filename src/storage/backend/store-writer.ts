@@ -36,7 +36,10 @@ const SMALL_BYTES = 8 * 1024 * 1024;
  * The largest slice to verify on the main thread. It takes a few milliseconds, even with tiny rows.
  */
 const SMALL_SLICE_BYTES = 64 * 1024;
-/** How many segments are compressed at a time. This covers an ordinary batch, and bounds memory. */
+/**
+ * How many of a write batch's buffers are compressed at a time. This is enough for an ordinary
+ * batch, and limits the memory used for a very large one.
+ */
 const COMPRESSED_PARTS = 10;
 /** With less than this free, a disk counts as full. */
 const FULL_BYTES = 1024 * 1024;
@@ -49,8 +52,8 @@ const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
 export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
   const { prefetch: _, ...preparation } = options;
   try {
-    // An already checked file has just been renamed into place. Sync its directory, or a power loss
-    // could undo the rename and lose later writes.
+    // The caller skips the check only for a file that has just been renamed into place. Sync its
+    // directory, or a power loss could undo the rename and lose later writes.
     if (options.check === undefined) await syncPath(dirname(options.path));
     await prepare(preparation);
     return new StoreWriter(options);
@@ -185,8 +188,8 @@ export class StoreWriter {
         await prepare({ path: target, mode: "write", check: undefined, compresses });
         this.file = new OpenFile(target, "write", prefetch);
       } catch (error) {
-        // Fail permanently: a restart would open the copy, and lose any more writes to the old
-        // file.
+        // Stop all writes. The copy is already in place and would be opened after a restart, so any
+        // further writes to the old file would be lost.
         throw await this.#fail(`cannot open ${target}`, error);
       }
       for (const name of [old.path, `${old.path}-lock`]) rmSync(name, { force: true });
@@ -275,8 +278,9 @@ function newThread(): SupervisedThread<StoreMethods> {
 }
 
 /**
- * Prepares a small file on the main thread at startup, and any other file on a worker. A file that
- * needs no check is replacing a running member's store, so its sync must not block the event loop.
+ * Runs `prepareStore`: on the main thread for a small file at startup, and otherwise on a worker.
+ * If `check` is undefined, the file is replacing the store of a running member, whose event loop
+ * must not block on a sync even if the file is small.
  */
 async function prepare(preparation: Preparation): Promise<void> {
   const bytes = statSync(preparation.path, { throwIfNoEntry: false })?.size ?? 0;

@@ -153,8 +153,9 @@ export interface VerifiedSlice {
 }
 
 /**
- * "none": the store has format 1. "active": records are compressed as they are written. "inactive":
- * they no longer are, but the store has format 2 until it is defragmented.
+ * Whether the store compresses its records. "none": it has no compressed records (format 1).
+ * "active": records are compressed as they are written. "inactive": new records are not compressed,
+ * but older ones may be (format 2) until the store is defragmented.
  */
 export type Compression = "none" | "active" | "inactive";
 
@@ -164,8 +165,8 @@ export interface Backend {
   readonly isCold: boolean;
   /**
    * Reads rows of table `key` on another thread, so that `get` and `sizeOf` need not wait for the
-   * disk. It is only an optimization: callers may skip it, or not wait for it. The rows must never
-   * be overwritten.
+   * disk. It is only an optimization: callers may skip it, or not wait for it. Use it only for rows
+   * that are never overwritten, because a commit does not invalidate the prefetched copies.
    */
   prefetch(keys: readonly Buffer[]): Wait;
   /**
@@ -246,7 +247,7 @@ export interface Backend {
    * records are compressed if `compression` was "active", and otherwise none is.
    */
   defragment(): Promise<void>;
-  /** Commits what is waiting, then closes. */
+  /** Commits the pending writes, then closes the store. */
   close(): Promise<void>;
 }
 

@@ -46,7 +46,10 @@ export function unmarkUse(directory: string, { inode }: UseMark): void {
   if (found?.ino === inode) rmSync(join(directory, NAME), { force: true });
 }
 
-/** Chooses how much of the file to check: all of it from the second unclean exit on. */
+/**
+ * Chooses how much of the store file to validate before opening it. A small file is always checked
+ * in full. The size limit rises after one unclean exit, and is lifted after two in a row.
+ */
 export function checkAfter({ ends }: Pick<UseMark, "ends">, file: string): PageCheck {
   const bytesMax = WHOLE_BYTES_MAX[ends] ?? Number.POSITIVE_INFINITY;
   const bytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;

@@ -7,7 +7,7 @@ import { findTable } from "./page-tree.ts";
 import type { Backend, Table, VerifiedSlice } from "./types.ts";
 import { keyAfter, SLICE_ROWS } from "./scan.ts";
 
-/** Implements Backend.verify with `scan`, which checks only the rows. */
+/** Implements Backend.verify with `scan`. This checks the rows, but not the file's pages. */
 export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): VerifiedSlice {
   const rows = backend.scan("key", lo, undefined, SLICE_ROWS, bytesMax);
   const last = rows.at(-1);
@@ -18,9 +18,8 @@ export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): Ve
 }
 
 /**
- * Implements Backend.verify for an LMDB file that is not written meanwhile.
- *
- * Errors: CorruptRecord, DamagedTable, DamagedPages, DamagedHeader, and the system's.
+ * Implements Backend.verify by reading an LMDB file directly. Nothing may write to the file
+ * meanwhile. Throws CorruptRecord, DamagedTable, DamagedPages, DamagedHeader or an I/O error.
  */
 export function verifyFile(
   descriptor: number,
@@ -38,7 +37,10 @@ export function verifyFile(
   return { bytes, next: undefined };
 }
 
-/** A short scan from `lo` on, of a file that is not written meanwhile. */
+/**
+ * Starts a scan of `table` at key `lo`, without read-ahead. Nothing may write to the file during
+ * the scan.
+ */
 export function scanTable(descriptor: number, table: Table, lo: Buffer): PageScan {
   const { pageBytes } = readHead(descriptor);
   const root = findTable(new DiskPageFile(descriptor, pageBytes, pageBytes), table);

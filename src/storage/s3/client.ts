@@ -1,4 +1,7 @@
-/** Signed requests to one bucket, with retries and corrections of region, clock and credentials. */
+/**
+ * Sends signed requests to one S3 bucket, and retries transient failures. If the service rejects a
+ * request's region, time or credentials, the client corrects them and tries again.
+ */
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import aws4 from "aws4";
@@ -26,7 +29,10 @@ const HASH_SLICE_BYTES = 256 * 1024;
  * is off by 5 or 15 minutes.
  */
 const SKEW_MS_MAX = 4 * 60_000;
-/** Immediate retries of a request: one each to correct the region, clock and credentials. */
+/**
+ * The most times that a rejected request is resent without a delay. This allows one correction each
+ * of the region, the clock and the credentials.
+ */
 const CORRECTIONS_MAX = 3;
 
 export interface Timing {
@@ -94,7 +100,10 @@ export class S3Client {
     return this.#parts.settings.encryptionHeaders;
   }
 
-  /** Sends a request whose response is a document or empty. `parse` may throw to cause a retry. */
+  /**
+   * Sends a request whose response is an XML document or empty, and returns the result of `parse`.
+   * Transient failures are retried, including those that `parse` throws.
+   */
   async call<T>(request: S3Request, parse: (reply: Reply) => T): Promise<T> {
     const bodyHeaders = await headersOfBody(request);
     for (let attempt = 1; ; attempt += 1) {

@@ -1,4 +1,7 @@
-/** Temporary credentials from STS, from a container's agent, and from EC2 instance metadata. */
+/**
+ * Fetches temporary AWS credentials from STS, from the ECS or EKS container agent, or from EC2
+ * instance metadata.
+ */
 import { parseJsonObject } from "#base";
 import { isLoopback } from "#host/outbound";
 import type { Clock } from "#io";

@@ -1,4 +1,7 @@
-/** Finds credentials in the order of the AWS SDKs, and renews them before they expire. */
+/**
+ * Looks for AWS credentials in the same places and order as the AWS SDKs, and renews them before
+ * they expire.
+ */
 import { errorText } from "#base";
 import type { Clock, Logger } from "#io";
 import {

@@ -1,4 +1,4 @@
-/** Streams an object, and resumes where a connection was cut or went silent. */
+/** Streams an object from S3. If the connection breaks or stalls, resumes at the same offset. */
 import type { S3Client, S3Request } from "./client.ts";
 import { Failure, hasServiceCode, invalidResponse } from "./failure.ts";
 import type { HttpResponse } from "./transport.ts";

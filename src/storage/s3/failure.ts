@@ -1,4 +1,4 @@
-/** Why a request failed, whether to retry it, and what the operator can do about it. */
+/** Classifies S3 errors: decides whether to retry, and adds a remedy for the operator. */
 
 export interface FailureTraits {
   /** "ENOENT", "EACCES" or "ECANCELED". The default is "EIO". */

@@ -1,2 +1,5 @@
-/** A prefix in an S3 bucket as an `ObjectStore`. `#s3/location` parses URLs and loads much less. */
+/**
+ * Implements `ObjectStore` on an S3 bucket. To parse an `s3://` URL without loading the whole
+ * client, import `#s3/location` instead.
+ */
 export { openS3Store, type S3Options } from "./store.ts";

@@ -1,4 +1,7 @@
-/** Paged listings of objects and of unfinished uploads. A listing is complete, or it fails. */
+/**
+ * Lists a bucket's objects and unfinished uploads, page by page. If any page cannot be read, the
+ * call fails instead of returning a partial list.
+ */
 import type { ObjectListing } from "#io";
 import { documentOf, type S3Client } from "./client.ts";
 import { invalidResponse } from "./failure.ts";

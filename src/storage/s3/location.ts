@@ -1,4 +1,7 @@
-/** `s3://BUCKET/PREFIX`. As in the AWS CLI, the prefix is literal text, not percent-encoded. */
+/**
+ * Parses `s3://BUCKET/PREFIX` URLs. As in the AWS CLI, the prefix is literal text, not
+ * percent-encoded.
+ */
 
 export interface S3Location {
   readonly bucket: string;

@@ -12,8 +12,9 @@ const https = process.getBuiltinModule("node:https");
 const OPEN_MS_MAX = 30_000;
 
 /**
- * The proxy for `target` in the form that Node.js takes, or undefined if there is none. As in curl
- * and the AWS CLI, a variable in lower case comes first, and the proxy's scheme is optional.
+ * Returns the `proxyEnv` option of a Node.js agent for `target`, or undefined if no proxy applies.
+ * As in curl and the AWS CLI, a lowercase variable takes precedence over the uppercase one, and the
+ * proxy's scheme is optional.
  */
 export function proxyVariables(env: Env, target: URL): Record<string, string> | undefined {
   const either = (name: string): string | undefined =>

@@ -1,4 +1,7 @@
-/** Endpoints, region and profile, from the `AWS_*` variables or else from the shared files. */
+/**
+ * Reads the S3 client's settings, such as endpoints and region, from the `AWS_*` environment
+ * variables. Falls back to the profile in `~/.aws/config` and `~/.aws/credentials`.
+ */
 import { userInfo } from "node:os";
 import { errorText, userPem } from "#base";
 import { Failure } from "./failure.ts";

@@ -1,4 +1,7 @@
-/** AWS's shared `config` and `credentials` files. Errors give a line's number, never its text. */
+/**
+ * Parses AWS's shared `config` and `credentials` files. An error gives the line number but never
+ * quotes the line, which may contain a secret.
+ */
 import { constants, open } from "node:fs/promises";
 import { errorText, userText } from "#base";
 import { holdingTimers } from "#host";

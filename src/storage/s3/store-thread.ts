@@ -1,4 +1,4 @@
-/** The worker thread of thread-store.ts. */
+/** The worker thread that runs the S3 client on behalf of thread-store.ts. */
 import { workerData } from "node:worker_threads";
 import type { LogFields, Logger } from "#io";
 import { notifyParent, type ServedCall, serveCalls } from "#thread";

@@ -1,4 +1,4 @@
-/** `ObjectStore` on a prefix in a bucket. */
+/** Implements `ObjectStore` for the objects under one prefix in an S3 bucket. */
 import { setMaxListeners } from "node:events";
 import { errorText } from "#base";
 import { systemClock } from "#host/outbound";
@@ -22,7 +22,7 @@ export interface S3Options {
   /** The `AWS_*` variables, `HOME` and the proxy variables are read from here. */
   readonly env: Env;
   readonly log?: Logger | undefined;
-  /** Whether EC2 instance metadata is the last source of credentials. Off by default. */
+  /** Whether to try EC2 instance metadata if no other credentials are found. Off by default. */
   readonly allowsInstanceMetadata?: boolean | undefined;
   /** The flag that sets `allowsInstanceMetadata`, for the error when there are no credentials. */
   readonly instanceMetadataFlag?: string | undefined;
@@ -31,8 +31,9 @@ export interface S3Options {
 }
 
 /**
- * Opens `s3://BUCKET/PREFIX` without any I/O, and throws only if the URL is invalid. Transient
- * errors are retried within each call. A missing bucket is an error, but never "ENOENT".
+ * Opens `s3://BUCKET/PREFIX` without any I/O, and throws only if the URL is invalid. The store's
+ * methods retry transient errors. They never report a missing bucket as "ENOENT", which is reserved
+ * for a missing object.
  */
 export function openS3Store(url: string, options: S3Options): ObjectStore {
   return new S3Store(parseS3Url(url), options);

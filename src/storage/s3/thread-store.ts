@@ -1,4 +1,7 @@
-/** Runs store.ts and its credential services on a supervised thread (store-thread.ts). */
+/**
+ * An `ObjectStore` that forwards every call to an S3 client on a worker thread (store-thread.ts).
+ * Credentials are fetched on that thread too. The thread is restarted if it fails.
+ */
 import { type ObjectListing, type ObjectStore, yieldToLoop } from "#io";
 import { SupervisedThread, ThreadLost, type ThreadMonitor } from "#thread";
 import { holdingTimers } from "#host";
@@ -74,7 +77,8 @@ class ThreadStore implements ObjectStore {
     try {
       await this.#use((thread) => thread.call("write", [name, expectedBytes], options));
     } finally {
-      // Give the input's iterator one turn to close. Do not await it, since it may hang.
+      // Yield to the event loop once, so that the iterator of `input` can run its cleanup. Do not
+      // wait for that cleanup to finish, since it may hang.
       await yieldToLoop(holdingTimers);
     }
   }

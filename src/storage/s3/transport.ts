@@ -1,4 +1,7 @@
-/** One HTTP exchange: pooled connections, TLS trust, proxies, and a stall timeout. */
+/**
+ * Sends the S3 client's HTTP requests. Handles connection pooling, trusted CAs and proxies, and
+ * fails a request that stops making progress.
+ */
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { createSecureContext } from "node:tls";
 import { errorText } from "#base";

@@ -1,4 +1,7 @@
-/** Writes a stream as one object: in one request if it fits a part, else as a multipart upload. */
+/**
+ * Uploads a stream as one S3 object. A small object takes a single PUT request, and an object
+ * larger than the part size takes a multipart upload.
+ */
 import { setMaxListeners } from "node:events";
 import { humanBytes } from "#base";
 import { yieldToLoop } from "#io";
@@ -19,7 +22,10 @@ const FIRST_BUFFER_BYTES = 64 * 1024;
 const COPY_BYTES = 512 * 1024;
 const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
 
-/** Chooses a part size that allows twice the expected size. R2 forbids changing it mid-upload. */
+/**
+ * Chooses a part size with which the object can be twice as large as expected without exceeding
+ * PARTS_MAX. The size is fixed up front, because Cloudflare R2 forbids changing it mid-upload.
+ */
 export function partBytesFor(expectedBytes: number): number {
   return Math.max(PART_BYTES_MIN, Math.ceil((2 * expectedBytes) / PARTS_MAX / MIB) * MIB);
 }

@@ -19,7 +19,7 @@ export const PageFlag = { BRANCH: 0x01, LEAF: 0x02, META: 0x04, FREELIST: 0x10 }
 export const LEAF_FLAG_BUCKET = 0x01;
 export const MAGIC = 0xed0c_daed;
 export const VERSION = 2;
-/** Bytes of the meta before its checksum. */
+/** The size of a meta page's fields, excluding the page header and the checksum. */
 export const META_BYTES = 56;
 /** bbolt refuses longer keys. */
 export const KEY_BYTES_MAX = 32_768;

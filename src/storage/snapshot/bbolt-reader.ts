@@ -21,7 +21,10 @@ interface Step {
 
 export class BboltFile {
   readonly #pages: PageSource;
-  /** Root bucket's rows: name to the bucket's header and inline page. */
+  /**
+   * Maps each bucket's name to its row in the root bucket. `value` holds the bucket's header and
+   * any inline page. `page` is the page that contains the row.
+   */
   readonly #buckets = new Map<string, { value: Buffer; page: number }>();
 
   private constructor(pages: PageSource) {

@@ -93,7 +93,7 @@ export class BboltPages {
     }));
   }
 
-  /** Ids on a freelist page. Throws SnapshotCorrupt. */
+  /** Returns the IDs of the free pages that a freelist page lists. Throws SnapshotCorrupt. */
   freeIdsOf({ id, count, bytes }: RawPage): readonly number[] {
     const isLong = count === COUNT_IS_FIRST;
     const total = isLong ? getU64(bytes, PAGE_HEADER_BYTES) : count;

@@ -1,9 +1,10 @@
 /**
  * Writes a bbolt file sequentially from sorted rows, in bounded memory.
  *
- * The meta pages come first but name the root page, which is known last, and the receiver is told
- * the size up front (MA-07). So there are two passes over one view: BboltPlanner counts pages from
- * the row lengths, and BboltWriter produces them. It throws if the layout differs from the plan.
+ * The meta pages come first, but contain the root page's number, which is known only at the end. A
+ * snapshot stream must also announce its size up front (MA-07). So the same rows are read twice:
+ * BboltPlanner counts the pages from the row lengths, and then BboltWriter produces them. The
+ * writer throws if the layout differs from the plan.
  *
  * Layout: meta, meta, an empty freelist, each bucket's tree in name order, the root bucket's tree.
  */
@@ -69,7 +70,10 @@ export class BboltPlanner {
   }
 }
 
-/** Produces a planned file, in chunks of `chunkBytes` (the last may be shorter). */
+/**
+ * Writes the file that BboltPlanner has laid out. The output comes in chunks of `chunkBytes`, of
+ * which the last may be shorter.
+ */
 export class BboltWriter {
   readonly #plan: BboltPlan;
   readonly #out: ChunkWriter;

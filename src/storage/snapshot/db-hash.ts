@@ -43,7 +43,7 @@ export class DbHash {
   }
 }
 
-/** The answer of Maintenance.Hash over buckets in name order. */
+/** Computes the result of the Maintenance.Hash RPC. `buckets` must be sorted by name. */
 export async function hashBuckets(buckets: readonly BucketSource[]): Promise<number> {
   const hash = new DbHash({ leavesLocalOut: true });
   for (const bucket of buckets) {

@@ -28,7 +28,10 @@ const archive = (name: string): OtherFormat => ({
   advice: "extract it, and use the snapshot or the backup directory in it",
 });
 
-/** Each entry is an offset, the signature there in hex, and the format. No bbolt file matches. */
+/**
+ * The magic bytes of each known format, as [offset, bytes in hex, format]. None of them matches a
+ * bbolt file.
+ */
 const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
   [0, "1f8b08", compressed("gzip", "gunzip")],
   [0, "28b52ffd", compressed("zstd", "zstd -d")],

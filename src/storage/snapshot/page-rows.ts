@@ -7,7 +7,10 @@ export interface LeafRow extends BucketRow {
   readonly isBucket: boolean;
 }
 
-/** A leaf's rows, as views. Keys must ascend from `newestBefore`, the previous leaf's last key. */
+/**
+ * Returns the rows of a leaf page, without copying them. Throws SnapshotCorrupt unless their keys
+ * ascend and are all above `newestBefore`, the previous leaf's last key.
+ */
 export function leafRows(
   pages: PageSource,
   page: Page,

@@ -82,7 +82,10 @@ export class TreeCounter {
   }
 }
 
-/** A page being built, with elements and data kept apart. A PageSink only borrows it. */
+/**
+ * A bbolt page under construction. Its fixed-size elements and its keys and values are in separate
+ * buffers until it is written. The draft is then reused, so a PageSink must not keep it.
+ */
 export class PageDraft {
   readonly isLeaf: boolean;
   /** The elements: positions are relative to the beginning of `data` until the page is written. */

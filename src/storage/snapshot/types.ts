@@ -1,8 +1,8 @@
 /**
- * The inputs from which a snapshot is built.
+ * Types for reading a store's buckets row by row, for example to hash them (db-hash.ts).
  *
- * A source must return the same rows each time it is opened. It reads one consistent view of the
- * store (a read transaction), which the caller holds from before planning until the last byte.
+ * A BucketSource must return the same rows each time it is opened. So it reads from one consistent
+ * view of the store (a read transaction), which the caller keeps open until it has finished.
  */
 export interface BucketRow {
   readonly key: Buffer;
@@ -11,7 +11,10 @@ export interface BucketRow {
 
 /** Rows of one bucket, ascending by key without repeats, in slices of any bounded size. */
 export interface RowCursor {
-  /** The next slice; undefined after the last. The slice is read before `next` is called again. */
+  /**
+   * Returns the next slice of rows, or undefined after the last. The caller must be done with a
+   * slice before it calls `next` again.
+   */
   next(): readonly BucketRow[] | undefined | Promise<readonly BucketRow[] | undefined>;
   close?(): void;
 }

@@ -88,7 +88,7 @@ export interface SnapshotStatus {
   /** Live keys at the latest revision, as etcdutl counts since 3.6. */
   readonly totalKey: number;
   readonly totalSize: number;
-  /** meta/storageVersion; "" where there is none. */
+  /** The value of `storageVersion` in bucket `meta`, or "" if there is none. */
   readonly version: string;
 }
 

@@ -66,7 +66,10 @@ export class RecordBuffer {
     this.#seal(start);
   }
 
-  /** Frames the data from `lo` to the writer's end. `lo` leaves space for a 5-byte CRC's header. */
+  /**
+   * Adds the header and padding around the record data that has been written from `lo` on. The
+   * space before `lo` fits a header with a 5-byte CRC, so the data is moved if the CRC is shorter.
+   */
   #frame(type: number, crcBefore: number, start: number, lo: number): number {
     const writer = this.#writer;
     const hi = writer.length;

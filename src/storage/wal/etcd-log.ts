@@ -1,9 +1,9 @@
 /**
- * The WAL as etcd treats it, for converting a data directory in either direction.
+ * Reads and writes a WAL by etcd's rules, to convert a data directory from or to etcd.
  *
  * reader.ts enforces what a Holdfast member guarantees about its own WAL. etcd guarantees less: a
  * kill can leave the record of a snapshot that was never installed, and a store that is ahead of
- * the WAL. So this reader only reports what is there, and its caller decides.
+ * the WAL. So this reader accepts such a WAL, and leaves it to the caller to handle these cases.
  */
 import type { Disk } from "#io";
 import type { Entry, HardState } from "#wire";
@@ -40,8 +40,9 @@ export interface EtcdLog {
 }
 
 /**
- * Reads all segments and changes nothing. A torn end is ignored. `isWanted` only borrows the
- * entry's data. Throws WalCorrupt.
+ * Reads an etcd WAL without modifying it, and keeps the entries that `isWanted` selects. An entry's
+ * data is valid only during that callback. A partly written last record is ignored. Throws
+ * WalCorrupt.
  */
 export async function readEtcdLog(
   disk: Disk,
@@ -163,7 +164,7 @@ export interface LogContent {
   readonly hardState: HardState;
 }
 
-/** A whole WAL as one segment, which both etcd and Holdfast open. */
+/** Encodes a complete WAL as a single segment file, which both etcd and Holdfast can open. */
 export function encodeLog(content: LogContent): { readonly name: string; readonly bytes: Buffer } {
   const { metadata, snapshot, entries, hardState } = content;
   const records = new RecordBuffer();

@@ -20,7 +20,7 @@ export type FrameStep =
 /** What `parseFrame` found; positions are offsets in its input buffer. Reused between calls. */
 export class Frame {
   type = 0;
-  /** As stored: the running crc after this record. */
+  /** The CRC stored in the record. It is a running CRC, which covers all earlier records too. */
   crc = 0;
   dataLo = 0;
   dataHi = 0;

@@ -12,7 +12,10 @@ import type { OpenFile } from "#io";
 
 export type PageFile = Pick<OpenFile, "writeDurable" | "writeUncached">;
 
-/** At least the sector size of common disks and the block size of common file systems. */
+/**
+ * The alignment of O_DIRECT writes. It is a multiple of the sector size of common disks, and of the
+ * block size of common file systems.
+ */
 const PAGE_BYTES = 4096;
 /** Size of the write buffer; a larger batch takes several writes. Unused parts use no memory. */
 const STAGED_BYTES_MAX = 2 * 1024 * 1024;

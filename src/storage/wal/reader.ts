@@ -74,8 +74,9 @@ export class WalReader {
     place: { disk: Disk; directory: string },
     segments: readonly Segment[],
     from: LogPoint,
-    // The index from which entries' terms are needed. The term at a snapshot record's index decides
-    // whether the entries after the snapshot remain valid.
+    // Reading starts at this index if it is lower than `from.index`, to learn the terms of earlier
+    // entries. They are needed to tell whether a snapshot record conflicts with the log, which
+    // would invalidate the entries after it.
     termsFrom = from.index,
   ) {
     this.disk = place.disk;
@@ -275,7 +276,7 @@ export class WalReader {
     this.#holdNothing();
   }
 
-  /** Yields the held entries up to `index`. */
+  /** Yields the buffered entries up to `index` in batches, and removes them from `#held`. */
   *#settled(index: number): Generator<Entry[], void, void> {
     const count = Math.min(this.#held.length, index - (this.lastIndex - this.#held.length));
     if (count <= 0) return;

@@ -22,7 +22,10 @@ export interface TornTail {
 }
 
 interface BrokenFrame {
-  /** Offsets in the read buffer. The tail is torn if the file is all zeros from `tornBelow` on. */
+  /**
+   * Offsets in the read buffer. `faultAt` is where the invalid bytes begin. If the file is all
+   * zeros from `tornBelow` on, the frame is an interrupted write and not corruption.
+   */
   readonly faultAt: number;
   readonly tornBelow: number;
   readonly found: string;
@@ -146,7 +149,10 @@ export class SegmentReader {
     return new WalCorrupt({ path: this.#file.path, offset: this.#base + at, found, wanted });
   }
 
-  /** Call at the end of the last segment. Throws WalCorrupt if a later batch follows that end. */
+  /**
+   * Checks that the WAL really ends where reading stopped in the last segment. Throws WalCorrupt if
+   * a later write follows, because acknowledged records have then been lost.
+   */
   async checkBeyond(): Promise<void> {
     const later = await findLaterBatch(this.#file, this.offset);
     if (later === undefined) return;

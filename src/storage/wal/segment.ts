@@ -1,4 +1,4 @@
-/** Segment files: their names and their order (WL-01). */
+/** Names and lists the WAL's segment files, which follow etcd's naming scheme (WL-01). */
 import { hex16 } from "#base";
 import type { Disk } from "#io";
 import { WalCorrupt } from "./errors.ts";

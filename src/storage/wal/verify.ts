@@ -7,7 +7,7 @@ import { SegmentReader } from "./segment-reader.ts";
 export interface VerifyLogOptions {
   readonly disk: Disk;
   readonly log: GrowingLog;
-  /** Bytes read at a time. `rest` is awaited after each window. */
+  /** Bytes read at a time. `rest` is awaited after each read, so the caller can throttle. */
   readonly windowBytes: number;
   readonly rest: (bytes: number) => Promise<void>;
 }

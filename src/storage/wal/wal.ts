@@ -39,7 +39,10 @@ export interface WalOptions {
 }
 
 const RECENT_FSYNCS = 128;
-/** The threshold for a slow fsync: the last histogram bucket bound below the 0.1 s alert limit. */
+/**
+ * An fsync that takes longer than this is considered slow. The alert on fsync latency fires at 100
+ * ms, and this is the nearest histogram bucket boundary below it.
+ */
 const SLOW_FSYNC_MS = 64;
 
 /**
@@ -91,8 +94,8 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const PREALLOCATE_BYTES = 4 * 1024 * 1024;
 /**
- * After a batch larger than this, the disk is busy, so no zeros are written ahead of the tail
- * (docs/internals/storage.md).
+ * A batch larger than this shows that the disk is busy. Preallocation (writing zeros ahead of the
+ * last record) is skipped after such a batch (docs/internals/storage.md).
  */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
@@ -409,7 +412,8 @@ export class Wal {
     this.#preallocated = undefined;
     this.#preallocator = this.#newPreallocator(this.#file, this.#preallocateBytes);
     try {
-      // Trim a full segment to its records, as etcd does. Zeros left by a crash are harmless.
+      // Set the finished segment's size to the end of its records, as etcd does, but not below the
+      // regular segment size. If a crash prevents this, the trailing zeros are harmless.
       await ended.truncate(Math.max(this.#offset, this.#segmentBytes));
     } finally {
       await ended.close();

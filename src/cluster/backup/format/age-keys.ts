@@ -1,6 +1,7 @@
 /**
- * Checks age recipients and reads identity files. Errors never include the input or the age
- * library's message, since either may contain a secret key.
+ * Validates the public keys (recipients) and reads the secret keys (identities) for age, the
+ * encryption format of backups. Errors never include the input or the age library's message, since
+ * either may contain a secret key.
  */
 import { codeOf } from "#base";
 import type { Disk } from "#io";
@@ -38,7 +39,10 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
   );
 }
 
-/** Reads files as `age-keygen` writes them: one key a line, and comments. Throws BackupRefused. */
+/**
+ * Reads the secret keys from files in the format of `age-keygen`, which has one key per line and
+ * allows `#` comments. Throws BackupRefused if a file is unreadable, invalid or has no key.
+ */
 export async function readIdentities(disk: Disk, paths: readonly string[]): Promise<string[]> {
   if (paths.length === 0) return [];
   const { Decrypter } = await import("age-encryption");

@@ -1,4 +1,7 @@
-/** Runs codec.ts in a worker thread (codec-worker.ts), which starts with the first stream. */
+/**
+ * Runs the compression and encryption of backups (codec.ts) in a worker thread. The thread starts
+ * on first use.
+ */
 import { SupervisedThread, type ThreadMonitor } from "#thread";
 import { type Codec, type DecodeOptions, type EncodeOptions, Undecodable } from "./codec.ts";
 import type { CodecMethods } from "./codec-worker.ts";

@@ -1,4 +1,4 @@
-/** The worker thread of codec-client.ts. */
+/** The worker thread that encodes and decodes backup files for codec-client.ts. */
 import { type ServedCall, serveCalls } from "#thread";
 import { type DecodeOptions, type EncodeOptions, inlineCodec } from "./codec.ts";
 

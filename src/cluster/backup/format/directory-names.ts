@@ -6,7 +6,7 @@
  * incarnation, and its cluster ID is used instead.
  */
 
-/** A directory's name or path without `-<member>`. */
+/** Strips `-<member>` from a backup directory's name or path, which leaves its timeline. */
 export function timelineOf(directory: string): string {
   return directory.replace(/-[^-/]*\/*$/, "");
 }

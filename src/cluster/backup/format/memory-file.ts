@@ -1,4 +1,4 @@
-/** Bytes in memory as a read-only file. */
+/** Presents a buffer in memory as a read-only file. */
 import type { ReadableFile } from "#io";
 
 export class MemoryFile implements ReadableFile {

@@ -1,4 +1,7 @@
-/** Reads a snapshot back in snapshot-reader-worker.ts, so that the member is not blocked. */
+/**
+ * Reads a newly written snapshot back to verify it. A large file is read in a worker thread
+ * (snapshot-reader-worker.ts), so that the member's event loop is not blocked.
+ */
 import { createHash } from "node:crypto";
 import { closing } from "#base";
 import type { Disk } from "#io";
@@ -14,7 +17,8 @@ import {
 const SMALL_BYTES = 128 * 1024;
 
 /**
- * Implements `BackupParts.openReader`. `disk` must be the real disk, which the worker reads too.
+ * Opens a snapshot file for verification (`BackupParts.openReader`). `disk` must be the real file
+ * system, because a worker thread opens a large file directly by its path.
  */
 export async function openSnapshotReader(
   disk: Disk,

@@ -1,4 +1,7 @@
-/** The worker thread of snapshot-reader-client.ts. Reads a snapshot at the main thread's pace. */
+/**
+ * The worker thread that reads a snapshot file for snapshot-reader-client.ts. It reports its
+ * progress and waits for the main thread, which can thereby limit the read rate.
+ */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { workerData } from "node:worker_threads";

@@ -1,8 +1,8 @@
 /**
- * Reads a snapshot file back to get its position and its HashKV.
+ * Reads a snapshot file back to get its Raft index, its revision and its HashKV.
  *
- * A member runs this in snapshot-reader-worker.ts: a large store takes seconds, and needs
- * a key index if it has been compacted.
+ * A member runs this in a worker thread (snapshot-reader-worker.ts), because hashing a large store
+ * takes seconds, and has to build a key index if the store has been compacted.
  */
 import type { AppliedPoint } from "#backend";
 import { hashRows } from "#mvcc";
@@ -23,7 +23,10 @@ export interface SnapshotReader {
   close(): Promise<void>;
 }
 
-/** Throws SnapshotCorrupt, or MalformedError for a record that is not a valid KeyValue. */
+/**
+ * Reads a snapshot on the calling thread. Its methods throw SnapshotCorrupt for a corrupt file, or
+ * MalformedError for a record that is not a valid KeyValue.
+ */
 export class FileSnapshotReader implements SnapshotReader {
   readonly #file: ReadableFile;
   readonly #sha256: Digest;

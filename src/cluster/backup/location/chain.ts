@@ -45,7 +45,7 @@ export interface Chain {
   readonly markers?: readonly Marker[];
   /** The incarnations that the cluster was restored from, if the directory records them. */
   readonly ancestors?: readonly string[];
-  /** The timeline whose marker says that it continues this directory. */
+  /** The name of another timeline that continues these backups, according to a marker file. */
   readonly continuedBy?: string;
 }
 
@@ -210,7 +210,10 @@ function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): Snap
   );
 }
 
-/** The last file reachable from the newest snapshot without a gap; undefined without a snapshot. */
+/**
+ * Returns the last file that a restore can reach from the newest snapshot without crossing a gap.
+ * Returns undefined if there is no snapshot.
+ */
 export function reachOf(chain: Chain): SnapshotFileName | SegmentFileName | undefined {
   return latestFilesOf(chain).at(-1);
 }

@@ -1,4 +1,4 @@
-/** What a chain of backups can restore. Pure, and based on names alone. */
+/** Computes which ranges of revisions can be restored, from the backups' file names alone. */
 import {
   type BackupFile,
   type Chain,

@@ -1,6 +1,6 @@
 /**
- * A directory as an ObjectStore. A file is written under a temporary name that listings omit, and
- * is renamed once it has been synced and read back.
+ * Implements ObjectStore on a local directory. A file is written under a temporary name that
+ * listings omit, and is renamed once it has been synced and read back.
  */
 import { crc32 } from "node:zlib";
 import { closing, codeOf, ignoring, parentOf } from "#base";

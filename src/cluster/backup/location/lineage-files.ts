@@ -35,7 +35,10 @@ export function writeLineageFile(
   return store.write(pathIn(directory, name), content());
 }
 
-/** Looks up the size that a file of `chain` was written with, where that is recorded. */
+/**
+ * Returns a function that looks up a backup file's original size, which is recorded in the name of
+ * its lineage file. The function returns undefined if no size is recorded.
+ */
 export function writtenSizesIn({ lineages = [] }: Chain): (file: BackupFile) => number | undefined {
   const byIndex = new Map<number, LineageFile[]>();
   for (const one of lineages) byIndex.set(one.index, [...(byIndex.get(one.index) ?? []), one]);

@@ -1,4 +1,7 @@
-/** Makes backup files readable at any offset: in place, in memory or in a scratch directory. */
+/**
+ * Fetches archived WAL files so that a restore can read them at any offset. A plain local file is
+ * read in place. Other files are decoded into memory or, if large, into a scratch directory.
+ */
 import { writeChunks } from "#datadir";
 import type { Disk, OpenFile, ReadableFile } from "#io";
 import type { SegmentFile } from "../location/chain.ts";

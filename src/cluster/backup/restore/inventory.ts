@@ -1,5 +1,6 @@
 /**
- * What a location can restore, according to its listing and lineage files. Needs no decryption key.
+ * Reports which revisions can be restored from a backup location. It reads only file names and the
+ * unencrypted lineage files, so it needs no decryption key.
  */
 import { type Coverage, coverageOf } from "../location/coverage.ts";
 import { joinChains } from "../timelines/timeline.ts";
@@ -23,7 +24,7 @@ export interface TimelineInventory extends Coverage {
 export interface Inventory {
   /** Oldest first. An incarnation has several if copies of its data have forked. */
   readonly timelines: readonly TimelineInventory[];
-  /** Describes the incarnations, if a restore must be told which one to use. */
+  /** If set, explains why a restore cannot choose a timeline without `--incarnation`. */
   readonly ambiguity: string | undefined;
 }
 

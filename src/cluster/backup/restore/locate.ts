@@ -50,7 +50,7 @@ import {
 type Listing = readonly Chain[];
 
 interface Timeline extends BackupTimeline {
-  /** `own` has one chain for each of the timeline's directories. `chain` combines them. */
+  /** `own` lists the backup files of each member's directory. `chain` merges those lists. */
   readonly own: readonly Chain[];
   readonly chain: Chain;
 }
@@ -58,10 +58,11 @@ type Candidate = Timeline & { readonly plan: RestorePlan };
 type Refused = Timeline & { readonly error: BackupRefused };
 
 /**
- * Returns the plan that reaches furthest within the newest timeline that contains the target.
- * `location` is a member's backup directory or a parent of such directories. If no chain reaches
- * the target, rejects with the BackupRefused of the most recently written chain, or of the oldest
- * if the target is before all backups.
+ * Plans a restore from the newest timeline that contains `target`, using the files that reach
+ * furthest. `location` is a member's backup directory or a parent of such directories.
+ *
+ * If no timeline contains the target, rejects with the BackupRefused of the most recently written
+ * timeline, or of the oldest timeline if the target is earlier than all backups.
  */
 export async function locatePlan(
   location: BackupLocation,

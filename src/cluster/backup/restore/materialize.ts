@@ -67,9 +67,9 @@ interface FetchedSnapshot {
 }
 
 /**
- * Builds one snapshot file of the target state. Like the two steps below, it rejects with
- * BackupRefused, SnapshotCorrupt, SnapshotRefused or WalCorrupt, each of which names a file, or
- * with a disk error.
+ * Builds one snapshot file of the target state. Like `fetchSnapshot` and `replaySegments`, it
+ * rejects with a disk error, or with an error that identifies the bad file: BackupRefused,
+ * SnapshotCorrupt, SnapshotRefused or WalCorrupt.
  */
 export async function materialize(options: MaterializeOptions): Promise<Materialized> {
   const { disk, digests, timers, plan, scratch } = options;

@@ -37,16 +37,21 @@ export interface RestoreBackupsOptions
   readonly skipDigests?: boolean;
   /** The backups in another location of the same cluster. */
   readonly elsewhere?: readonly BackupTimeline[];
-  /** Reports the writes that the chosen target lacks. The new cluster records them as discarded. */
+  /**
+   * Called for each timeline that has writes which the restored state lacks. The new cluster
+   * records those writes as discarded.
+   */
   readonly onLeftOut?: (backups: LeftOut) => void;
   readonly onPlan: (plan: RestorePlan) => void;
   readonly onState: (state: Replayed & { readonly revisionBump: number }) => void;
 }
 
 /**
- * Rejects like locatePlan, materialize and restoreSnapshot, leaving nothing behind. Temporarily
- * needs space for a copy of the snapshot inside the data directory, because the service's user may
- * not be allowed to write to its parent.
+ * Restores `options.target` into a new data directory. On failure it leaves nothing behind, and
+ * rejects with the error of locatePlan, materialize or restoreSnapshot.
+ *
+ * The data directory needs space for a temporary copy of the snapshot. The copy is made there
+ * because the service's user may not be allowed to write to the parent directory.
  */
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
   const { location, target } = options;
@@ -57,7 +62,8 @@ export async function restoreBackups(options: RestoreBackupsOptions): Promise<Re
     try {
       return await restorePlan(options, plan);
     } catch (error) {
-      // A running member may have pruned these files (snapshot first). If so, plan again.
+      // A running member may have pruned the planned files during the restore. Pruning removes the
+      // snapshot first, so plan again if the snapshot is gone.
       if (codeOf(error) !== "ENOENT" || attempt === ATTEMPTS_MAX) throw error;
       if (await isListed(location, plan.snapshot)) throw error;
     }

@@ -1,4 +1,4 @@
-/** Tells when a restore stops before the state that was asked for. Pure. */
+/** Builds the warnings for a restore that ends before the requested state. Does no I/O. */
 import { type BackupFile, type Chain, endOf } from "../location/chain.ts";
 import { formatTime } from "../format/names.ts";
 

@@ -34,7 +34,8 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
 }
 
 /**
- * Like `groupByIncarnation`, but by Raft log. Each `id` selects its timeline in `--incarnation`.
+ * Like `groupByIncarnation`, but returns one group per timeline. A group's `id` is the
+ * `--incarnation` value that selects that timeline.
  */
 export function groupByTimeline(chains: readonly Chain[]): Incarnation[] {
   return groupBy(chains, (chain) => selectorOf(timelineIdOf(chain)));
@@ -87,7 +88,8 @@ function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
 }
 
 /**
- * The incarnation's ID, and the cluster ID if backups began before the cluster had an incarnation.
+ * Returns the IDs that an incarnation's backup directories are named after: its own ID and, if
+ * backups began before the cluster had an incarnation, the cluster ID.
  */
 export function namesOf({ chains }: Incarnation): string[] {
   return chains.map(({ directory }) => readTimelineName(timelineNameOf(directory)).incarnation);

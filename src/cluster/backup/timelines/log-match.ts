@@ -15,8 +15,9 @@ export class LogMatcher {
   readonly #source: BackupSource;
   readonly #location: BackupLocation;
   /**
-   * The last index of each file that this process has begun to write. The key is its path without
-   * `.zst` and `.age`: a file that an operator has unpacked or compressed is still the member's.
+   * Maps each backup file that this process has begun to write to its last log index. The key is
+   * the path without `.zst` and `.age`, so that the member still recognizes a file that an operator
+   * has unpacked or compressed.
    */
   readonly #written = new Map<string, number>();
   /**
@@ -48,9 +49,9 @@ export class LogMatcher {
   }
 
   /**
-   * Compares the log with `found`, the directories of one timeline, listed before this call.
-   * Returns undefined if the files are ahead of the log and there is no quorum, since the member
-   * may merely be lagging.
+   * Compares the member's Raft log with `found`, the backup files of one timeline. The files must
+   * have been listed before this call. Returns undefined if they are ahead of the log and there is
+   * no quorum, since the member may merely be lagging.
    */
   async match(found: readonly MemberChain[]): Promise<Match | undefined> {
     const source = this.#source;

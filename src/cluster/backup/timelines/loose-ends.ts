@@ -1,4 +1,7 @@
-/** Finds and reads the WAL files that would reveal two different logs mixed in one timeline. */
+/**
+ * Detects whether two copies of a cluster have written different Raft logs into the same backups.
+ * It does so by examining the last WAL file from each writer, called a loose end.
+ */
 import { codeOf } from "#base";
 import type { ObjectStore, ReadableFile } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";

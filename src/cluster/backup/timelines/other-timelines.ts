@@ -1,7 +1,8 @@
 /**
- * Watches the other timelines in a member's backup location, and reports those that its cluster
- * does not supersede. A restore makes the same comparison, so it asks the operator to choose only
- * in the cases that are reported here.
+ * Watches a member's backup location for backups of other timelines, such as those of an earlier or
+ * cloned cluster. Reports a conflict for each timeline that the running cluster does not supersede.
+ * A restore makes the same comparison, so it asks the operator to choose only in the cases that are
+ * reported here.
  */
 import { errorText, ignoring, shellLine } from "#base";
 import { formatId } from "#datadir";
@@ -50,7 +51,8 @@ export class OtherTimelines {
   }
 
   /**
-   * Records the member's directory and the chains of its timeline, and makes the next check due.
+   * Records the member's backup directory and the files of its own timeline, and lets the next
+   * `check` run without delay.
    */
   setOwn(directory: string, chains: readonly Chain[]): void {
     const { clock, source } = this.#parts;
@@ -82,7 +84,8 @@ export class OtherTimelines {
   }
 
   /**
-   * Clears the conflict once an operator has discarded the writes. Does not access the location.
+   * Reevaluates a reported conflict without reading the backup location. The conflict clears once
+   * an operator has discarded the other timeline's writes.
    */
   review(): void {
     if (this.#metrics.timelineConflict !== undefined) this.#report();

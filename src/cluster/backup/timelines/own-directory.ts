@@ -69,8 +69,8 @@ export class OwnDirectory {
   #claimedMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * Call this only after the member has published its attributes, which shows that it has replayed
-   * its log.
+   * The member must have replayed its log first, because the applied index read here tells its
+   * earlier backups from those of a clone. Wait until it has published its attributes.
    */
   constructor(parts: Parts, metrics: Pick<BackupMetrics, "timelineConflict">) {
     const { applied } = parts.source.position;
@@ -144,8 +144,8 @@ export class OwnDirectory {
     this.require(directory);
     const after = listedAfter(clock.wallMs() - CHECK_MS);
     const nowMs = clock.monotonicMs();
-    // A copy of another member can only have continued this timeline during a pause in our writes,
-    // so list the other members' directories only after a pause.
+    // A clone of another member can only have added to these backups while this member was not
+    // writing. So list the other members' directories only after a pause.
     if (nowMs - this.#claimedMs > PAUSE_MS) {
       await this.read(directory, { after });
     } else {

@@ -1,4 +1,7 @@
-/** Reads the facts by which the timelines in a location are compared. Needs no decryption key. */
+/**
+ * Summarizes each timeline in a backup location, so that succession.ts can compare them. It reads
+ * only file names and lineage files, so it needs no decryption key.
+ */
 import type { ObjectStore } from "#io";
 import { type Chain, newestRevisionOf } from "../location/chain.ts";
 import { nameTimeline, readTimelineName } from "../format/directory-names.ts";

@@ -1,4 +1,8 @@
-/** Decides which timeline of backups may be restored in place of the others. Pure. */
+/**
+ * A backup location can hold several timelines, for example from before and after a restore. This
+ * file decides which one supersedes the others, and so may be restored without asking the operator.
+ * Does no I/O.
+ */
 import { coverage, coverageOfBackup, knowsPartOf, type Lineage } from "#lineage";
 import { readTimelineName } from "../format/directory-names.ts";
 import type { Marker } from "../location/marker-files.ts";
@@ -64,7 +68,10 @@ function hasMarker(
   );
 }
 
-/** Whether `other` was discarded after the restore (possibly a test) that began `successor`. */
+/**
+ * Whether the writes of `other` were discarded by a separate, later decision, and not by the
+ * restore that began `successor`. That restore alone proves nothing, since it may have been a test.
+ */
 function wasChosenLater(successor: Lineage | undefined, other: Lineage | undefined): boolean {
   if (successor === undefined || other === undefined) return false;
   const shared = new Set(other.spans.map(({ name }) => name));

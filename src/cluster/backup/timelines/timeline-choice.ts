@@ -1,4 +1,7 @@
-/** Decides which of an incarnation's timelines a member's backups belong to. Pure. */
+/**
+ * Chooses the timeline that a member writes its backups to. A cluster incarnation has several
+ * numbered timelines if copies of its data have forked, as after cloning a machine. Does no I/O.
+ */
 import { assert } from "#base";
 import type { Entropy } from "#io";
 
@@ -55,7 +58,10 @@ export function choose(
   return { state: "using", number, hasMoved: hasMoved || before.hasMoved };
 }
 
-/** At startup: the timeline that the member's log continues, or else the number of a new one. */
+/**
+ * Chooses the timeline number at startup: an existing timeline that the member's log continues, or
+ * else a new one.
+ */
 export function timelineAtStart(found: readonly FoundTimeline[]): number {
   const proven = newest(found, "same") ?? newest(found, "plausible");
   if (proven !== undefined) return proven;
@@ -77,7 +83,8 @@ export function timelineAfter(
   current: { readonly number: number; readonly hasForked: boolean },
   skip = 0,
 ): number {
-  // Files under this member's ID in a later timeline can only come from a copy.
+  // This member has never written to a later timeline. If one has files under this member's ID, a
+  // clone wrote them, so do not join it.
   const later = found.filter(({ number, hasOwnFiles }) => number > current.number && !hasOwnFiles);
   const followed = newest(later, "same");
   if (followed !== undefined) return followed;

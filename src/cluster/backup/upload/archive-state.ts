@@ -1,4 +1,7 @@
-/** When the service polls the log to archive it, and how the last poll ended. Pure. */
+/**
+ * The state machine that decides when BackupService polls the Raft log for entries to archive. It
+ * also keeps the last poll's error. Does no I/O.
+ */
 import { RETRY_MS, STALLED_MS } from "../limits.ts";
 
 /**

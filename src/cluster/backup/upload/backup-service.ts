@@ -276,7 +276,8 @@ export class BackupService {
 
   #collectFailed(error: unknown): ArchiveEvent {
     if (error instanceof BackupStopped || this.#isClosed) return { kind: "skipped" };
-    // The disk may have been replaced: start over with a new archiver.
+    // The backup directory is gone, perhaps because its disk was replaced. Drop the archiver, so
+    // that the next poll recreates both.
     if (codeOf(error) === "ENOENT" && this.#place !== undefined) this.#place.archiver = undefined;
     this.metrics.segmentFailures += 1;
     this.#metQuarantine.archive = error instanceof MemberQuarantined;
@@ -294,9 +295,9 @@ export class BackupService {
   }
 
   /**
-   * Writes marker files whenever `relations` returns a new value. The value can change because,
-   * after a recovery without an agent, the fleet learns only later whether it is a copy of another
-   * cluster.
+   * Writes the marker files that say which incarnations this fleet replaces or copies, whenever
+   * that changes. It can change while the member runs: after a recovery without an agent, the fleet
+   * learns only later whether it is a copy of another cluster.
    */
   async #markRelations(place: Place): Promise<void> {
     const { location, relations } = this.#parts;
@@ -364,8 +365,8 @@ export class BackupService {
   }
 
   /**
-   * Returns the current Place, creating a new one if the member has switched directories. Undefined
-   * if no directory can be used yet.
+   * Returns the state for the member's current backup directory, creating it if the member has
+   * switched directories. Returns undefined if no directory can be used yet.
    */
   async #updatePlace(): Promise<Place | undefined> {
     const own = this.#own;

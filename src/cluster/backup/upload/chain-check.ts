@@ -25,7 +25,7 @@ export class ChainCheck {
   readonly #parts: BackupParts;
   readonly #metrics: BackupMetrics;
   readonly #sizes: FileSizes;
-  /** What is wrong with each file that is cut short, by its path. */
+  /** Maps the path of each truncated backup file to a message that describes it. */
   readonly #cut = new Map<string, string>();
   /** The files of the last full listing whose sizes are still to be checked. */
   #unchecked: BackupFile[] = [];

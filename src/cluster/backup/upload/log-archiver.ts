@@ -1,13 +1,13 @@
 /**
- * Copies applied log entries to the backup directory, as a series of WAL files.
+ * Copies applied Raft log entries to the backup directory, as a series of WAL files.
  *
  * The archiver pulls from the log, which retains recent entries anyway. Nothing is queued, so a
  * slow, full or missing location costs the member nothing. If the log releases entries before they
  * are archived, the archive has a gap that only a new snapshot closes.
  *
- * The open file waits in memory, since its name depends on its last entry. A backlog that exceeds
- * ARCHIVE_BUFFER_BYTES is streamed from the log. A backlog of several periods is cut into one file
- * for each (log-marks.ts).
+ * The current file is buffered in memory, since its name depends on its last entry. Entries beyond
+ * ARCHIVE_BUFFER_BYTES are streamed from the log when the file is written. After an outage, the
+ * backlog is split into one file per log period (log-marks.ts).
  */
 import { assert } from "#base";
 import { type Clock, type Logger, type Timers, yieldToLoop } from "#io";
@@ -25,8 +25,8 @@ import type { Mark, LogMarks } from "./log-marks.ts";
 import type { BackupMetrics, BackupSource } from "../types.ts";
 
 /**
- * One call archives a backlog for about this long, so that slow progress is not reported as a
- * stall.
+ * `collect` returns after working on a backlog for about this long, and continues in the next call.
+ * Otherwise a large backlog would be reported as a stall.
  */
 const BACKLOG_MS = 5_000;
 /**

@@ -1,8 +1,9 @@
 /**
- * Records the log position once per log period, and keeps each mark until it is archived. Pure.
+ * Remembers when log entries were applied, by recording the log position (a mark) each time that a
+ * WAL file would be due. A mark is kept until its entries are archived. Does no I/O.
  *
- * Entries carry no time, so a restore to a time can stop only at the end of a file. A backlog, as
- * after an outage of the location, is therefore cut into files at these marks.
+ * Entries have no timestamps, so a point-in-time restore can stop only at the end of a file. A
+ * backlog, as after an outage of the backup location, is therefore split into files at these marks.
  */
 import type { Lineage } from "#lineage";
 import type { LogPoint } from "#wal";
@@ -54,8 +55,9 @@ export class LogMarks {
   }
 
   /**
-   * If the entries after `index` have waited for well over a period, returns the mark at which
-   * their WAL file must end: the next mark, or the last one within `spanMs` after it.
+   * Returns the mark at which the next WAL file of a backlog must end: the first mark after
+   * `index`, or the last mark within `spanMs` of that one. Returns undefined if there is no
+   * backlog, that is, if the first mark is at most 1.5 log periods old.
    */
   overdueAfter(index: number, nowMs: number, spanMs = 0): Mark | undefined {
     const next = this.#marks.find((one) => one.index > index);

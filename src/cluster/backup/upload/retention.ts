@@ -80,9 +80,12 @@ export function expiredFiles(
 }
 
 /**
- * Returns each snapshot's age in milliseconds, as the sum of the time steps since it was taken.
- * `counted` returns how much to count of the step from snapshot `at` to the next snapshot, or to
- * now. A snapshot's age never exceeds that of an earlier snapshot.
+ * Estimates each snapshot's age in milliseconds, by adding up the intervals between consecutive
+ * snapshots from then until now.
+ *
+ * A clock jump can make an interval far too long or negative, so each interval is passed through
+ * `counted`, which clamps it. `at` is the position of the snapshot that begins the interval. No
+ * snapshot is reported as older than its predecessor.
  */
 function agesOf(
   snapshots: readonly SnapshotFile[],
@@ -102,7 +105,10 @@ function agesOf(
   return ages.map((one) => (leastMs = Math.min(leastMs, one)));
 }
 
-/** The position of the newest snapshot that is at least `retentionMs` old, or 0. */
+/**
+ * Returns the position in `snapshots` where the retention window starts, which is at the newest
+ * snapshot that is at least `retentionMs` old. Returns 0 if none is that old.
+ */
 function windowStart(
   snapshots: readonly SnapshotFile[],
   { retentionMs, periodMs }: RetentionPolicy,
@@ -136,9 +142,11 @@ function firstWithinLimits(all: readonly SnapshotFile[], chain: Files): number {
 }
 
 /**
- * The snapshots that a tier keeps. The retention window begins at index `first`. Snapshots before
- * it are one tier interval apart, so a time step between them adds at most two intervals to the
- * age. A backward clock step subtracts at most the same amount.
+ * Returns the snapshots that a retention tier keeps, such as the first of each day.
+ *
+ * `first` is the position of the oldest snapshot in the retention window. Earlier snapshots have
+ * been thinned out to one per tier interval. To limit the effect of a clock jump, the time between
+ * two of them adds at most two intervals to their age. A backward jump subtracts at most as much.
  */
 function keptBy(
   { every, keepMs }: RetentionTier,

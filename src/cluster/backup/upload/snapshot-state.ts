@@ -1,4 +1,7 @@
-/** When the next snapshot is taken: after a period, after a failure, or to close a gap. Pure. */
+/**
+ * The state machine that decides when to take the next backup snapshot. A snapshot is due when the
+ * period ends, when a failed one is retried, or when the archived WAL has a gap. Does no I/O.
+ */
 import { assert } from "#base";
 import { GAP_SNAPSHOT_MS, RETRIES_MAX, RETRY_MS } from "../limits.ts";
 import { snapshotDelayMs } from "./snapshot-period.ts";
@@ -43,8 +46,9 @@ export interface SnapshotInputs {
   readonly settings: Pick<BackupSettings, "periodMs" | "isPeriodBySize">;
   readonly nowMs: number;
   /**
-   * Returns the store's size, and the bytes of WAL archived since the last snapshot. It is not
-   * called once the store may be closed.
+   * Returns the store's size, and the bytes of WAL archived since the last snapshot. This is a
+   * function so that the size is read only when needed: events also arrive during shutdown, when
+   * the store may already be closed.
    */
   readonly sizes: () => { readonly storeBytes: number; readonly logBytes: number };
 }

@@ -24,7 +24,10 @@ import {
 } from "../format/snapshot-file.ts";
 import type { BackupParts, BackupSource } from "../types.ts";
 
-/** The bytes charged to the pacer for one HashKV step, which reads at most 500 records or 1 MiB. */
+/**
+ * For rate limiting, each step of HashKV is treated as reading this many bytes. A step actually
+ * reads at most 500 records or 1 MiB.
+ */
 const HASH_STEP_BYTES = 256 * 1024;
 
 export interface Uploaded {

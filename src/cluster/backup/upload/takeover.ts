@@ -1,5 +1,6 @@
 /**
- * Decides whether this member uploads, where one uploader is enough. Pure.
+ * Decides whether this member uploads backups, when members share a location and only one of them
+ * needs to upload. Does no I/O.
  *
  * Members do not negotiate. Each compares the location with its own log: it stands by while the
  * backups keep up, and uploads when they do not. So it does not matter why an uploader stopped, a
@@ -12,7 +13,7 @@ import type { BackupSettings } from "../types.ts";
 /** Bounds of the time that an upload may take before the next member takes over. */
 const GRACE_MS_MIN = 2_000;
 const GRACE_MS_MAX = 30_000;
-/** A member lists the location at least this often, to report its state. */
+/** A member lists the backup location at least this often, to keep its metrics current. */
 const LIST_MS_MAX = 60_000;
 
 /** The end of one directory's backups. */
@@ -99,7 +100,10 @@ export class Takeover {
     this.#listedMs = situation.nowMs;
   }
 
-  /** Whether no other current member's backups reach further than this one's. */
+  /**
+   * Whether this member should upload right after it starts. It does if no other current member has
+   * newer backups, and if it can continue the backups without a gap.
+   */
   #wasLastUploader(view: LocationView, situation: TakeoverFacts): boolean {
     const own = view.ends.get(this.#id)?.index ?? 0;
     const isLast = situation.members.every((id) => (view.ends.get(id)?.index ?? 0) <= own);

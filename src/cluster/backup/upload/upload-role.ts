@@ -1,5 +1,7 @@
 /**
- * Lists the location for takeover.ts, and reports the uploading member's progress in the metrics.
+ * Tracks whether this member uploads backups or stands by. It lists the backup location, and
+ * takeover.ts decides from the listing. While another member uploads, it reports that member's
+ * progress in the metrics.
  */
 import { errorText } from "#base";
 import {
@@ -90,7 +92,10 @@ export class UploadRole {
     return whole;
   }
 
-  /** Lists the current members' files from the newest snapshot on: usually one page each. */
+  /**
+   * Lists the current members' backup files from the newest snapshot on. In a bucket, this usually
+   * takes one request per member.
+   */
   async #listRecent(directory: string): Promise<MemberChain[]> {
     const { location, source, logger } = this.#parts;
     const after = listedAfter(this.#snapshot?.timeMs ?? 0);
