@@ -19,7 +19,10 @@ interface Compared {
    */
   agreedAt: number;
   differedAt: number | undefined;
-  /** Reported digests in arrival order. Append responses carry older indexes than heartbeats. */
+  /**
+   * The digests that the member reported, in arrival order. This is not log index order, because
+   * append responses report older indexes than heartbeat responses.
+   */
   reports: StateDigest[];
 }
 

@@ -51,7 +51,7 @@ export interface ConsistencyOptions {
   readonly needsStore: (id: bigint) => boolean;
   /** Raises CORRUPT for one member, or with 0n for the cluster. May be called repeatedly. */
   readonly raise: (id: bigint) => void;
-  /** Whether the cluster-wide CORRUPT alarm is set. */
+  /** Whether the cluster-wide CORRUPT alarm, which stops all writes, is set. */
   readonly isAllStopped: () => boolean;
   /** Clears the cluster-wide alarm. May be called repeatedly. */
   readonly resume: () => void;
@@ -100,7 +100,10 @@ export class Consistency {
 
   /* This member's digest */
 
-  /** The digest for a response of `type` to the leader; undefined while it is unknown. */
+  /**
+   * Returns the state digest to include in a Raft response of the given `type` to the leader.
+   * Returns undefined while this member does not know its digest.
+   */
   report(type: number): StateDigest | undefined {
     const chain = this.#options.chain();
     if (!chain.isKnown) return undefined;
@@ -108,7 +111,10 @@ export class Consistency {
     return chain.at(chain.index - (chain.index % REPORT_ENTRIES)) ?? chain.current;
   }
 
-  /** The digest to attach to the next log entries; undefined while it is unknown. */
+  /**
+   * Returns the state digest that the leader attaches to new log entries, so that followers can
+   * check their own state. Returns undefined while this member does not know its digest.
+   */
   entryDigest(): StateDigest | undefined {
     const chain = this.#options.chain();
     return chain.isKnown ? chain.current : undefined;
@@ -246,7 +252,10 @@ export class Consistency {
     this.#comparison.clear();
   }
 
-  /** Called several times a second. */
+  /**
+   * Updates the recorded digest mismatches. On the leader, also raises alarms for divergent members
+   * and starts their repair. Called several times a second.
+   */
   tick(nowMs: number): void {
     const { isLeader, chain } = this.#options;
     this.#updateMismatches();

@@ -150,7 +150,10 @@ export class DigestingBackend implements Backend {
     return this.#inner.close();
   }
 
-  /** Stores the digest, but only if it is known, because a stored digest is always trusted. */
+  /**
+   * Writes the state digest to the store. An unknown digest is not written, because the member
+   * trusts the stored digest at its next start.
+   */
   #writeDigest(): void {
     const { chain } = this;
     // The stored digest must be for the applied index. Otherwise the member would ignore the digest

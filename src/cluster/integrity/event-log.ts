@@ -1,7 +1,8 @@
 /**
- * Faults that were found and repairs that were made. Each event is a log line, and a row in a file
- * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
- * rewritten when it has grown to twice the rows that are kept.
+ * The integrity event log records the faults that a member found and the repairs that it made. Each
+ * event is logged, and is also appended to the file `care.jsonl`, so that it survives a restart.
+ * The file has one JSON object per line, oldest first. It is trimmed when it has grown to twice
+ * `EVENT_LOG_ROWS_MAX` lines.
  */
 import { closing, errorText, parseJsonObject } from "#base";
 import { readWhole, writeWhole } from "#datadir";
@@ -42,7 +43,7 @@ export interface RepairEvent {
 }
 
 export interface RepairEventRow extends RepairEvent {
-  /** ISO 8601. */
+  /** The time of the event, in ISO 8601 format. */
   readonly at: string;
 }
 
@@ -66,7 +67,7 @@ const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
 
 /** How many events the event log keeps. */
 export const EVENT_LOG_ROWS_MAX = 500;
-/** Maximum length of `found`, in characters. */
+/** An event's description (its `found` field) is truncated to this many characters. */
 const TEXT_MAX = 2_000;
 
 export interface EventLogOptions {
@@ -111,7 +112,7 @@ export class EventLog {
     this.#file = file;
   }
 
-  /** Oldest first. */
+  /** The most recent events, oldest first. */
   get rows(): readonly RepairEventRow[] {
     return this.#rows;
   }

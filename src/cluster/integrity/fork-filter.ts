@@ -62,7 +62,10 @@ export function parseTimelineReport(json: string | undefined): TimelineReport | 
 export interface ForkFilterOptions {
   readonly id: bigint;
   readonly own: () => TimelineReport;
-  /** Whether the watermarks in a message show that this member's disk was rolled back. */
+  /**
+   * Whether a message proves that this member's disk was rolled back, because the sender remembers
+   * progress by this member that the disk no longer has.
+   */
   readonly showsRollback: (message: Message) => boolean;
   readonly send: (message: Message) => void;
   readonly nowMs: () => number;
@@ -81,7 +84,11 @@ export class ForkFilter {
     this.#options = options;
   }
 
-  /** Attaches this member's lineage to handshakes and votes. Returns false to drop the message. */
+  /**
+   * Called for each outgoing Raft message. Attaches a summary of this member's writes to handshakes
+   * and votes, so that the receiver can detect a fork. Returns false if the message must be
+   * dropped, because the receiver is on the other side of a fork.
+   */
   sends(message: Message): boolean {
     const { type, to } = message;
     if (type === HELLO || type === HELLO_RESP) {
@@ -97,7 +104,10 @@ export class ForkFilter {
     return !this.#isForked(to);
   }
 
-  /** Whether Raft and the rollback detector may see an incoming message. */
+  /**
+   * Returns whether to accept an incoming Raft message. Messages from a peer on the other side of a
+   * fork are rejected.
+   */
   takes(message: Message): boolean {
     const { type, from, timeline } = message;
     const { id, own, send, onFork } = this.#options;

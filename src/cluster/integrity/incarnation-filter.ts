@@ -72,7 +72,7 @@ export class IncarnationFilter {
     if (own() === undefined) this.#scan(unapplied);
   }
 
-  /** The incarnation that a peer last said it has applied. */
+  /** Returns the cluster incarnation ID that peer `id` last reported as applied, if any. */
   of(id: bigint): string | undefined {
     return appliedIn(this.#claims.get(id));
   }
@@ -92,7 +92,10 @@ export class IncarnationFilter {
     }
   }
 
-  /** Whether Raft and the rollback detector may see an incoming message. */
+  /**
+   * Returns whether to accept an incoming Raft message. Messages from another incarnation of the
+   * cluster, such as one bootstrapped again with the same flags, are rejected.
+   */
   takes(message: Message): boolean {
     const { type, from } = message;
     if (CLAIMING.has(type)) this.#record(from, message.incarnation);
@@ -141,9 +144,9 @@ export class IncarnationFilter {
   }
 
   /**
-   * Records that the sender of an append has the incarnation IDs proposed by the append's entries
-   * in its log. This cannot wait for the sender's next heartbeat, because this member may apply
-   * such an entry before then.
+   * Handles an append message whose entries propose cluster incarnation IDs, by recording that the
+   * sender has these IDs in its log. The sender's next heartbeat would report them too. But this
+   * member may apply a proposal before then, and would then reject the sender's appends.
    */
   #learnProposals({ from, entries }: Message, claim: string | undefined): void {
     if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;

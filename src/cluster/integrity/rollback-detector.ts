@@ -35,8 +35,9 @@ import {
 } from "./watermarks.ts";
 
 /**
- * How long a starting member waits for unreachable peers before it votes: up to `waitMs` with
- * `detect`, and indefinitely with `strict`.
+ * At startup, a member asks its peers whether its disk was rolled back. This setting decides how
+ * long it waits for unreachable peers before it votes: up to `waitMs` with `detect`, and with
+ * `strict` until enough peers have responded to make a vote safe.
  */
 export type RollbackProtection = "detect" | "strict";
 
@@ -59,7 +60,10 @@ export interface RollbackDetectorView {
 export interface RollbackDetectorOptions {
   readonly id: bigint;
   readonly bootEpoch: StoredBootEpoch;
-  /** The peer watermarks read from disk. */
+  /**
+   * The watermarks read from disk: the highest term, vote and log index that each peer is known to
+   * have made durable.
+   */
   readonly watermarks: readonly Watermark[];
   readonly protection: RollbackProtection;
   /** Start time, on the monotonic clock that `tick` receives. */
@@ -119,8 +123,9 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
 const HANDSHAKE_TICKS = 10;
 const HANDSHAKES_EAGER = 10;
 /**
- * Ticks for which a member with an empty log reserves its vote for the most up-to-date surviving
- * voter. The wait is limited because that voter may be unable to campaign.
+ * After an accepted data loss, a member with an empty log votes only for the most up-to-date voter
+ * that still has data. This restriction ends after this many ticks, because that voter may be
+ * unable to campaign.
  */
 const SURVIVOR_TICKS = 200;
 
@@ -146,7 +151,10 @@ function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
 
-/** Whether a leader counts the message toward a quorum. This includes a voter's read request. */
+/**
+ * Whether a leader counts the message toward a quorum. Besides append and heartbeat responses, a
+ * voter's read request also counts, because it confirms the leader's term.
+ */
 function isAcknowledgement({ type, readTerm }: Message): boolean {
   return type === APP_RESP || type === HEARTBEAT_RESP || readTerm !== undefined;
 }
@@ -198,8 +206,9 @@ export class RollbackDetector {
   }
 
   /**
-   * Whether this member is not quarantined but may not campaign yet, because too few peers have
-   * completed the handshake or its log is behind their logs.
+   * Whether this member may not campaign yet, because a rollback of its disk is neither proven nor
+   * ruled out. Either too few peers have completed the startup handshake, or its log is behind
+   * theirs.
    */
   get isSuspect(): boolean {
     return !this.#isQuarantined && !this.mayCampaign;
@@ -230,8 +239,9 @@ export class RollbackDetector {
   }
 
   /**
-   * Checks for a disk rollback, by comparing this member's disk with the watermark saved in the
-   * witness file. Ignores a watermark that belongs to another member.
+   * Checks for a disk rollback, by comparing this member's disk with the progress (`watermark`)
+   * that it recorded in its witness file, outside the data directory. Ignores a watermark that
+   * belongs to another member.
    */
   witnessed(watermark: Watermark): void {
     if (watermark.id === this.#options.id) this.#check(watermark);
@@ -364,7 +374,11 @@ export class RollbackDetector {
 
   /* Outgoing messages */
 
-  /** Attaches the boot epoch and watermarks. Returns false if the message must not be sent. */
+  /**
+   * Called for each outgoing Raft message. Attaches this member's boot epoch (its start counter)
+   * and, for some message types, its record of each member's durable progress. Returns false if the
+   * message must be dropped, because this member is quarantined.
+   */
   sends(message: Message): boolean {
     const { type } = message;
     if (this.#isQuarantined && type !== HELLO_RESP) return false;
@@ -375,8 +389,9 @@ export class RollbackDetector {
   }
 
   /**
-   * The note attached to acknowledgements. It lists every boot epoch that this member knows, since
-   * a leader must learn of those restarts before it counts the acknowledgement.
+   * Returns the metadata to attach to acknowledgements. It lists the latest known boot epoch (start
+   * counter) of every member. The leader needs these to stop counting acknowledgements that a
+   * member sent before it restarted, since that member's disk may have been rolled back.
    */
   #ackNoteNow(): Buffer {
     const { bootEpoch } = this.#options;
@@ -407,7 +422,7 @@ export class RollbackDetector {
     return encodePeerNote({ bootEpoch, watermarks, epochs: [] });
   }
 
-  /** Incoming messages */
+  /* Incoming messages */
 
   /** Processes a message's boot epoch and watermarks. Returns whether Raft may see the message. */
   takes(message: Message): boolean {
@@ -523,8 +538,8 @@ export class RollbackDetector {
   /* Handshakes */
 
   /**
-   * Sends the first handshakes. Includes `listedVoters`, because after a crash the store may not
-   * list the members yet.
+   * Sends the first handshake to each peer. The voters that peers listed at startup
+   * (`listedVoters`) are included, because after a crash the store may not list the members yet.
    */
   start(): void {
     const { others, listedVoters = [] } = this.#options;
@@ -543,7 +558,10 @@ export class RollbackDetector {
     for (const id of ids) if (!this.#compared.has(id)) this.#sendHandshake(HELLO, id);
   }
 
-  /** Responds to a handshake only after the peer's watermark, with its new epoch, is durable. */
+  /**
+   * Responds to a peer's handshake. The peer's new boot epoch (start counter) is saved to disk
+   * first, so that this member still knows of the peer's restart after a crash.
+   */
   async #answer(to: bigint): Promise<void> {
     if (!(await this.#options.save())) return;
     this.#sendHandshake(HELLO_RESP, to);

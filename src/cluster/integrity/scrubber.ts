@@ -12,7 +12,10 @@ import type { MaintenancePacer, PacedTask } from "#scheduler";
 import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
-/** Bytes verified per step: the store's on a worker thread, and the WAL's on the main thread. */
+/**
+ * How many bytes one step of a scrub verifies. The WAL's steps are smaller because they run on the
+ * main thread, while the store's run on a worker thread.
+ */
 const STORE_SLICE_BYTES = 512 * 1024;
 const WAL_SLICE_BYTES = 128 * 1024;
 /**
@@ -20,7 +23,7 @@ const WAL_SLICE_BYTES = 128 * 1024;
  * the least urgent maintenance, so it runs at a quarter of the rate.
  */
 const COST_PER_BYTE = 4;
-/** The pause while the store cannot be read, as during defragmentation. */
+/** How long the scrubber pauses when the store cannot be read, as during defragmentation. */
 const WAIT_MS = 250;
 /** Passes are spaced so that they read no more than this on average: 30 GB every four hours. */
 const AVERAGE_BYTES_PER_MS = (2 * 1024 * 1024) / 1000;
@@ -47,7 +50,7 @@ export interface ScrubberOptions {
 }
 
 export class Scrubber {
-  /** Totals since startup. */
+  /** The bytes verified and the scrub passes completed since startup. */
   bytes = 0;
   passes = 0;
   /**

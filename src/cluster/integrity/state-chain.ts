@@ -24,7 +24,10 @@ const MULTIPLIER_A = 0x9e3779b1 | 0;
 const MULTIPLIER_B = 0x85ebca6b | 0;
 
 export class StateChain {
-  /** Whether the digest is known, and so can be compared with other members'. */
+  /**
+   * Whether this member knows its state digest, and so can compare it with other members' digests.
+   * It is unknown if the store has none, as when the store came from etcd.
+   */
   isKnown: boolean;
   #index: number;
   #a: number;

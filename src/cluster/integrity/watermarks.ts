@@ -46,7 +46,7 @@ export class Watermarks {
   isDirty = false;
   /** Incremented whenever a member restarts with an accepted data loss, as by --accept-rollback. */
   acceptedLosses = 0;
-  /** What each member had made durable before its latest restart; see `superseded`. */
+  /** Each member's watermark from before its latest restart; see `superseded`. */
   readonly #superseded = new Map<bigint, Watermark>();
   /** Members that have checked their disk against their pre-restart watermark in `#superseded`. */
   readonly #shown = new Set<bigint>();
@@ -57,7 +57,10 @@ export class Watermarks {
     for (const row of rows) this.#rows.set(row.id, row);
   }
 
-  /** A member's watermark; all zeros if nothing is known about it. */
+  /**
+   * Returns the highest term, vote and log index that a member is known to have made durable. All
+   * are zero if nothing is known about the member.
+   */
   of(id: bigint): Watermark {
     return this.#rows.get(id) ?? { id, ...NO_BOOT_EPOCH, ...NO_PROMISE };
   }
@@ -101,7 +104,11 @@ export class Watermarks {
     if (this.#rows.has(id)) this.#shown.add(id);
   }
 
-  /** Records a sender's boot epoch. Resets its watermark if an operator accepted its data loss. */
+  /**
+   * Records the boot epoch (start counter) in a message from member `id`, and returns how it
+   * compares with the last known epoch. If an operator has accepted that the member lost data, its
+   * earlier votes and acknowledgements are forgotten.
+   */
   observeEpoch(id: bigint, bootEpoch: BootEpoch): EpochComparison {
     const row = this.of(id);
     if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
@@ -134,8 +141,9 @@ export class Watermarks {
   }
 
   /**
-   * Records that the leader of `term` has committed `index`, by raising each member's `stable`
-   * index (acknowledged and committed). Followers send no acknowledgement for a commit.
+   * Records that the leader of `term` has committed the log up to `index`. This raises each
+   * member's `stable` index, which is the highest committed index that the member has acknowledged.
+   * The leader must do this itself, because followers do not acknowledge commits.
    */
   committed(term: number, index: number): void {
     for (const { id, ackTerm, match, stable } of this.#rows.values()) {

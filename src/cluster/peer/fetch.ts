@@ -44,7 +44,7 @@ export async function fetchCluster(
   throw new Error(`cannot fetch the members of the cluster: ${failures.join("; ")}`);
 }
 
-/** `/version` of one peer URL. */
+/** Fetches the server and cluster versions from the `/version` route of a peer URL. */
 export async function fetchVersions(options: FetchOptions, url: string): Promise<PeerVersions> {
   const { text } = await get(options, url, "/version");
   return decodeVersions(text);

@@ -188,7 +188,8 @@ export class ForwardedRequests {
   }
 
   /**
-   * Opens a connection for forwarded calls. It bypasses the concurrency limit, because stalled
+   * Opens a connection over which client calls are forwarded to the peer. Resolves to false if the
+   * peer lacks the route. This request bypasses the limit on concurrent requests, because stalled
    * requests may hold every slot.
    */
   async connectForCalls(id: bigint, onUpgrade: (connection: Connection) => void): Promise<boolean> {
@@ -297,7 +298,10 @@ function unexpected({ status, body }: Answer): Error {
   return new Error(statusText(status, body));
 }
 
-/** Errors recognized by their text, with or without the "etcdserver: " prefix. */
+/**
+ * The errors that are recognized in the body of a peer's response. They are matched by their text,
+ * with or without the "etcdserver: " prefix.
+ */
 const REFUSALS: readonly EtcdError[] = [
   errors.Compacted,
   errors.FutureRev,

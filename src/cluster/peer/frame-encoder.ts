@@ -1,4 +1,7 @@
-/** Frame encoders for both stream types, writing into a reused buffer (PE-31 to PE-33). */
+/**
+ * Encodes Raft messages as frames for etcd's two types of peer stream, msgapp and message. The
+ * frames are written into a reused buffer (PE-31 to PE-33).
+ */
 import type { ByteWriter } from "#base";
 import {
   emptyRaftMessage,

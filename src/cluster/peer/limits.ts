@@ -17,7 +17,7 @@ export const FLUSH_BYTES = 64 * 1024;
  * batches are split in order to tell a slow connection from a stalled one.
  */
 export const WRITE_BYTES_MAX = 256 * 1024;
-/** Bytes sent from a queue before yielding to the event loop. */
+/** A stream yields to the event loop after it has sent this many queued bytes. */
 export const YIELD_BYTES = 1024 * 1024;
 /** Concurrent message POSTs to one member (PE-36). */
 export const PIPELINE_WORKERS = 4;
@@ -29,13 +29,13 @@ export const PIPELINE_QUEUE_MAX = 64;
 export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 
 /**
- * Size limit of one message, or of all entries in one append frame (PE-31). If exceeded: the stream
- * is closed.
+ * Size limit of one message, or of all entries in one append frame (PE-31). A stream that exceeds
+ * it is closed.
  */
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * The most entries in one append frame, which is more than fit into a 1 MiB append. If exceeded:
- * the stream is closed.
+ * The most entries in one append frame. A stream that exceeds the limit is closed. A normal append
+ * of 1 MiB cannot hold this many entries.
  */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
 /**
@@ -49,7 +49,8 @@ export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Size limit of a response that lists all keys of a lease (PE-10). If exceeded: the request fails.
+ * Size limit of a response that lists all keys of a lease (PE-10). A larger response makes the
+ * request fail.
  */
 export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -64,18 +65,21 @@ export const WRITE_TIMEOUT_MS = 5_000;
  * a local network, and longer with a higher round-trip time.
  */
 export const RETRANSMISSIONS_MAX = 2;
-/** Connecting may take this much longer than an election timeout (PE-35). */
+/** The timeout for connecting to a peer is this value plus one election timeout (PE-35). */
 export const DIAL_TIMEOUT_MS = 1_000;
 /** Minimum interval between dials of one stream (PE-35). */
 export const REDIAL_MS = 100;
-/** Delay of one quick redial after a connection reset, which may mean that the peer is exiting. */
+/**
+ * After a connection reset, the peer is dialed again once after this short delay. The reset may
+ * mean that the peer is exiting, which a refused connection then confirms quickly.
+ */
 export const REDIAL_AFTER_RESET_MS = 10;
 /** Redial interval after a peer has reported that this member was removed. */
 export const REDIAL_REMOVED_MS = 1_000;
 export const PROBE_PERIOD_MS = 4_000;
 /** The round-trip time to a peer is the shortest of this many probes. */
 export const ROUND_TRIP_PROBES = 15;
-/** Clocks further apart than this are worth a warning (PE-05). */
+/** A warning is logged if a peer's clock differs from ours by more than this (PE-05). */
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
 /**

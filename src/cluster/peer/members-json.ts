@@ -1,6 +1,6 @@
 /**
- * The members of a cluster as JSON. Ids are bare numbers of up to 64 bits, which
- * JSON.parse would round, so they are taken from the text.
+ * Encodes and decodes a cluster's member list as JSON. Member IDs are unquoted numbers of up to 64
+ * bits, which JSON.parse would round, so the decoder reads them from the source text.
  */
 import { stringsOf } from "#base";
 import type { PeerMember } from "#peer-api";

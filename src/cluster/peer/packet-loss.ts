@@ -1,6 +1,6 @@
 /**
- * Distinguishes a link that keeps losing packets from one that was cut once. It is sampled twice in
- * each election timeout. Pure.
+ * Detects a connection that keeps losing packets, as opposed to one that was interrupted once. The
+ * caller supplies a sample of the connection's TCP state twice per election timeout.
  */
 
 /**

@@ -266,7 +266,10 @@ export class Peer {
     this.#message?.tick(nowMs);
   }
 
-  /** Samples packet loss, and ends dead streams. Messages go by POST until the peer redials. */
+  /**
+   * Samples packet loss, and ends outbound streams whose data the peer's host no longer
+   * acknowledges. Without a stream, messages are sent by POST until the peer reconnects.
+   */
   checkDelivery(): void {
     const { timers, writeTimeoutMs } = this.#context;
     this.packetLoss.sample(this.#message?.isRetransmitting === true);

@@ -128,7 +128,10 @@ class Network implements PeerNetwork {
     });
   }
 
-  /** Schedules one flush of all writers, after the callback that sent the first message. */
+  /**
+   * Schedules a flush of `writer`. All scheduled writers are flushed together once the current
+   * event-loop callback ends, so that the messages sent during the callback are batched.
+   */
   #schedule(writer: StreamWriter): void {
     writer.isScheduled = true;
     if (this.#scheduled.push(writer) === 1) afterCallback(this.#flush);

@@ -75,8 +75,9 @@ export class Pipeline {
       type === MessageType.HEARTBEAT_RESP || (type === MessageType.APP_RESP && !reject);
     const isProposal = type === MessageType.PROP || type === MessageType.BOUND_PROP;
     const queued = { bytes, isProposal, supersededBy: isCumulative ? type : undefined };
-    // Keep only the latest cumulative response. POSTs are slow, so responses would otherwise fill
-    // the queue and crowd out proposals, which Raft does not resend.
+    // A heartbeat response or successful append response replaces any queued response of the same
+    // type, which it makes redundant. POSTs are slow, so responses would otherwise fill the queue
+    // and crowd out proposals, which Raft does not resend.
     const at = isCumulative ? this.#queue.findIndex((one) => one.supersededBy === type) : -1;
     if (at < 0) this.#queue.push(queued);
     else this.#bytes -= (this.#queue.splice(at, 1, queued)[0] as Queued).bytes.length;

@@ -1,4 +1,8 @@
-/** `PeerReport` on the wire: etcd's `GET /members`, with what Holdfast adds in response headers. */
+/**
+ * Encodes and decodes a `PeerReport`, which is a member's description of itself and its cluster.
+ * The report is sent as the response to etcd's `GET /members`, with Holdfast's additional fields in
+ * the response headers.
+ */
 import { formatId } from "#datadir";
 import type { HttpHeaders } from "#io";
 import { parseOrigin, type PeerCaller, type PeerReport } from "#peer-api";
@@ -35,7 +39,8 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
   const { clusterId, members, headers } = await fetchCluster(options, [url]);
   const id = parseId(headers[HEADER.memberId]);
   const leaderHeader = headers[HEADER.leader];
-  // etcd does not answer the leader check while it has no leader, so a failure means false.
+  // If the peer does not report its leader in a header, ask whether it is the leader. etcd does not
+  // respond to that request while it has no leader, so treat a failure as "no".
   const isLeader =
     leaderHeader === undefined
       ? await fetchIsLeader(options, url).catch(() => false)
@@ -76,7 +81,10 @@ function originOf(headers: HttpHeaders): Pick<PeerCaller, "origin"> {
   return origin === undefined ? {} : { origin };
 }
 
-/** The member that sent a request, from its headers. Undefined if the sender is not a member. */
+/**
+ * Reads the sending member's identity from a request's headers. Returns undefined if the headers
+ * have no member ID.
+ */
 export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
   const id = parseId(headers[HEADER.from]);
   if (id === 0n) return undefined;

@@ -1,4 +1,7 @@
-/** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
+/**
+ * Receives Raft snapshots from peers. Each sender can have one transfer in progress, so a new
+ * transfer aborts the same sender's previous one (PE-04).
+ */
 import { MalformedError, storePassMsMax } from "#base";
 import { formatId } from "#datadir";
 import type { HttpBody, HttpStreamRequest, HttpStreamResponse } from "#io";
@@ -115,7 +118,11 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Serves `?from=&index=&term=&format=`: how many bytes of an interrupted transfer were kept. */
+  /**
+   * Tells a sender how many bytes of its interrupted snapshot transfer were kept, so that it can
+   * resume from there. The query parameters `from`, `index`, `term` and `format` identify the
+   * transfer.
+   */
   async offset(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     const { query } = request;
     const from = parseId(query.get("from") ?? undefined);

@@ -51,7 +51,10 @@ interface Transfer {
   keptBytes: number;
 }
 
-/** The receiver's response to the offset request that precedes a transfer. */
+/**
+ * Before each attempt to send a snapshot, the sender asks the receiver where to resume and whether
+ * it accepts compression. This is the receiver's response.
+ */
 interface Offer {
   /** The bytes that the receiver has kept from an interrupted attempt. */
   readonly offset: number;
@@ -186,7 +189,8 @@ export class SnapshotSender {
         signal: this.#stop.signal,
       });
     } finally {
-      // A hung snapshot read must not delay the result forever.
+      // Wait until the snapshot file is no longer being read, because a retry reads it again. The
+      // wait is limited, so that a hung disk read cannot block the transfer's result forever.
       await waitAtMost(this.#context.timers, SNAPSHOT_SILENCE_MS, reading.over());
     }
     const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");

@@ -222,7 +222,8 @@ export class StreamReader {
         "stream-type": this.kind,
         url,
         error: reason,
-        // Start scripts look for exactly this error.
+        // Log etcd's exact text for a cluster ID mismatch, because start scripts search the log for
+        // it.
         ...(error instanceof Refusal &&
           error.isOfOtherCluster && { error: "cluster ID mismatch", response: reason }),
       });

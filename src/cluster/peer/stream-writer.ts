@@ -118,7 +118,10 @@ export class StreamWriter {
     if (!this.#options.response.write(bytes)) this.#isBlocked = true;
   }
 
-  /** Yields after YIELD_BYTES, so that a fast connection cannot starve the event loop. */
+  /**
+   * Resumes writing queued messages when the connection has drained. After every YIELD_BYTES it
+   * first yields to the event loop, so that a fast connection cannot starve other work.
+   */
   #onDrain(): void {
     this.#stuckSinceMs = undefined;
     if (this.#bytesSinceYield < YIELD_BYTES) return this.#writeQueued();

@@ -18,7 +18,10 @@ export interface PeerOptions {
   readonly digests: Digests;
   /** Compresses snapshots. If unset, they are sent and received uncompressed. */
   readonly compressor?: Compressor | undefined;
-  /** Whether this member accepts a store file with compressed values. */
+  /**
+   * Whether value compression is enabled. If so, this member tells its peers that it accepts
+   * snapshots that contain compressed values.
+   */
   readonly compressesValues?: boolean;
   readonly entropy: Entropy;
   readonly logger: Logger;
@@ -28,7 +31,7 @@ export interface PeerOptions {
   readonly holdfastVersion: string;
   /** The zone announced to peers, if it is not empty. */
   readonly zone?: string;
-  /** Whether --replica is announced to peers. */
+  /** Whether this member tells its peers that it was started with --replica. */
   readonly isReplica?: boolean;
   /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];

@@ -6,7 +6,10 @@ export const MIN_CLUSTER_VERSION = "3.0.0";
 /** Assumed for a peer that sends no version header. */
 const DEFAULT_VERSION = "2.0.0";
 
-/** Newest minor version that is known to speak both kinds of stream, by major version. */
+/**
+ * For each major version of etcd, the newest minor version that is known to support both types of
+ * Raft stream (msgapp and message).
+ */
 const STREAMS_MINOR_MAX: Readonly<Record<number, number>> = { 2: 3, 3: 7 };
 /** The first version that supports both stream types. */
 const STREAMS_FROM = [2, 1] as const;
@@ -61,20 +64,25 @@ export const HEADER = {
   /** Set by a member with --value-compression: the format of compressed records that it accepts. */
   compressedRecords: "x-holdfast-records",
   /**
-   * The compression of a snapshot transfer. The receiver offers an encoding with this header in its
-   * response to the offset request. The sender repeats the header if the transfer uses the
-   * encoding.
+   * The compression of a snapshot transfer. Before a transfer, the sender asks where to resume, and
+   * the receiver offers an encoding with this header in its response. The sender repeats the header
+   * if the transfer uses that encoding.
    */
   snapshotEncoding: "x-holdfast-encoding",
 } as const;
 
-/** The encoding of snapshot-blocks.ts. */
+/** The header value for a snapshot that is sent as zstd-compressed blocks (snapshot-blocks.ts). */
 export const BLOCK_ENCODING = "zstd-blocks-1";
 
-/** The native format (datadir/native-snapshot.ts). Bump when the file or record format changes. */
+/**
+ * The header value for Holdfast's own snapshot format (datadir/native-snapshot.ts). Increment its
+ * number when the file or record format changes.
+ */
 export const STORE_FORMAT = "store-1";
 
-/** The format of backend/compressed-record.ts. */
+/**
+ * The header value for the format of compressed values in a store (backend/compressed-record.ts).
+ */
 export const COMPRESSED_RECORDS = "zstd-1";
 
 export function takesCompressedStores(headers: HttpHeaders): boolean {

@@ -1,7 +1,7 @@
 import type { Code } from "./code.ts";
 import type { EtcdError } from "./error.ts";
 
-/** The codes as grpc-go prints them, by number. */
+/** The names of the gRPC status codes as grpc-go prints them, indexed by code. */
 const CODE_NAMES = [
   "OK",
   "Canceled",
@@ -26,7 +26,10 @@ export function codeName(code: Code): string {
   return CODE_NAMES[code];
 }
 
-/** A status as Go prints it; etcd sends it as a watch's cancel reason (WA-07). */
+/**
+ * Formats an error as grpc-go prints a status. etcd sends this text as a watch's cancel reason
+ * (WA-07).
+ */
 export function statusText(error: EtcdError): string {
   return `rpc error: code = ${codeName(error.code)} desc = ${error.message}`;
 }

@@ -1,4 +1,4 @@
-/** One call of a client, unary or streaming. */
+/** The client side of one gRPC call, unary or streaming. */
 import { assert } from "#base";
 import { Code } from "#errors";
 import {
@@ -34,8 +34,9 @@ export interface ClientHost {
 }
 
 /**
- * A call in progress. Set the event handlers right after `stream` returns; no event fires earlier.
- * A unary call reports its end through its `onDone` callback.
+ * A gRPC call in progress. For a streaming call, set the event handlers right after
+ * `GrpcClient.stream` returns; no event fires earlier. A unary call reports its end through its
+ * `onDone` callback.
  */
 export class ClientCall {
   /** Called when the response headers arrive. */
@@ -53,7 +54,7 @@ export class ClientCall {
   onEnd: ((code: Code, message: string) => void) | undefined = undefined;
   /** The call's deadline, in monotonic milliseconds. */
   readonly deadlineMs: number;
-  /** The response's header fields and trailers, when they have come. */
+  /** The response's headers and trailers. Each is undefined until it arrives. */
   headers: HeaderBlock | undefined = undefined;
   trailers: HeaderBlock | undefined = undefined;
   isDone = false;
@@ -276,7 +277,10 @@ export class ClientCall {
     this.#abort(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
   }
 
-  /** Ends the call from this side. */
+  /**
+   * Ends the call locally with the given status, without waiting for the server. Resets the call's
+   * HTTP/2 stream, if it has one.
+   */
   #abort(code: Code, message: string): void {
     if (this.isDone) return;
     this.isUnprocessed = this.#stream === undefined;

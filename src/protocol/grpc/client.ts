@@ -37,7 +37,10 @@ export interface ClientOptions {
     readonly timeoutMs: number;
     readonly permitWithoutStream: boolean;
   };
-  /** Enables probes for an unresponsive server (silence.ts). If absent, `isLate` stays false. */
+  /**
+   * Enables probes that detect an unresponsive server (silence.ts). If absent, no probes are sent,
+   * and `GrpcClient.isLate` is always false.
+   */
   readonly silence?: {
     /**
      * Returns what the client is waiting for: "call" for a call's response, or "stream" for
@@ -173,7 +176,10 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     return this.#silence.isLate;
   }
 
-  /** Ends the calls that are marked `isMovable` with UNAVAILABLE. */
+  /**
+   * Fails the calls that can be retried on another server (`isMovable`) with UNAVAILABLE. Used when
+   * this server has stopped responding.
+   */
   endMovableCalls(): void {
     for (const call of this.#calls()) {
       if (call.isMovable) call.refuse(Code.UNAVAILABLE, "the server has stopped responding");
@@ -181,8 +187,8 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   }
 
   /**
-   * A unary call. `message` is copied before this returns. `onDone` is called once, maybe before
-   * this returns when the connection is closed.
+   * Starts a unary call. `message` is copied before this method returns. `onDone` is called exactly
+   * once. It is called synchronously if the connection is closed or too many calls are queued.
    */
   unary(
     path: string,

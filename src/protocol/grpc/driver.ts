@@ -37,14 +37,14 @@ export class Driver implements ConnectionEvents, Flushable {
   #isQueued = false;
   #isReadPaused = false;
   #isGone = false;
-  /** Bytes moved since this connection last yielded to the event loop. */
+  /** The bytes read and written since this connection last yielded to the event loop. */
   #readBytes = 0;
   #writtenBytes = 0;
   #isYielding = false;
   /** Deadline for the peer to read the last bytes of a closed connection. */
   #destroyMs = Number.POSITIVE_INFINITY;
 
-  /** Takes over the connection's events. `http2` is not yet started. */
+  /** Installs this driver as the socket's event handler. The caller starts `http2` afterwards. */
   constructor(http2: Http2Connection<unknown>, options: DriverOptions) {
     this.#http2 = http2;
     this.#options = options;
@@ -147,8 +147,8 @@ export class Driver implements ConnectionEvents, Flushable {
   }
 
   /**
-   * Releases the output buffers for reuse if the socket has written them. A plain socket does so at
-   * once, a TLS socket by the next flush.
+   * Releases the output buffers for reuse if the socket has finished writing them. A plain socket
+   * usually finishes at once, and a TLS socket by the time of the next flush.
    */
   #recycleOutput(): void {
     const connection = this.#connection;

@@ -14,12 +14,15 @@ export class FlushQueue {
   readonly #afterThis: (run: () => void) => void;
   #waiting: Flushable[] = [];
 
-  /** `afterThis` calls a function once the present callback has run. */
+  /** `afterThis` schedules the flush. It must run its argument after the current callback ends. */
   constructor(afterThis: (run: () => void) => void = afterCallback) {
     this.#afterThis = afterThis;
   }
 
-  /** Calls `flushable.flush()` after the current callback. The caller must avoid duplicates. */
+  /**
+   * Calls `flushable.flush()` after the current callback. The caller must not add the same object
+   * again before it is flushed.
+   */
   add(flushable: Flushable): void {
     if (this.#waiting.length === 0) this.#afterThis(this.#run);
     this.#waiting.push(flushable);

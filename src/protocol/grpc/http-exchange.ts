@@ -1,4 +1,7 @@
-/** A plain HTTP request over HTTP/2: /health, /version, /metrics, the JSON gateway, the v2 API. */
+/**
+ * Serves one plain (non-gRPC) HTTP request that arrives over HTTP/2, such as a request for /health,
+ * /version, /metrics, the JSON gateway or the v2 API.
+ */
 import { ErrorCode, type HeaderBlock, type Http2Connection, type Stream } from "#http2";
 import {
   type HttpChannel,

@@ -3,7 +3,7 @@
  * ping (FR-05). The caller supplies monotonic times in milliseconds.
  */
 
-/** Defaults are etcd's. */
+/** The keepalive settings of a connection. `KEEPALIVE_DEFAULT` has etcd's default values. */
 export interface KeepaliveOptions {
   /** Idle time after which the peer is pinged. Infinity disables pings. */
   readonly timeMs: number;

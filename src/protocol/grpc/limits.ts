@@ -3,9 +3,14 @@ import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "#bas
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "#http2";
 
 export interface GrpcLimits {
-  /** Largest message received (FR-01). If exceeded: RESOURCE_EXHAUSTED, before it is buffered. */
+  /**
+   * Size limit of a received message (FR-01). A larger message fails the call with
+   * RESOURCE_EXHAUSTED before it is buffered.
+   */
   readonly receiveMessageBytesMax: number;
-  /** Largest message sent (FR-02). If exceeded: RESOURCE_EXHAUSTED. */
+  /**
+   * Size limit of a sent message (FR-02). A larger message fails the call with RESOURCE_EXHAUSTED.
+   */
   readonly sendMessageBytesMax: number;
   /**
    * Per-connection memory for partial messages, undelivered messages and HTTP request bodies. Once
@@ -51,7 +56,7 @@ export const KEPT_MESSAGE_BYTES = 64;
  * The memory charged for a stream with an incomplete request, in addition to the bytes received.
  */
 export const AWAITED_REQUEST_BYTES = 1024;
-/** Longest `grpc-message` sent; the rest is cut. */
+/** The error text that is sent in the `grpc-message` trailer is truncated to this length. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
 /**
  * Bytes that a server reads from or writes to one connection before it serves other connections.

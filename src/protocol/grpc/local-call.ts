@@ -7,7 +7,7 @@ import type { CallMeter, CallTrace, PeerInfo } from "#io";
 import type { MethodStats } from "./method-stats.ts";
 import type { CallConnection, Method, ServerStream } from "./types.ts";
 
-/** On whose behalf a local call is made. */
+/** Describes the client on whose behalf an in-process call is made. */
 export interface CallOrigin {
   readonly peer: PeerInfo;
   readonly connection?: CallConnection | undefined;
@@ -26,7 +26,7 @@ export interface CallOrigin {
  * Receives the response of a local call. Its methods are called synchronously as the handler sends.
  */
 export interface LocalReceiver {
-  /** Response metadata. etcd's services send none. */
+  /** Called for each response header that the handler adds. etcd's services add none. */
   onHeader?(name: string, value: string): void;
   /**
    * Whether a large response may begin. After returning false, the receiver must call the call's
@@ -40,7 +40,7 @@ export interface LocalReceiver {
    * the handler wait until `drained` is called.
    */
   onChunk(chunk: Buffer): boolean;
-  /** Called once, at the end. An error may come in the middle of a message. */
+  /** Called once with the call's final status. An error may interrupt a partly sent message. */
   onStatus(code: Code, message: string): void;
 }
 

@@ -27,7 +27,10 @@ export class BufferBudget {
     return this.#bytes;
   }
 
-  /** Whether incoming data should be throttled (held-streams.ts). */
+  /**
+   * Whether so much of the memory budget is used that incoming data should be throttled
+   * (held-streams.ts).
+   */
   get isLow(): boolean {
     return this.#bytes >= this.#bytesMax * BUDGET_LOW_SHARE;
   }

@@ -1,4 +1,4 @@
-/** Counters of one method, in the terms of the grpc_server_* metrics. */
+/** The call and message counters of one gRPC method, exported as the grpc_server_* metrics. */
 export class MethodStats {
   /** The service name, such as "etcdserverpb.KV". */
   readonly service: string;
@@ -22,9 +22,9 @@ export class MethodStats {
 
 /** Counters of all connections of a server. */
 export class ServerStats {
-  /** etcd_network_client_grpc_received_bytes_total. */
+  /** Exported as the metric etcd_network_client_grpc_received_bytes_total. */
   receivedBytes = 0;
-  /** etcd_network_client_grpc_sent_bytes_total. */
+  /** Exported as the metric etcd_network_client_grpc_sent_bytes_total. */
   sentBytes = 0;
   connections = 0;
   /** Counters by the method's full path. */

@@ -1,6 +1,6 @@
 /**
- * The parsed headers of a request. Cached in the block's `context`, so that repeated requests with
- * the same header block are parsed only once.
+ * The parsed headers of a gRPC request. The result is cached on the decoded HTTP/2 header block, so
+ * that repeated requests with identical headers are parsed only once.
  */
 import { Code } from "#errors";
 import type { HeaderBlock } from "#http2";
@@ -30,7 +30,7 @@ export class RequestHead {
   readonly refusal: MessageFault | undefined;
   /** The timeout that the client set for the call; Infinity if it set none. */
   readonly timeoutMs: number;
-  /** grpc-encoding, "" when absent. */
+  /** The value of the request's grpc-encoding header, or "" if it has none. */
   readonly encoding: string;
 
   constructor(block: HeaderBlock, registry: MethodRegistry) {

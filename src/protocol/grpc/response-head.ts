@@ -4,7 +4,7 @@ import type { HeaderBlock } from "#http2";
 import { codeOfHttpStatus, decodeStatusMessage } from "./status.ts";
 
 export class ResponseHead {
-  /** From grpc-status; undefined when there is none. */
+  /** The status code in the grpc-status header; undefined if there is no such header. */
   readonly code: Code | undefined;
   readonly message: string;
   readonly encoding: string;

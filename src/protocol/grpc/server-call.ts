@@ -377,7 +377,10 @@ export class Call implements Exchange, ServerStream {
     this.#inbox.push(kept);
   }
 
-  /** Charges the connection's budget. If it is exhausted, fails the call and returns false. */
+  /**
+   * Reserves `bytes` from the connection's memory budget for buffered messages. If the budget is
+   * exhausted, fails the call and returns false.
+   */
   #reserveBudget(bytes: number): boolean {
     if (!this.#host.budget.take(bytes)) {
       this.fail(Code.RESOURCE_EXHAUSTED, "grpc: too many unprocessed messages on this connection");

@@ -1,4 +1,4 @@
-/** gRPC's server side of one HTTP/2 connection: streams become calls. */
+/** The server side of one gRPC connection. It turns each incoming HTTP/2 stream into a call. */
 import {
   ErrorCode,
   type HeaderBlock,
@@ -46,10 +46,13 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
    * is due. Any output resets the time to 0.
    */
   #idleUntilMs = 0;
-  /** The queued bytes of each stream at the last `resetUnread`. */
+  /**
+   * How many bytes each stream had queued when `resetUnread` last ran, by stream ID. An unchanged
+   * count is taken to mean that the client has stopped reading the stream.
+   */
   #unread: Map<number, number> | undefined = undefined;
 
-  /** `onGone` is called once, when the byte stream is closed. */
+  /** Starts serving `connection`. `onGone` is called once, when the socket has closed. */
   constructor(
     connection: Connection,
     options: GrpcServerOptions,

@@ -35,6 +35,10 @@ export interface ServerShared {
   readonly keepalive: KeepaliveOptions;
   readonly flushQueue: FlushQueue;
   readonly stats: ServerStats;
-  /** The handshake of a connection that arrives before `untilMs` is delayed by `ms`. */
+  /**
+   * Set after the server sends a client away with GOAWAY. Until the time `untilMs`, the handshake
+   * of each new connection is delayed by `ms`, so that the reconnecting client prefers another
+   * server.
+   */
   readonly handshakeDelay: { ms: number; untilMs: number };
 }

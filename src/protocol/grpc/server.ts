@@ -1,4 +1,6 @@
-/** A gRPC server: its methods, and the connections that were given to it. */
+/**
+ * A gRPC server. It does not listen itself: the caller passes each accepted connection to `serve`.
+ */
 import type { Connection, Timer } from "#io";
 import { FlushQueue } from "./flush-queue.ts";
 import { KEEPALIVE_DEFAULT } from "./keepalive.ts";

@@ -11,8 +11,8 @@ import { TICK_MS } from "./limits.ts";
  */
 const QUIET_MS = { call: 100, stream: 600 } as const;
 /**
- * A server is late when a probe takes LATE_MS longer than the previous probe, and silent when it
- * takes SILENT_MS longer.
+ * Thresholds for an unanswered liveness probe. The server is considered late once the probe has
+ * taken LATE_MS longer than the previous probe did, and silent once it has taken SILENT_MS longer.
  */
 const LATE_MS = 150;
 const SILENT_MS = 500;

@@ -47,7 +47,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** Milliseconds of a `grpc-timeout`; NaN when it is malformed. */
+/** Parses a `grpc-timeout` header into milliseconds. Returns NaN if it is malformed. */
 export function parseTimeout(text: string): number {
   const length = text.length;
   const unit = UNIT_MS[text[length - 1] ?? ""];

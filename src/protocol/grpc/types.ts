@@ -35,7 +35,7 @@ export interface ServerCall {
    * it; the code that creates the call may preset it.
    */
   identity: string;
-  /** Monotonic time at which the call's headers arrived. A local call has none. */
+  /** Monotonic time at which the call's headers arrived; undefined for an in-process call. */
   readonly startMs?: number;
   /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
   readonly deadlineMs: number;
@@ -56,7 +56,7 @@ export interface ServerCall {
   meter: CallMeter | undefined;
   /** Set only if the call is sampled for tracing. The trace is ended when the call ends. */
   trace?: CallTrace | undefined;
-  /** First value of a request header, ASCII, by lower-case name. */
+  /** Returns the first value of a request header, as ASCII text. `name` must be in lower case. */
   metadata(name: string): string | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
@@ -98,7 +98,10 @@ export interface ServerCall {
   readonly queuedBytes: number;
 }
 
-/** Events of a streaming call, each optional; set by the handler before it returns. */
+/**
+ * A call with event callbacks for streaming. All callbacks are optional. The method's handler must
+ * set those that it needs before it returns.
+ */
 export interface ServerStream extends ServerCall {
   /**
    * Called for each request message; the handler owns the buffer. `pauseMessages` stops these

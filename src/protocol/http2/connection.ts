@@ -60,7 +60,7 @@ export interface Http2Events<C> {
   onData(stream: Stream<C>, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   /** The stream was closed by a peer reset, a stream error or the connection's end. Called once. */
   onReset(stream: Stream<C>, code: number): void;
-  /** Called after `sendData` returned false, once most of the stream's queue has been sent. */
+  /** Called when sending may resume, after `sendData` or `hasCapacity` returned false. */
   onDrain(stream: Stream<C>): void;
   /** Called when the peer sends a PING. The connection itself sends the acknowledgement. */
   onPing(): void;
@@ -437,7 +437,7 @@ export class Http2Connection<C> {
     }
   }
 
-  /** Priorities are checked and then ignored. */
+  /** Validates a PRIORITY frame. The priority itself is ignored. */
   #receivePriority(chunk: Buffer, lo: number, length: number, id: number): void {
     this.#guard.overhead();
     if (id === 0) throw protocolError("PRIORITY on stream 0");
@@ -508,7 +508,7 @@ export class Http2Connection<C> {
     const isMore = bytes > this.#sender.initialWindow;
     this.#sender.initialWindow = bytes;
     if (!isMore) return;
-    // The loop below visits every stream, so charge the flood guard one frame per 64 streams.
+    // The loop below visits every stream, so count this frame more heavily toward the flood limit.
     this.#guard.overhead(this.#streams.size >>> 6);
     for (const stream of this.#streams.select()) {
       if (!this.#sender.addWindow(stream, 0)) throw flowControlError("a stream's window overflows");

@@ -17,8 +17,9 @@ export const ErrorCode = {
 } as const;
 
 /**
- * An error of the peer that ends the whole connection: GOAWAY with `code`, then close. Thrown only
- * inside `http2/` and caught by `Http2Connection.receive`; errors of one stream are never thrown.
+ * A protocol violation by the peer that ends the whole connection. `Http2Connection.receive`
+ * catches it, sends GOAWAY with `code` and closes the connection, so it never leaves this module.
+ * Errors that affect only one stream are not thrown.
  */
 export class ConnectionError extends Error {
   readonly code: number;

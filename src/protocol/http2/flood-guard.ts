@@ -17,7 +17,10 @@ export class FloodGuard {
     this.#limits = limits;
   }
 
-  /** Counts frames without a request or data. Over the limit, throws ENHANCE_YOUR_CALM. */
+  /**
+   * Counts received frames that carry neither a request nor data. Throws a connection error
+   * (ENHANCE_YOUR_CALM) if the peer has sent too many.
+   */
   overhead(frames = 1): void {
     this.#overheadFrames += frames;
     if (this.#overheadFrames > this.#limits.overheadFramesMax) {
@@ -36,7 +39,10 @@ export class FloodGuard {
     this.#overheadFrames = Math.max(0, this.#overheadFrames - OVERHEAD_FRAMES_PER_USEFUL);
   }
 
-  /** Counts a stream reset right after it opened. Over the limit, throws ENHANCE_YOUR_CALM. */
+  /**
+   * Counts a stream that the peer reset right after opening it, or that this side reset because of
+   * the peer's error. Throws a connection error (ENHANCE_YOUR_CALM) if there have been too many.
+   */
   rapidReset(): void {
     this.#rapidResets += 1;
     if (this.#rapidResets > this.#limits.rapidResetsMax) {

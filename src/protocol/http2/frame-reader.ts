@@ -1,8 +1,9 @@
 /**
- * Reassembles what a peer sends: frames that arrive in parts, and header blocks that span frames.
- * It checks their layout and order, and throws ConnectionError. It knows no stream's state.
+ * Parses incoming bytes into HTTP/2 frames. It reassembles frames that arrive in parts, and header
+ * blocks that span several frames. It throws ConnectionError if a frame is malformed or out of
+ * order. Checks that depend on a stream's state are left to the connection.
  *
- * A frame that is whole within a chunk is not copied, and neither is the payload of any DATA frame.
+ * A frame that lies within one chunk is not copied, and neither is the payload of any DATA frame.
  */
 import {
   ConnectionError,

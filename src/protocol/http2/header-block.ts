@@ -1,12 +1,15 @@
 /**
- * Header fields and lists as they come out of HPACK.
+ * Decoded HTTP/2 header fields and header blocks.
  *
- * Fields live in the decoder's tables and are shared by every block that refers to them, and whole
- * blocks are shared by every stream whose block had the same bytes. So fields and blocks are
- * immutable, except for `HeaderBlock.context`, in which the layer above keeps what it derived.
+ * The HPACK decoder reuses one field object in every block that refers to the field, and one block
+ * object for requests with identical header bytes. Fields and blocks are therefore immutable. The
+ * exception is `HeaderBlock.context`, in which the gRPC layer caches its parsed form of the block.
  */
 
-/** What a field's name means to HTTP/2. Pseudo-header fields come before all others. */
+/**
+ * The kinds of header field that HTTP/2 treats differently. METHOD to STATUS are the pseudo-header
+ * fields, which must precede all other fields in a header block.
+ */
 export const FieldKind = {
   REGULAR: 0,
   METHOD: 1,
@@ -20,7 +23,7 @@ export const FieldKind = {
 } as const;
 
 export class HeaderField {
-  /** Lower case, ASCII. */
+  /** The header's name. A valid name is lower-case ASCII. */
   readonly name: string;
   /** The header's value as a latin1 string, one character per byte. */
   readonly value: string;
@@ -46,7 +49,7 @@ export class HeaderBlock {
   readonly status: number;
   /** The value of the content-length header; -1 if absent. */
   readonly contentLength: number;
-  /** Why the message is malformed. */
+  /** Why the headers are malformed; undefined if they are well-formed. */
   readonly fault: string | undefined;
   /** Whether the header list exceeded the size limit and was truncated. */
   readonly isTooLarge: boolean;

@@ -32,7 +32,7 @@ export class HpackDecoder {
   #count = 0;
   #tableBytes = 0;
   #tableBytesMax = HEADER_TABLE_BYTES;
-  /** Incremented on every change to the table. */
+  /** Incremented on every change to the dynamic table, which invalidates the cached blocks. */
   #generation = 0;
   readonly #cache: (CachedBlock | undefined)[] = new Array(CACHED_BLOCKS).fill(undefined);
   /**

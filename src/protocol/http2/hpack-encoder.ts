@@ -22,7 +22,10 @@ export type HeaderList = readonly string[];
 /** Header fields to send: prepared for repeated use, or a one-off list. */
 export type HeaderSource = PreparedHeaders | HeaderList;
 
-/** Fields that one connection sends many times; indexed in the dynamic table where they fit. */
+/**
+ * A list of header fields that one connection sends many times. The encoder adds the fields to the
+ * HPACK dynamic table if they fit, and caches their encoding here.
+ */
 export class PreparedHeaders {
   readonly list: HeaderList;
   /** The cached encoding, valid while `epoch` equals the encoder's table version. */
@@ -77,7 +80,7 @@ export class HpackEncoder {
     return this.#encode(list, false);
   }
 
-  /** Encodes `headers`, then the one-off `rest`. Valid until the next call of any encoder. */
+  /** Encodes the frequently sent `headers`, followed by the one-off fields in `rest`. */
   encodeWith(headers: PreparedHeaders, rest: HeaderList): Uint8Array {
     const prepared = Uint8Array.prototype.slice.call(this.encodePrepared(headers));
     const block = this.#encode(rest, false);

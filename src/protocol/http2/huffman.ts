@@ -6,7 +6,10 @@
  */
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 
-/** Bits per symbol 0..255. EOS (256) has 30 bits and never occurs in valid input. */
+/**
+ * The length in bits of the Huffman code for each byte value. The end-of-string symbol (EOS, 256)
+ * has 30 bits and never occurs in valid input.
+ */
 const LENGTHS = Uint8Array.from([
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28,
   28, 28, 28, 28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5,

@@ -23,7 +23,10 @@ export interface Http2Limits {
   readonly headerBlockBytesMax: number;
   /** CONTINUATION frames in one header block. If exceeded: ENHANCE_YOUR_CALM on the connection. */
   readonly continuationFramesMax: number;
-  /** Bytes written but not yet taken by the driver. If exceeded: the connection is closed. */
+  /**
+   * Limit on output that has not yet been passed to the socket. A connection that exceeds it is
+   * closed.
+   */
   readonly outputBytesMax: number;
   /**
    * Bytes blocked by flow control, over all streams. Queuing more while above this limit closes the
@@ -80,9 +83,10 @@ export const RAPID_RESET_MS = 50;
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
 /**
- * grpc-go's bandwidth probe is acknowledged once this many bytes have been sent since the last
- * acknowledgement, or after PROBE_HELD_MS. The limit is too low to affect grpc-go's window, which
- * starts at 64 KiB and grows only if two thirds of it arrive during one probe.
+ * grpc-go estimates bandwidth with PINGs, whose acknowledgement the server delays so that fewer are
+ * sent (bandwidth-probe.ts). The delay ends once this many bytes have been sent since the last
+ * acknowledgement, or after PROBE_HELD_MS. The limit is too low to affect grpc-go's receive window,
+ * which starts at 64 KiB and grows only if two thirds of it arrive during one PING.
  */
 export const PROBE_HELD_BYTES_MAX = 32 * 1024;
 export const PROBE_HELD_MS = 1_000;
@@ -94,7 +98,10 @@ export const FRAME_BYTES_MAX = 16_384;
 export const HEADER_TABLE_BYTES = 4_096;
 /** The decoder caches header blocks up to this length. */
 export const CACHED_BLOCK_BYTES_MAX = 64;
-/** Slots in the HPACK decoder's header block cache; a power of two. Newer blocks evict older. */
+/**
+ * The number of slots in the HPACK decoder's header block cache. Must be a power of two. A new
+ * block evicts the block in its slot.
+ */
 export const CACHED_BLOCKS = 32;
 /** Largest window and window increment (RFC 9113 6.9.1). If exceeded: FLOW_CONTROL_ERROR. */
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;

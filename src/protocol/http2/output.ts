@@ -1,6 +1,7 @@
 /**
- * Output buffer of a connection. Frames accumulate until the driver takes them. Taken bytes are not
- * overwritten until the driver calls `recycle`, so they can go to the socket without a copy.
+ * The output buffer of an HTTP/2 connection. Frames accumulate here until the socket's owner calls
+ * `take`. The returned bytes are not overwritten until it calls `recycle`, so they can be written
+ * to the socket without a copy.
  */
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frame.ts";
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
@@ -8,7 +9,10 @@ import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 const EMPTY = Buffer.alloc(0);
 /** An output chunk with fewer free bytes than this is not kept for further frames. */
 const REMAINDER_BYTES_MIN = 128;
-/** Chunks that one connection keeps for `recycle`; more are left to the garbage collector. */
+/**
+ * How many used output chunks one connection keeps for reuse. Any further chunks are left to the
+ * garbage collector.
+ */
 const RETIRED_CHUNKS_MAX = 16;
 const FREE_CHUNKS_MAX = 32;
 
@@ -147,7 +151,10 @@ export class OutputBuffer {
     return taken;
   }
 
-  /** Lets any connection reuse the chunks taken so far. Call only when nothing refers to them. */
+  /**
+   * Returns the chunks that `take` has handed out to the pool that all connections share. Call it
+   * only after the socket has finished writing them.
+   */
   recycle(): void {
     if (this.#retiredTaken === 0) return;
     for (const chunk of this.#retired.splice(0, this.#retiredTaken)) freeChunk(chunk);

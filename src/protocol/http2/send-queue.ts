@@ -1,6 +1,7 @@
 /**
- * Writes the DATA frames of one connection within the peer's flow-control windows. What does not
- * fit, or what the socket does not take, waits in its stream's queue. The streams then take turns.
+ * Writes the DATA frames of one connection within the peer's flow-control windows. If a window is
+ * exhausted or the socket is full, data waits in its stream's queue. The waiting streams are then
+ * served round-robin.
  *
  * Invariant: `queuedBytes` is the sum of the streams' `queuedBytes`.
  */
@@ -235,7 +236,10 @@ export class SendQueue<C> {
     this.queuedBytes -= length;
   }
 
-  /** Starts a DATA frame that fits the windows. Returns the offset for the caller's payload. */
+  /**
+   * Writes a DATA frame's header and deducts `length` from the send windows. The caller must have
+   * checked that it fits. Returns the output offset at which the caller writes the payload.
+   */
   #dataFrame(stream: Stream<C>, length: number, endStream: boolean): number {
     this.#connectionWindow -= length;
     stream.sendWindowDelta -= length;

@@ -56,7 +56,7 @@ export interface PeerMember {
   readonly isReplica?: boolean;
 }
 
-/** What a member announces to its peers. */
+/** The version, features and settings that a member announces to its peers. */
 export interface PeerRelease {
   /** The Holdfast version, such as "0.3.0"; empty for etcd. */
   readonly version: string;
@@ -129,7 +129,10 @@ export interface PeerReport {
   readonly lineage?: string | undefined;
 }
 
-/** Queries all URLs in parallel. Never rejects: a URL that does not respond is left out. */
+/**
+ * Asks the members at the given peer URLs, in parallel, to describe themselves. Never rejects: a
+ * URL that does not respond is left out of the result.
+ */
 export type PeerQuery = (urls: readonly string[]) => Promise<PeerReport[]>;
 
 /** The sender of a peer request, as its headers describe it. */
@@ -138,7 +141,7 @@ export interface PeerCaller {
   readonly peerUrls: readonly string[];
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** The most recent part of the caller's lineage, as JSON. See `PeerReport.lineage`. */
+  /** A summary of the caller's most recent writes, as JSON. Used to detect a forked cluster. */
   readonly lineage?: string | undefined;
 }
 
@@ -171,7 +174,10 @@ export interface LostMember {
   readonly staysLearner?: boolean;
 }
 
-/** The refusal to replace a member that is taking part in Raft. Peers recognize it by its text. */
+/**
+ * The error for a request to replace a member that is still running and taking part in Raft. Peers
+ * recognize this error by its text.
+ */
 export const RUNS_ELSEWHERE = new EtcdError(
   "MemberRunsElsewhere",
   Code.FAILED_PRECONDITION,
@@ -184,7 +190,7 @@ export const RUNS_ELSEWHERE = new EtcdError(
  * Error if it could not be reached.
  */
 export interface PeerNetwork {
-  /** Sets who gets the peers' messages and requests. Call it once, before any other method. */
+  /** Sets the handler for incoming messages and requests. Call it once, before any other method. */
   listen(handler: PeerHandler): void;
   /** Keeps connections to a member from now on. */
   add(id: bigint, urls: readonly string[]): void;
@@ -229,7 +235,10 @@ export interface PeerNetwork {
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
   promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
-  /** Fetches `PeerHandler.timeline` from member `id`. Undefined for etcd and before 0.6. */
+  /**
+   * Fetches the summary of the writes of member `id` (see `PeerHandler.timeline`). Resolves to
+   * undefined if the member runs etcd or a release before 0.6.
+   */
   timeline?(id: bigint): Promise<string | undefined>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
@@ -257,10 +266,11 @@ export interface SnapshotArrival {
   readonly format?: SnapshotFormat;
   /** The file offset at which `chunks` starts: the result of `snapshotOffset`, or 0. */
   readonly offset: number;
-  /** A chunk is valid only until the next one is requested. */
+  /** The snapshot file's contents. A chunk is valid only until the next chunk is requested. */
   readonly chunks: AsyncIterable<Buffer>;
   /**
-   * The whole file's TransferChecksum, available after the last chunk. Undefined if etcd sent it.
+   * Returns the sender's checksum of the whole snapshot file, once the last chunk has been read.
+   * Returns undefined if the sender is etcd, which sends no checksum.
    */
   checksum(): Buffer | undefined;
 }
@@ -271,9 +281,12 @@ export interface PeerHandler {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** The most recent part of this member's lineage, as JSON. See `PeerReport.lineage`. */
+  /** A summary of this member's most recent writes, as JSON. Used to detect a forked cluster. */
   readonly lineage?: string | undefined;
-  /** JSON with the whole lineage and whether the member has a leader (integrity/fork-filter.ts). */
+  /**
+   * Returns JSON that summarizes all of this member's writes and says whether it has a leader.
+   * Peers use it to detect a forked cluster (integrity/fork-filter.ts).
+   */
   timeline?(): string;
   /**
    * Whether to serve the caller. False if its data belongs to another incarnation of the cluster,
@@ -285,7 +298,10 @@ export interface PeerHandler {
   receive(message: Message): Receipt;
   /** Whether nobody awaits this proposed entry any more, so that it should not be sent. */
   isAbandoned?(data: Buffer): boolean;
-  /** Resolves once the file is stored and passed to Raft. Rejects if the snapshot is refused. */
+  /**
+   * Receives a snapshot from a peer. Resolves once the snapshot is stored and passed to Raft, and
+   * rejects if it is refused.
+   */
   receiveSnapshot(arrival: SnapshotArrival): Promise<void>;
   /** Bytes already received of an interrupted snapshot, from which the sender may resume. */
   snapshotOffset(
@@ -312,7 +328,10 @@ export interface PeerHandler {
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
   /** Called when this member is about to be removed. Resolves once it has no write in flight. */
   prepareRemoval(): Promise<void>;
-  /** Takes over a connection from `connectForCalls`. The caller is a member of this cluster. */
+  /**
+   * Takes over a connection on which another member forwards client calls. The network has already
+   * checked that `caller` is a member of this cluster.
+   */
   acceptCalls(caller: PeerCaller, connection: Connection): void;
   /**
    * Called when this process turns out to be a clone: another process responds at this member's

@@ -19,8 +19,9 @@ export interface ZoneTolerance {
 }
 
 /**
- * Returns one row per zone, sorted by name. Returns no rows if an available voter has no zone,
- * because that voter could be in any of them.
+ * Works out, for each zone, whether the cluster would keep its quorum if that zone failed. The
+ * result is sorted by zone name. It is empty if an available voter has no zone, because that voter
+ * could be in any zone.
  */
 export function zoneTolerance(voters: readonly ZonedVoter[]): ZoneTolerance[] {
   const available = voters.filter(({ isAvailable }) => isAvailable);

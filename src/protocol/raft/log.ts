@@ -4,7 +4,10 @@ import { type Entry, sizeEntry, type Snapshot } from "#wire";
 import type { Storage } from "./storage.ts";
 import { Unstable } from "./unstable.ts";
 
-/** Entries from the log, or why there are none: see Storage.entries. */
+/**
+ * The result of reading the log: the entries, "compacted" if they have been discarded, or "pending"
+ * if they are still being loaded. See `Storage.entries`.
+ */
 export type LogEntries = Entry[] | "compacted" | "pending";
 
 const NO_ENTRIES: Entry[] = [];
@@ -214,7 +217,10 @@ export class RaftLog {
     return snapshot === undefined || snapshot.metadata.index === 0 ? undefined : snapshot;
   }
 
-  /** The last index that may be applied. Without `allowUnstable` it must also be durable. */
+  /**
+   * The last index that may be applied. This is the commit index, but unless `allowUnstable` is
+   * set, it is limited to the entries that are durable on this member.
+   */
   #maxAppliable(allowUnstable: boolean): number {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }

@@ -1,4 +1,4 @@
-/** What a leader knows of one member's log, and how it sends to it. */
+/** The leader's record of each member's replication progress and flow control. */
 import { assert } from "#base";
 import { Inflights } from "./inflights.ts";
 
@@ -126,7 +126,8 @@ export class Progress {
       this.#next += count;
       this.inflights.add(this.#next - 1, bytes);
     }
-    // Pause when the inflight window is full. A heartbeat response allows one empty append.
+    // Pause when the limit on unacknowledged appends is reached. Each heartbeat response still
+    // allows one empty append, so that replication recovers if the acknowledgements were lost.
     this.isFlowPaused = this.inflights.isFull;
   }
 

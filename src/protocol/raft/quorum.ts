@@ -4,7 +4,10 @@
  */
 import { quorumSize } from "#quorum";
 
-/** Source of each voter's acknowledged index: the Tracker, or ReadOnly for read rounds. */
+/**
+ * Provides the value that each voter has acknowledged, for computing what a quorum has reached.
+ * `Tracker` provides log indexes, and `ReadOnly` provides the sequence numbers of read requests.
+ */
 export interface Acknowledged {
   /** The highest index that the voter has acknowledged; undefined if nothing is known. */
   acknowledged(id: bigint): number | undefined;

@@ -48,7 +48,10 @@ import {
   type StepResult,
 } from "./types.ts";
 
-/** Marks a vote request of a leadership transfer, which bypasses the leader lease. */
+/**
+ * Marks a vote request as part of a leadership transfer. Voters consider such a request even if
+ * they have recently heard from their leader.
+ */
 export const TRANSFER_CONTEXT = Buffer.from("CampaignTransfer");
 const EMPTY = Buffer.alloc(0);
 const NOBODY: ReadonlySet<bigint> = new Set();
@@ -160,7 +163,7 @@ export class Raft {
     return { term: this.term, vote: this.vote, commit: this.log.committed };
   }
 
-  /** Ticks without word from a leader until this node campaigns. */
+  /** How many ticks this node waits without hearing from a leader before it campaigns. */
   get randomizedElectionTimeoutTicks(): number {
     return this.#randomizedTimeout;
   }
@@ -359,13 +362,17 @@ export class Raft {
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
     if (!this.log.matchesTerm(index, logTerm)) return;
     this.log.commitTo(Math.min(commit, index));
-    // Abort the campaign: its votes would be counted against an outdated configuration.
+    // If a configuration change is now committed but not yet applied, abort any campaign. Its votes
+    // would be counted against an outdated set of voters.
     if (this.role !== "follower" && this.#hasUnappliedConfChange()) {
       this.becomeFollower(this.term, NONE);
     }
   }
 
-  /** Adds the commit index to a vote request or response, if this log holds the given entry. */
+  /**
+   * Adds our commit index to a vote request or response, so that the receiver can learn of commits
+   * while there is no leader. Does nothing unless our log has the entry at `index` and `logTerm`.
+   */
   #addCommit(message: Message, index: number, logTerm: number): void {
     // A leader does not add its commit index here, because it controls when commits are announced,
     // and does so through appends.
@@ -541,7 +548,8 @@ export class Raft {
         if (!this.#isLeaseBased) this.lead = NONE;
         return "ok";
       case MessageType.TIMEOUT_NOW:
-        // A leadership transfer skips pre-vote and bypasses the lease (thesis 3.10).
+        // The leader is transferring leadership to this node. Campaign at once, without a pre-vote
+        // (thesis 3.10).
         this.#hup("transfer");
         return "ok";
       case MessageType.READ_INDEX_RESP:
@@ -635,7 +643,7 @@ export class Raft {
     if (progress.isLearner || this.leadTransferee === transferee) return;
     this.leadTransferee = NONE;
     if (transferee === this.id) return;
-    // The target has one election timeout to take over.
+    // Restart the timer, so that the transfer's target has a full election timeout to take over.
     this.#electionElapsed = 0;
     this.leadTransferee = transferee;
     if (progress.match === this.log.lastIndex()) this.#sendTimeoutNow(transferee);
@@ -759,7 +767,8 @@ export class Raft {
     const previous = progress.next - 1;
     const previousTerm = this.log.term(previous);
     if (previousTerm === undefined) return this.#trySendSnapshot(to, progress);
-    // With a full inflight window, send an empty append: its response reveals lost messages.
+    // If too many appends are unacknowledged, send an append without entries. Its response shows
+    // whether the earlier appends were lost.
     const isFull = progress.state === "replicate" && progress.inflights.isFull;
     const entries: LogEntries = isFull
       ? []
@@ -832,7 +841,7 @@ export class Raft {
       else this.#sendAppend(from, progress);
     }
     if (from === this.id) return "ok";
-    // Fill the inflight window.
+    // Send further entries, up to the limit on unacknowledged appends.
     while (this.#trySendAppend(from, progress, false)) {
       // The loop ends, because each message sent advances `next` or pauses replication.
     }
@@ -888,7 +897,7 @@ export class Raft {
     const progress = this.tracker.progress(to);
     if (this.role !== "leader" || to === this.id || progress === undefined) return;
     while (this.#trySendAppend(to, progress, false)) {
-      // Send until the inflight window is full.
+      // Keep sending until no entries are left or too many appends are unacknowledged.
     }
     if (progress.canRaiseCommit(this.log.committed)) this.#sendAppend(to, progress);
   }

@@ -1,9 +1,10 @@
 /**
- * The driver's interface to Raft: requests and messages in, batches of work (Ready) out.
+ * The interface through which a member drives Raft. It takes requests and messages, and returns
+ * batches of work (`Ready`).
  *
- * The driver loops: step incoming messages, call `ready()`, do the work, and report it done. It
- * reports either with `advance()` after each Ready or, with asyncStorageWrites, by passing the
- * storage threads' responses to `deliver`, which lets several writes be in flight.
+ * The calling code, or driver, runs a loop: it passes incoming messages to `step`, calls `ready()`,
+ * does the work, and reports completion with `advance()`. With `asyncStorageWrites`, it instead
+ * passes the storage threads' responses to `deliver`, which lets several writes be in flight.
  */
 import { assert } from "#base";
 import {
@@ -36,7 +37,10 @@ import {
   type StorageMessage,
 } from "./types.ts";
 
-/** Shared empty lists. A Ready must never alias the node's own lists, which keep growing. */
+/**
+ * Shared empty lists for a `Ready` that has no reads or evidence. The node's own empty lists cannot
+ * be returned, because the node appends to them later.
+ */
 const NO_READS: readonly ReadState[] = Object.freeze([]);
 const NO_EVIDENCE: readonly Evidence[] = Object.freeze([]);
 
@@ -62,7 +66,7 @@ export class RawNode {
   readonly #isAsync: boolean;
   #lastSoftState: SoftState;
   #lastHardState: HardState;
-  /** Messages to this node itself, stepped by `advance()`. */
+  /** Messages that this node has sent to itself. They are processed when `advance()` is called. */
   #stepsOnAdvance: Message[] = [];
   #isReadyOut = false;
 
@@ -217,7 +221,10 @@ export class RawNode {
     this.raft.tellCommitAgain(index);
   }
 
-  /** Resumes appends once entries that were `pending` in storage are loaded. */
+  /**
+   * Resumes sending appends to member `id`. Call it when storage has loaded from disk the entries
+   * that it had reported as "pending".
+   */
   resumeSending(id: bigint): void {
     this.raft.resumeSending(id);
   }
@@ -251,7 +258,10 @@ export class RawNode {
     return this.raft.step(message);
   }
 
-  /** Steps one of a StorageMessage's `responses` that is addressed to this node. */
+  /**
+   * Processes a response that was held back until an asynchronous write or apply had finished.
+   * `response` must come from `StorageMessage.responses`, and be addressed to this node.
+   */
   deliver(response: Message): StepResult {
     assert(
       response.to === this.raft.id,
@@ -357,7 +367,8 @@ export class RawNode {
     const { hardState, entries, snapshot } = ready;
     const hasWrite = hardState !== undefined || entries.length > 0 || snapshot !== undefined;
     if (hasWrite || afterAppend.length > 0) {
-      // Writes complete in order, so these responses also wait for all earlier writes.
+      // Attach the vote and append responses to this write, to be sent when it is durable. Writes
+      // complete in order, so all earlier writes are durable by then too.
       const done = this.#appendDone(ready);
       if (done !== undefined) afterAppend.push(done);
       const message = this.#storageMessage(MessageType.STORAGE_APPEND, APPEND_THREAD, afterAppend);

@@ -27,12 +27,13 @@ export function readRequestContext(epoch: bigint, sequence: number): Buffer {
 }
 
 /**
- * Each read request opens a round, whose number goes out with heartbeats and returns in their
- * responses. A response confirms its round and all earlier ones.
+ * Tracks the linearizable reads that wait for a quorum to confirm this node's leadership. Each read
+ * starts a numbered heartbeat round. Heartbeats carry the number in their context field, and
+ * responses echo it. A response confirms its round and all earlier rounds.
  *
- * A context is (epoch, term, round): the epoch is random per process start, the term identifies the
- * leader, and rounds increase. So a delayed response, or one from an earlier term or process, never
- * confirms a current read, whatever IDs the callers choose for their requests.
+ * The context also has a random ID of this process (`epoch`) and the term. So a delayed response,
+ * or one from an earlier term or process, never confirms a current read, whatever IDs the callers
+ * choose for their requests.
  *
  * Invariant: `#pending` is in ascending order of rounds; its length is at most `#pendingMax`.
  */

@@ -1,4 +1,7 @@
-/** Ready: the entries to write, messages to send, entries to apply and reads to answer. */
+/**
+ * Defines `Ready`, the batch of work that Raft hands to its caller: entries to write, messages to
+ * send, entries to apply and reads to answer.
+ */
 import { type Entry, type HardState, type Message, MessageType, type Snapshot } from "#wire";
 import type { Evidence, ReadState, RaftRole } from "./types.ts";
 

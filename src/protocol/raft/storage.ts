@@ -12,7 +12,7 @@ import type { ConfState, Entry, HardState, Snapshot } from "#wire";
  * Errors: none thrown; a storage that cannot read must stop the member instead.
  */
 export interface Storage {
-  /** What was saved when the node last ran; read once, at the start. */
+  /** Returns the saved term, vote, commit index and membership. Called once, at startup. */
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
   /**
    * Returns the entries in [lo, hi): at least one, and more only while they fit in `bytesMax`.

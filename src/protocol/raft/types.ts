@@ -17,8 +17,8 @@ export const APPEND_THREAD = 0xffff_ffff_ffff_ffffn;
 export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
 
 /**
- * A pre-candidate checks that it could win before it disrupts the cluster with a new term (thesis
- * 9.6).
+ * A node's role in Raft. A `preCandidate` checks that it could win an election before it disrupts
+ * the cluster with a new term (thesis 9.6).
  */
 export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";
 
@@ -31,10 +31,10 @@ export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";
 export type ReadOnlyOption = "safe" | "leaseBased";
 
 /**
- * Why a message or a request was not taken. A closed set of answers, never thrown:
+ * The result of passing a message or request to Raft: `ok`, or the reason why it was rejected:
  * `proposalDropped`: no leader, a leadership transfer, or the uncommitted log is full; try later.
  * `peerNotFound`: a response from someone who is not in the configuration.
- * `localMessage`: a message that only this node may make, or one in this node's own name.
+ * `localMessage`: a peer sent an internal message type, or used this node's ID as the sender.
  * `malformed`: contents that no correct member sends.
  */
 export type StepResult = "ok" | "proposalDropped" | "peerNotFound" | "localMessage" | "malformed";
@@ -82,7 +82,10 @@ export interface ReadState {
   readonly context: Buffer;
 }
 
-/** A message to APPEND_THREAD or APPLY_THREAD; `responses` go out once its work is done. */
+/**
+ * A request to write to disk (APPEND_THREAD) or to apply entries (APPLY_THREAD). The messages in
+ * `responses` must be sent only after that work is done.
+ */
 export interface StorageMessage extends Message {
   responses: readonly Message[];
 }
@@ -110,7 +113,10 @@ export interface RaftOptions {
   readonly appendBytesMax: number;
   /** Limit on entry bytes handed out but not yet reported as applied. 0 = `appendBytesMax`. */
   readonly applyingBytesMax?: number;
-  /** Limit on the uncommitted tail's payload, above which proposals are dropped. 0 = none. */
+  /**
+   * Limit on the total payload of a leader's uncommitted entries. Proposals that would exceed it
+   * are dropped. 0 means no limit.
+   */
   readonly uncommittedBytesMax?: number;
   /** Maximum append messages in flight to one follower. */
   readonly inflightMessagesMax: number;
@@ -152,7 +158,7 @@ export interface RaftOptions {
   readonly stepDownOnRemoval?: boolean;
 }
 
-/** What etcd runs with (RA-01, RA-02), for a heartbeat interval that is one tick. */
+/** The Raft settings that etcd uses (RA-01, RA-02). One tick is one heartbeat interval. */
 export const ETCD_RAFT_OPTIONS = {
   electionTimeoutTicks: 10,
   heartbeatTimeoutTicks: 1,

@@ -40,7 +40,7 @@ export class Unstable {
     return this.inProgressTo < this.offset + this.entries.length;
   }
 
-  /** Entries that the driver has not been given, in order. A new array. */
+  /** Returns a new array of the entries that have not yet been handed out for writing to disk. */
   nextEntries(): Entry[] {
     return this.hasNextEntries ? this.entries.slice(this.inProgressTo - this.offset) : [];
   }
@@ -49,7 +49,7 @@ export class Unstable {
     return this.isSnapshotInProgress ? undefined : this.snapshot;
   }
 
-  /** Marks all entries and the snapshot as handed to the driver. */
+  /** Records that all entries and the snapshot have been handed out for writing to disk. */
   acceptInProgress(): void {
     this.inProgressTo = this.offset + this.entries.length;
     if (this.snapshot !== undefined) this.isSnapshotInProgress = true;

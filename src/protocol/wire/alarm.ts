@@ -1,10 +1,13 @@
-/** Maintenance.Alarm, and the alarm as it is stored (the key in table `alarm`). */
+/**
+ * Codecs for the messages of the Maintenance.Alarm RPC, and for stored alarms. An alarm is stored
+ * as a key in table `alarm`.
+ */
 import { ByteReader, type ByteWriter } from "#base";
 import { fieldBig, fieldInt } from "./fields.ts";
 import { encodeHeaderField } from "./header.ts";
 import { type AlarmMember, type AlarmRequest, AlarmType, type ResponseHeader } from "./messages.ts";
 
-/** Field 2001, a Holdfast extension. */
+/** The tag of field 2001, a Holdfast extension that limits an alarm to one member. */
 const SCOPED_TAG = 2001 << 3;
 
 export function decodeAlarmRequest(bytes: Buffer, lo = 0, hi = bytes.length): AlarmRequest {
@@ -51,7 +54,10 @@ export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
  */
 export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
 
-/** The AlarmMember of a stored alarm that ends in OPTIONAL_ALARM_SUFFIX; otherwise undefined. */
+/**
+ * If a stored alarm is marked for older releases to skip (OPTIONAL_ALARM_SUFFIX), returns its bytes
+ * without that mark. Otherwise returns undefined.
+ */
 export function optionalAlarmIn(row: Buffer): Buffer | undefined {
   const at = -OPTIONAL_ALARM_SUFFIX.length;
   return row.subarray(at).equals(OPTIONAL_ALARM_SUFFIX) ? row.subarray(0, at) : undefined;

@@ -5,7 +5,10 @@ import { fieldBig, fieldBool, fieldUtf8 } from "./fields.ts";
 import type { MemberAttributes } from "./messages.ts";
 import { RECORD_NAMES, type RecordName, RECORDS } from "./records.ts";
 
-/** `incarnation` (Holdfast only) is 16 random hex digits identifying the cluster's bootstrap. */
+/**
+ * The operation that sets the cluster version. Holdfast adds `incarnation`: 16 random hex digits
+ * that tell this cluster from others bootstrapped with the same flags.
+ */
 export type ClusterVersionSet = {
   kind: "clusterVersionSet";
   version: string;

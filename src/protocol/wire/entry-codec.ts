@@ -1,6 +1,9 @@
 import type { ByteReader, ByteWriter } from "#base";
 
-/** The codec of a kind of log entry: the message inside a field of InternalRaftRequest. */
+/**
+ * The interface for encoding and decoding one kind of operation in a log entry. Each operation is a
+ * nested message in a field of etcd's InternalRaftRequest.
+ */
 export interface EntryCodec<Operation> {
   /**
    * The field numbers in InternalRaftRequest that this codec handles. Fields added by Holdfast

@@ -59,7 +59,10 @@ export function emptyHeader(): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 }
 
-/** Reads to the reader's end, merging into `header` as protobuf does. */
+/**
+ * Decodes a response header into `header`. As in a protobuf merge, absent fields keep their
+ * previous values.
+ */
 export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();

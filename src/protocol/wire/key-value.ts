@@ -1,6 +1,7 @@
 /**
- * mvccpb.KeyValue, byte for byte as Go marshals it: fields in order of their numbers, zeros left
- * out. HashKV covers these bytes (MA-06), so no other encoding of the same pair is ever stored.
+ * Codec for mvccpb.KeyValue. The encoding matches Go's byte for byte: fields are in numeric order,
+ * and zero values are left out. HashKV hashes the stored bytes (MA-06), so any other encoding would
+ * give a different hash from etcd's.
  */
 import { ByteReader, type ByteWriter, type Key, sizeOfBytes, sizeOfUint } from "#base";
 import {

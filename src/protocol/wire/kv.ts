@@ -1,8 +1,10 @@
 /**
- * The KV service's messages, except transactions (txn.ts).
+ * Codecs for the KV service's messages, except transactions (txn.ts) and range responses
+ * (range-response.ts).
  *
- * `encodeXResponse` writes a top-level response with the full header. `encodeInnerX` writes one
- * inside a transaction, with only the revision (FR-30). Key-values are copied as stored.
+ * The encoders here write top-level responses, with the full header. A response inside a
+ * transaction has only the revision in its header (FR-30), and is written by txn.ts. Key-values are
+ * copied as stored.
  */
 import { ByteReader, type ByteWriter } from "#base";
 import { entryCodec } from "./entry-codec.ts";
@@ -200,7 +202,7 @@ export function encodePutResponse(
   encodePairField(writer, 18, response.prevKv); // Field 2
 }
 
-/** The result's `revision` comes from the response header. */
+/** Decodes a PutResponse. The result's `revision` is taken from the response header. */
 export function decodePutResponse(bytes: Buffer, lo = 0, hi = bytes.length): PutResponse {
   const response: PutResponse = { revision: 0, prevKv: undefined };
   readPutResponse(new ByteReader(bytes, lo, hi), response);
@@ -260,7 +262,10 @@ export function encodeDeleteRangeResponse(
   for (const kv of response.prevKvs) encodePairField(writer, 26, kv); // Field 3
 }
 
-/** `revision` comes from the response header. The key-values are views into `bytes`. */
+/**
+ * Decodes a DeleteRangeResponse. The result's `revision` is taken from the response header, and its
+ * key-values are views into `bytes`.
+ */
 export function decodeDeleteRangeResponse(
   bytes: Buffer,
   lo = 0,

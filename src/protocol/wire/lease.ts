@@ -90,7 +90,7 @@ function readLeaseId(reader: ByteReader, request: { id: bigint }): void {
 
 /* Lease records in the store and the log */
 
-/** leasepb.Lease, as in the table `lease`. */
+/** Encodes a lease as it is stored in table `lease` (leasepb.Lease). */
 export function encodeLeaseRecord(writer: ByteWriter, lease: LeaseRecord): void {
   fieldBig(writer, 8, lease.id); // Field 1: ID
   fieldInt(writer, 16, lease.ttlSeconds); // Field 2: TTL
@@ -180,7 +180,10 @@ export const LEASE_GRANT_CODEC = entryCodec(
   (writer, { leaseGrant }) => encodeLeaseGrantRequest(writer, leaseGrant),
 );
 
-/** Marks a revoke as an expiry, not a client's request. etcd and releases before 0.6.0 skip it. */
+/**
+ * The tag of a field that marks a lease revocation as caused by expiry, and not by a client. etcd
+ * and releases before 0.6.0 ignore this field.
+ */
 const EXPIRY_TAG = 100 * 8;
 
 export const LEASE_REVOKE_CODEC = entryCodec<{

@@ -204,8 +204,8 @@ export interface MemberAttributes {
 }
 
 /**
- * The header of a proposal. The id is uint16(member id) << 48 | sequence; it is kept in two numbers
- * so that the hot path makes no bigint.
+ * The header of a proposal. Its 64-bit request ID is `memberPrefix << 48 | sequence`. The two parts
+ * are kept as separate numbers, so that the hot path allocates no bigint.
  */
 export interface RaftRequestHeader {
   /** Low 16 bits of the proposing member's id. */
@@ -336,7 +336,10 @@ export const MessageType = {
   STORAGE_APPLY: 21,
   STORAGE_APPLY_RESP: 22,
   FORGET_LEADER: 23,
-  /** Holdfast only: exchanges restart counters (peer-note.ts). Has term 0, so etcd ignores it. */
+  /**
+   * Holdfast only: the handshake in which members exchange restart counters to detect a disk
+   * rollback (peer-note.ts). It is sent with term 0, so that etcd ignores it.
+   */
   HELLO: 2002,
   HELLO_RESP: 2003,
   /**
@@ -345,7 +348,10 @@ export const MessageType = {
    * message instead of appending it in another term.
    */
   BOUND_PROP: 2004,
-  /** Holdfast only, with term 0: lease renewals of a member that cannot dial its leader. */
+  /**
+   * Holdfast only: forwards lease renewals to the leader as a Raft message, when the member cannot
+   * open a connection to the leader. Sent with term 0.
+   */
   RENEW: 2005,
   RENEW_RESP: 2006,
 } as const;
@@ -392,8 +398,8 @@ export interface WatchEvent {
 }
 
 /**
- * Any int64, optionally chosen by the client. It is a bigint only if a number would be inexact, so
- * equal IDs are `===` and ordinary ones need no allocation.
+ * The ID of a watch, which may be any int64 because the client can choose it. It is a bigint only
+ * if a number would be inexact, so equal IDs are `===` and ordinary IDs need no allocation.
  */
 export type WatchId = number | bigint;
 
@@ -402,7 +408,10 @@ export interface WatchCreateRequest {
   rangeEnd: Key;
   startRevision: number;
   progressNotify: boolean;
-  /** 0 = NOPUT, 1 = NODELETE. Decoding drops unknown and duplicate values. */
+  /**
+   * The event types to leave out: 0 is NOPUT and 1 is NODELETE. Decoding drops unknown and
+   * duplicate values.
+   */
   filters: number[];
   prevKv: boolean;
   watchId: WatchId;

@@ -16,7 +16,10 @@ export interface BootEpoch {
   readonly epoch: number;
   /** A random number that tells apart two starts with the same epoch, as after a disk rollback. */
   readonly nonce: number;
-  /** Log positions from boot epochs below `base` are ignored: an operator accepted their loss. */
+  /**
+   * The boot epoch in which an operator last accepted that this member lost data; 0 if never. The
+   * member's votes and acknowledgements from earlier epochs are ignored.
+   */
   readonly base: number;
 }
 
@@ -53,7 +56,10 @@ const EPOCH_BYTES = 12;
 /** The number of watermarks is encoded in one byte, which is ample for any cluster. */
 const WATERMARKS_MAX = 255;
 
-/** Encodes a note. Only the first 255 watermarks are included. */
+/**
+ * Encodes the rollback detection data that is attached to a Raft message. Only the first 255
+ * watermarks are included.
+ */
 export function encodePeerNote({ bootEpoch, watermarks, epochs }: PeerNote): Buffer {
   const count = Math.min(WATERMARKS_MAX, watermarks.length);
   const bytes = Buffer.alloc(HEAD_BYTES + count * WATERMARK_BYTES + epochs.length * EPOCH_BYTES);
@@ -81,7 +87,7 @@ function writeBootEpoch(bytes: Buffer, at: number, { epoch, nonce, base }: BootE
   return bytes.writeUInt32LE(base, at + 8);
 }
 
-/** Decodes a note. Returns undefined if the bytes are not a valid note. */
+/** Decodes the rollback detection data of a Raft message. Returns undefined if it is malformed. */
 export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
   if (bytes.length < HEAD_BYTES) return undefined;
   const count = bytes.readUInt8(HEAD_BYTES - 1);

@@ -42,7 +42,7 @@ export function sizeEntry(entry: Entry): number {
   );
 }
 
-/** `data` is a view into `bytes`. */
+/** Decodes a log entry. Its `data` is a view into `bytes`, not a copy. */
 export function decodeEntry(bytes: Buffer, lo = 0, hi = bytes.length): Entry {
   return readEntry(new ByteReader(bytes, lo, hi));
 }
@@ -99,7 +99,7 @@ export function emptyConfState(): ConfState {
   return { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 }
 
-/** Reads to the reader's end into `state`, adding to its lists. */
+/** Decodes a ConfState into `state`. Member IDs are appended to the existing lists. */
 export function readConfState(reader: ByteReader, state: ConfState): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
@@ -226,7 +226,7 @@ export function encodeSnapshot(writer: ByteWriter, snapshot: Snapshot): void {
   writer.endMessage(mark);
 }
 
-/** `data` is a view into `bytes`. */
+/** Decodes a Raft snapshot. Its `data` is a view into `bytes`, not a copy. */
 export function decodeSnapshot(bytes: Buffer, lo = 0, hi = bytes.length): Snapshot {
   const snapshot = emptySnapshot();
   readSnapshot(new ByteReader(bytes, lo, hi), snapshot);
@@ -352,7 +352,7 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   }
 }
 
-/** The entries' data, the snapshot's data and the context are views into `bytes`. */
+/** Decodes a Raft message. Its buffers, such as the entries' data, are views into `bytes`. */
 export function decodeRaftMessage(bytes: Buffer, lo = 0, hi = bytes.length): Message {
   const reader = new ByteReader(bytes, lo, hi);
   const message = emptyRaftMessage();

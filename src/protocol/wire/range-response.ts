@@ -26,7 +26,10 @@ export function encodeRangeResponse(
   encodeRangeTail(writer, response.more, response.count);
 }
 
-/** `revision` comes from the response header. The key-values are views into `bytes`. */
+/**
+ * Decodes a RangeResponse. The result's `revision` is taken from the response header, and its
+ * key-values are views into `bytes`.
+ */
 export function decodeRangeResponse(bytes: Buffer, lo = 0, hi = bytes.length): RangeResponse {
   const response: RangeResponse = { revision: 0, kvs: [], more: false, count: 0 };
   readRangeResponse(new ByteReader(bytes, lo, hi), response);

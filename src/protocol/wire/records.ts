@@ -10,7 +10,10 @@ export interface ReplicatedRecord {
   /** The record's field number in ClusterMemberAttrSetRequest. */
   readonly field: number;
   readonly key: Buffer;
-  /** The text to store when an entry carries `sent`, or undefined to leave the row as it is. */
+  /**
+   * Computes the record's new text from the text in a log entry (`sent`) and the stored text.
+   * Returns undefined to leave the stored text unchanged.
+   */
   readonly write: (sent: string, stored: string | undefined) => string | undefined;
   /** Whether the record is kept when a cluster is restored from a snapshot. */
   readonly isRestored: boolean;

@@ -11,7 +11,7 @@
  * and 50 ms to every start. `npm run proto` generates cold-schemas.ts from those descriptors.
  */
 
-/** What a value of each kind is once decoded; 64-bit integers are bigint, enums numbers. */
+/** The TypeScript type to which each protobuf scalar type is decoded. */
 interface Scalars {
   bool: boolean;
   enum: number;

@@ -71,7 +71,10 @@ export function readEntryDigest(data: Buffer): StateDigest | undefined {
   return digestAt(data, at + ENTRY_DIGEST_HEAD.length);
 }
 
-/** Whether a top-level field starts at `at`, rather than bytes inside a value that resemble one. */
+/**
+ * Whether a top-level protobuf field starts at offset `at`. This keeps bytes inside a client's
+ * value from being mistaken for a digest field.
+ */
 function isFieldAt(data: Buffer, at: number): boolean {
   const reader = new ByteReader(data, 0, data.length);
   try {

@@ -213,7 +213,8 @@ function encodeCompare(writer: ByteWriter, compare: Compare): void {
 /** Writes a RequestOp's length and body, without a tag. */
 function encodeRequestOp(writer: ByteWriter, op: RequestOp): void {
   if (op.kind === "put") {
-    // Puts are often large. Computing the size first avoids moving the value afterwards.
+    // Compute a put's size in advance. Filling in the length prefix afterwards could require moving
+    // the value, which is often large.
     const size = sizePutRequest(op.put);
     writer.uint(1 + sizeOfUint(size) + size);
     writer.byte(18); // Field 2
@@ -317,7 +318,10 @@ export function sizeTxnResponseBody(response: TxnResponse): number {
   return sizeInner({ kind: "txn", txn: response }) - sizeInnerHeaderField(response.revision);
 }
 
-/** `revision` comes from the response header. The key-values are views into `bytes`. */
+/**
+ * Decodes a TxnResponse. The result's `revision` is taken from the response header, and its
+ * key-values are views into `bytes`.
+ */
 export function decodeTxnResponse(bytes: Buffer, lo = 0, hi = bytes.length): TxnResponse {
   const response = emptyTxnResponse();
   readTxnResponse(new ByteReader(bytes, lo, hi), response, 1);

@@ -74,7 +74,10 @@ export function isV2Request(bytes: Buffer, lo: number, hi: number): boolean {
   return end <= hi && METHODS.has(bytes.latin1Slice(at + 2, end));
 }
 
-/** Decodes a v2 entry (see `isV2Request`). `readHeader` reads field 100. Throws MalformedError. */
+/**
+ * Decodes a log entry for which `isV2Request` is true. `readHeader` is called to read the request
+ * header that Holdfast appends (field 100). Throws MalformedError.
+ */
 export function readV2Request(reader: ByteReader, readHeader: () => void): RaftOperation {
   const request = emptyV2Request("SYNC");
   let method = "";

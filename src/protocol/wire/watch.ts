@@ -175,7 +175,7 @@ export function encodeEvents(writer: ByteWriter, events: readonly WatchEvent[]):
   for (let at = 0; at < events.length; at += 1) encodeEventField(writer, events[at] as WatchEvent);
 }
 
-/** One event as field 11, tag and length included. */
+/** Writes one event of a WatchResponse (field 11), including its tag and length. */
 export function encodeEventField(writer: ByteWriter, event: WatchEvent): void {
   writer.byte(90); // Field 11
   writer.uint(sizeEvent(event));
@@ -209,7 +209,7 @@ export function encodeWatchResponseHead(
   fieldBool(writer, 56, fragment); // Field 7
 }
 
-/** The events' key-values are views into `bytes`. */
+/** Decodes a WatchResponse. The events' key-values are views into `bytes`, not copies. */
 export function decodeWatchResponse(bytes: Buffer, lo = 0, hi = bytes.length): WatchResponse {
   const reader = new ByteReader(bytes, lo, hi);
   const response: WatchResponse = {
