@@ -95,7 +95,10 @@ export interface ClusterView {
   readonly keys: number | undefined;
   /** The time of the last backup, or 0 if there is none. Undefined if servers do not report it. */
   readonly backupAtMs: number | undefined;
-  /** What the backups can restore. Undefined unless a responding member uploads them. */
+  /**
+   * The period that the backups can restore. Undefined if no member that responded is uploading
+   * backups.
+   */
   readonly restorable: RestorableView | undefined;
   readonly samples: readonly ChartSample[];
 }
@@ -275,7 +278,10 @@ export interface Calls {
   /** Deletes a key or prefix. Fails if a key to be deleted was written after `revision`. */
   delete: [{ key: Key; isPrefix: boolean; revision: number }, Empty];
   undoPreview: [UndoRequest, UndoView];
-  /** Performs an undo. Pass the preview's `revision` as `keepAfter`, and its `history` as is. */
+  /**
+   * Performs an undo. Call `undoPreview` first, and pass the `revision` that it returns as
+   * `keepAfter`, and the `history` that it returns as `history`.
+   */
   undo: [UndoRequest & { keepAfter: number; history: string }, UndoView];
   moveLeader: [{ id: string }, Empty];
 }

@@ -1,4 +1,7 @@
-/** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
+/**
+ * Builds the data for the console's cluster page from a health assessment, the same one that
+ * `holdfast health` prints. Does no I/O.
+ */
 import { incidentsOf } from "#assessment";
 import { formerMetricName, plural, secondsText } from "#base";
 import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#verdict";

@@ -53,7 +53,7 @@ export async function countKeys(
 ): Promise<ResponseOf<"count">> {
   let revision = fields.count("revision");
   const counts = [];
-  // Count one prefix at a time: the server's work grows with the number of keys.
+  // Count one prefix at a time to limit the load on the cluster. Counting many keys is expensive.
   for (const prefix of fields.keys("prefixes", ENTRIES_MAX)) {
     const found = await range(client, prefix, endOf(prefix), { countOnly: true, revision });
     revision ||= found.header.revision;

@@ -81,7 +81,8 @@ export class Monitor {
   }
 
   /**
-   * Fetches load statistics. They need no background polling, because members keep their past load.
+   * Fetches load statistics on demand. They are not polled in the background, because each member
+   * stores its own recent statistics.
    */
   async load(query: LoadQuery): Promise<ClusterLoad> {
     const failures: unknown[] = [];
@@ -122,7 +123,10 @@ export class Monitor {
     this.#state = clusterStateOf(now, this.fleet);
   }
 
-  /** Fetches the leader's /fleet/status through any agent. Only agents serve that page. */
+  /**
+   * Updates `fleet` from the /fleet/status page of any host that serves it. Only `holdfast agent`
+   * serves that page, so `fleet` is undefined in a cluster without agents.
+   */
   async #readFleet({ poll }: ClusterObservation): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const urls = running.flatMap(({ member }) => member.clientUrls.slice(0, 1));

@@ -1,4 +1,4 @@
-/** Who may use the console, and with which connection to the cluster. */
+/** Handles console logins, and gives each login session a connection to the cluster. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Client, isRefusal, METHODS, type TlsOptions } from "#client";
 import { Monitor } from "./monitor.ts";

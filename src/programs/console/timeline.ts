@@ -1,4 +1,7 @@
-/** Collects events: those that members and agents record, and changes between two observations. */
+/**
+ * Collects the events that the console lists. Some are recorded by members and agents. Others, such
+ * as elections, are detected by comparing each poll of the cluster with the previous poll.
+ */
 import type { MemberRow } from "#assessment";
 import { eventKindName } from "#base";
 import type { RepairEventRow } from "#verdict";

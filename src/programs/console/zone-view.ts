@@ -1,4 +1,7 @@
-/** Groups all hosts by zone, each with its broken links and its side of a fork. Pure. */
+/**
+ * Groups the hosts by zone for the console's cluster page. For each host, it also lists the peers
+ * that the host cannot reach and, if the cluster has forked, the host's timeline.
+ */
 import { stringsOf } from "#base";
 import type { Assessment } from "#verdict";
 import type { FleetView, ZoneView } from "./api.ts";
@@ -41,7 +44,10 @@ export function zonesOf(assessment: Assessment, fleet: FleetView | undefined): Z
   })).sort(byName);
 }
 
-/** The host names on each side of a fork, or of a conflict between two incarnations. */
+/**
+ * If the cluster has split into two timelines or incarnations, returns the host names on each side.
+ * Otherwise returns two empty lists.
+ */
 function sidesOf({ findings }: Assessment): string[][] {
   const { ours, theirs } =
     findings.find(({ causedBy, parameters }) => causedBy === undefined && parameters?.["theirs"])

@@ -1,4 +1,7 @@
-/** Shared by `check perf` and `check datascale`: load sizes, connections, keys and cleanup. */
+/**
+ * Code shared by `check perf` and `check datascale`. It parses --load, opens the connections,
+ * writes the test keys and deletes them afterward.
+ */
 import { randomBytes } from "node:crypto";
 import type { Client } from "#client";
 import { CliError, Exit, type Flags, switchFlag, textFlag } from "#cli";

@@ -52,7 +52,10 @@ export class Context {
     this.program = call.program;
   }
 
-  /** Merges the environment into the flags, once. Commands that contact no server skip this. */
+  /**
+   * Fills in the global flags from the ETCDCTL_* environment variables. Only the first call has an
+   * effect. Most commands that contact no server never call it.
+   */
   settle(): void {
     if (this.#isSettled) return;
     this.#isSettled = true;

@@ -9,7 +9,7 @@ const downgrade = () => import("./commands/downgrade.ts");
 const quota = () => import("./quota/commands.ts");
 const memberV2 = () => import("./v2/member.ts");
 
-/** Also available as `holdfast health`. It is the same for both APIs. */
+/** The `health` command, also available as `holdfast health`. The v2 and v3 APIs share it. */
 const HEALTH: CtlCommandEntry = {
   group: "Cluster",
   name: "health",

@@ -1,6 +1,6 @@
 /**
- * Every command's name and summary. Its code is loaded when it runs. To add a command, export a
- * Command from a file in commands/ and add a row here.
+ * Lists the name and summary of every `ctl` command. A command's code is loaded only when it is
+ * needed. To add a command, export a Command from a file in commands/ and add a row here.
  */
 import { completionCommands, type Program } from "#cli";
 import { type Command, type CtlCommandEntry, type Group, GROUPS } from "./command.ts";

@@ -1,4 +1,7 @@
-/** One member as a child process. It logs to a file, and exits when this process does. */
+/**
+ * Runs one member of a `holdfast dev` cluster as a child process. The member logs to a file, and
+ * exits when its parent does.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { isSea } from "node:sea";
@@ -42,7 +45,7 @@ export class ChildMember {
     return this.#isFrozen ? "frozen" : "running";
   }
 
-  /** Whether the last exit was requested through this object. */
+  /** Whether the member's last exit was requested with `kill` or `stop`, and so was no crash. */
   get isEndWanted(): boolean {
     return this.#isWanted;
   }

@@ -1,4 +1,4 @@
-/** `holdfast dev`: a cluster of child processes on this machine, until it is told to stop. */
+/** The `holdfast dev` command, which runs a cluster of child processes on this machine. */
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { processIo } from "#cli";

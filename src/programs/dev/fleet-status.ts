@@ -1,4 +1,4 @@
-/** What `holdfast dev --hosts` reads from its agents. */
+/** Reads the fleet status from the agents that `holdfast dev --hosts` has started. */
 import type { FleetStatus } from "#fleet";
 
 const ANSWER_MS_MAX = 800;
@@ -23,7 +23,7 @@ export async function askFleet(ports: readonly number[]): Promise<FleetStatus | 
   return led && hosts && { ...led, hosts };
 }
 
-/** Whether the fleet has as many voters as its hosts allow. */
+/** Whether the fleet has converged, or has no standby left with which to add a voter. */
 export function isSettled(fleet: FleetStatus | undefined): boolean {
   return fleet?.plan.state === "converged" || fleet?.plan.rule === "no-standby";
 }

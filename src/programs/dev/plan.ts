@@ -1,6 +1,7 @@
 /**
- * Plans the members of a dev cluster: their names, directories, ports and flags. A persistent data
- * directory stores the count and the ports, because members keep the peer URLs they started with.
+ * Plans the members of a dev cluster: their names, directories, ports and flags. The member count
+ * and the first port are saved in the data directory. A later run must use the same values, because
+ * the cluster remembers its members' peer URLs.
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +21,7 @@ const DEAD_AFTER_AT_SITES = "15s";
 const STATE_FILE = "dev.json";
 
 export interface PlannedMember {
-  /** For example "m1". */
+  /** The member's name, such as "m1". */
   readonly name: string;
   readonly clientPort: number;
   /** The port at which the other members reach this one. */
@@ -44,7 +45,7 @@ export interface DevPlan {
   readonly isFleet: boolean;
   readonly basePort: number;
   readonly members: readonly PlannedMember[];
-  /** For etcdctl: "127.0.0.1:2379,127.0.0.1:2381,..". */
+  /** The client addresses for etcdctl's --endpoints, such as "127.0.0.1:2379,127.0.0.1:2381". */
   readonly endpoints: string;
 }
 

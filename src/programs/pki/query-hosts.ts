@@ -1,4 +1,4 @@
-/** Asks every host of a cluster, on its peer port, which secret file it has. */
+/** Asks every host of a cluster, on its peer port, which cluster secrets it has loaded. */
 import { isIP } from "node:net";
 import { errorText } from "#base";
 import { badArgs } from "#cli";
@@ -128,8 +128,9 @@ export async function queryHosts({ file, urls, timeoutMs }: QueryOptions): Promi
 }
 
 /**
- * Finds hosts that are connected to a peer but were not queried. A slow standby can be missing from
- * the fleet's status, and must still get the new secret file.
+ * Finds hosts that another host reports as connected, but that were not queried because their
+ * address is unknown. For example, a slow standby can be missing from the fleet status. It must
+ * still get the new secret file.
  */
 export function unlisted(
   reports: readonly Pick<SecretReport, "name" | "peers">[],
@@ -153,8 +154,9 @@ function thisHost(): { name: string; peerUrls: string[] } {
 type Get = (url: string, path: string) => Promise<HttpPage>;
 
 /**
- * Returns a function that makes GET requests to peer ports. It tries each secret in the file, since
- * a host with an older file knows only some of them.
+ * Returns a function that makes GET requests to peer ports. During a rotation, `file` holds several
+ * cluster secrets, and a host with an older copy knows only some of them. The function therefore
+ * tries a client certificate from each secret in turn.
  */
 function getterOf(file: SecretFile, timeoutMs: number): Get {
   const { ca } = toolCredentials(file, "peer", "");
@@ -164,8 +166,8 @@ function getterOf(file: SecretFile, timeoutMs: number): Get {
   }));
   // The agents' routes require this header, to keep browsers out.
   const headers = { "x-holdfast-agent": "" };
-  // A host that is migrating from its own certificates to the cluster secret presents the old
-  // certificate, unless the client asks for the secret's certificate through ALPN.
+  // A host that is migrating to a cluster secret has two certificates: its old one, and one derived
+  // from the secret. It presents the latter only if the client offers SECRET_PROTOCOL through ALPN.
   const ALPNProtocols = ["http/1.1", SECRET_PROTOCOL];
   return async (url, path) => {
     // Always use TLS. A member that is moving to TLS still advertises http, but accepts both.

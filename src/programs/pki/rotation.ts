@@ -1,4 +1,7 @@
-/** The steps of a rotation, and what must hold before each. No I/O. */
+/**
+ * Defines the steps of rotating the cluster secret, and checks whether the next step is safe. Does
+ * no I/O.
+ */
 import {
   Authority,
   type Caller,
@@ -45,7 +48,7 @@ export function labelOf({ name, peerUrls }: HostAddress): string {
   return name === "" ? peerUrls.join(",") : name;
 }
 
-/** How a host's file differs from `file`, or undefined if it does not. */
+/** Describes how a host's copy of the secret file differs from `file`. Undefined if they match. */
 export function differenceOf(host: SecretReport, file: FileSummary): string | undefined {
   if (host.failure !== undefined) return `cannot use its file: ${host.failure}`;
   const roles = ["current", "next", "previous"] as const;
@@ -90,8 +93,9 @@ export function clientsOf({ reports }: HostResponses): Caller[] {
 }
 
 /**
- * The issued certificates that dropping the previous secret would cut off. A disconnected client is
- * included until a client with the same name and address has connected with a newer certificate.
+ * Returns the clients whose certificates would stop working if the previous cluster secret were
+ * dropped. A disconnected client is included until a client with the same name and address has
+ * connected with a certificate from a newer secret.
  */
 export function clientsBehind(responses: HostResponses, { previous }: FileSummary): Caller[] {
   const issued = clientsOf(responses).filter(({ isIssued }) => isIssued);

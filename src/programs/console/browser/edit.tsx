@@ -1,4 +1,7 @@
-/** The dialogs that change keys. A change is based on the data shown when its dialog opened. */
+/**
+ * The dialogs that edit, revert and delete keys. Each sends the revision that it displayed, so that
+ * the change fails if another client has written the keys since.
+ */
 import { useState } from "preact/hooks";
 import type { Key, KeyVersion } from "../api.ts";
 import { call, useCall } from "./client.tsx";

@@ -1,4 +1,4 @@
-/** Keys, sizes and times as text. */
+/** Formats keys, numbers and times for display. */
 import type { Key } from "../api.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

@@ -1,4 +1,7 @@
-/** One level of the key tree. Only the pages near the viewport are rendered. */
+/**
+ * Lists the keys and directories under a prefix. The list is loaded in pages, and only the pages
+ * near the visible area are rendered.
+ */
 import { useEffect, useState } from "preact/hooks";
 import type { Key } from "../api.ts";
 import { useCall } from "./client.tsx";

@@ -1,4 +1,4 @@
-/** The page: navigation, login, and the view that the URL names. */
+/** The browser entry point. Renders the login form, or the navigation and the current view. */
 import { type FunctionComponent, render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Failure } from "../api.ts";

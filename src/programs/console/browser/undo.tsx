@@ -1,4 +1,7 @@
-/** The dialog that puts a prefix back as it was: a preview, and then the result. */
+/**
+ * The dialog that restores the keys under a prefix to an earlier revision. It shows a preview
+ * first, and the result afterward.
+ */
 import { useState } from "preact/hooks";
 import type { Key, UndoView } from "../api.ts";
 import { call, useCall } from "./client.tsx";

@@ -1,4 +1,7 @@
-/** The Auth service methods that the commands call. Responses keep their encoded bytes. */
+/**
+ * The Auth service methods that the commands call. Each response includes its raw bytes, which
+ * `--write-out=protobuf` prints.
+ */
 import type { ResponseHeader, UnaryMethod } from "#client";
 import {
   AuthDisableRequestSchema,

@@ -93,7 +93,10 @@ function rangeLine({ key, rangeEnd }: Permission): string {
   return `\t[${first}, ${end}${isPrefix ? ` (prefix ${first})` : ""}\n`;
 }
 
-/** The range end for the prefix `key`; a zero byte if the range has no upper bound. */
+/**
+ * Returns the range end that selects all keys with the prefix `key`. It is a zero byte if the range
+ * has no upper bound.
+ */
 export function prefixEnd(key: Buffer): Buffer {
   return bytesFromLatin1(endOfPrefix(latin1FromBytes(key)));
 }

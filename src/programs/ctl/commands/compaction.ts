@@ -1,4 +1,4 @@
-/** `compaction` (CT-11). */
+/** The `compaction` command, which discards the history before a revision (CT-11). */
 import { badArgs, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 

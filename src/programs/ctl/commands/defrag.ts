@@ -1,4 +1,4 @@
-/** `defrag` (CT-12). */
+/** The `defrag` command, which returns a store's free space to the file system (CT-12). */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";

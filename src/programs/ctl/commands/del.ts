@@ -1,4 +1,4 @@
-/** `del` (CT-03). */
+/** The `del` command, which deletes a key or a range of keys (CT-03). */
 import type { DeleteRequest } from "#client";
 import { badArgs, CliExit, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";

@@ -1,4 +1,4 @@
-/** `elect` (CT-27). */
+/** The `elect` command, which campaigns in a leader election or observes one (CT-27). */
 import { badArgs, CliError, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

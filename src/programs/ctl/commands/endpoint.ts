@@ -1,4 +1,7 @@
-/** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16). Each queries in parallel. */
+/**
+ * The commands `endpoint health`, `endpoint status` and `endpoint hashkv` (CT-14 to CT-16). They
+ * query all endpoints in parallel.
+ */
 import { storePassMsMax } from "#base";
 import { type AlarmKind, type Client, isRefusal } from "#client";
 import { CliError, CliExit, countFlag, Exit, formatDuration } from "#cli";

@@ -1,4 +1,4 @@
-/** `get` (CT-01). */
+/** The `get` command, which reads a key or a range of keys (CT-01). */
 import { allowsColors } from "#base";
 import type { GetRequest } from "#client";
 import { badArgs, CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";

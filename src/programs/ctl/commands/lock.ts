@@ -1,4 +1,4 @@
-/** `lock` (CT-27). */
+/** The `lock` command, which holds a distributed lock, optionally while a program runs (CT-27). */
 import type { Lock, Session } from "#client";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -197,7 +197,10 @@ export class Mirror {
   }
 }
 
-/** Splits pairs into batches of COPY_BYTES_MAX, in order. A larger pair gets its own batch. */
+/**
+ * Splits key-value pairs, in order, into batches of at most COPY_BYTES_MAX bytes. A pair that
+ * exceeds the limit gets its own batch.
+ */
 function byBytes(kvs: readonly KeyValue[]): KeyValue[][] {
   const parts: KeyValue[][] = [];
   let partBytes = Number.POSITIVE_INFINITY;

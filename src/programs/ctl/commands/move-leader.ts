@@ -1,4 +1,4 @@
-/** `move-leader` (CT-21). */
+/** The `move-leader` command, which transfers leadership to another member (CT-21). */
 import type { Client, StatusResponse } from "#client";
 import type { Command } from "../command.ts";
 import { badArgs, parseUint64 } from "#cli";

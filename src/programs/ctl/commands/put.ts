@@ -1,4 +1,4 @@
-/** `put` (CT-02). */
+/** The `put` command, which writes one key (CT-02). */
 import type { PutRequest } from "#client";
 import { badArgs, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";

@@ -10,7 +10,10 @@ import { clusterReaderOf } from "../health/cluster-reader.ts";
 const PAGE_MS_MAX = 5_000;
 
 export const repairEvents = logCommand(eventKindName);
-/** `care log`, the name of `repair log` in 0.2.0, prints event kinds under their stored names. */
+/**
+ * The `care log` command, which is the name that `repair log` had in 0.2.0. It prints each event's
+ * kind as it is stored, without translating it to the current name.
+ */
 export const storedRepairEvents = logCommand((kind) => kind);
 
 function logCommand(kindName: (kind: string) => string): Command {

@@ -1,4 +1,4 @@
-/** `snapshot save` (CT-20). */
+/** The `snapshot save` command, which downloads a member's snapshot to a file (CT-20). */
 import { createHash, type Hash } from "node:crypto";
 import { appendFileSync, fdatasync } from "node:fs";
 import { promisify } from "node:util";
@@ -10,7 +10,10 @@ import type { Context } from "../context.ts";
 import { badArgs, CliError, Exit, ProgressReporter } from "#cli";
 
 const DIGEST_BYTES = 32;
-/** A database file's size is a multiple of this. The digest is appended after it. */
+/**
+ * A database file's size is a multiple of this. A snapshot is such a file followed by a digest, so
+ * the snapshot's length shows whether the digest is present.
+ */
 const SECTOR_BYTES = 512;
 const FILE_MODE = 0o600;
 const SYNC_BYTES = 16 * 1024 * 1024;

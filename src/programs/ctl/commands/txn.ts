@@ -1,4 +1,4 @@
-/** `txn` (CT-04). */
+/** The `txn` command, which reads a transaction from stdin and runs it (CT-04). */
 import type { TxnParts } from "#client";
 import { badArgs, CliError, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";

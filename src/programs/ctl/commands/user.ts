@@ -148,7 +148,10 @@ export const userRevokeRole: Command = {
   },
 };
 
-/** Returns the arguments, or throws CliError with `need` unless there are exactly `count`. */
+/**
+ * Checks that there are exactly `count` arguments, and returns the first two. Otherwise throws
+ * CliError with the message `need`.
+ */
 export function exactly(args: readonly string[], count: number, need: string): [string, string] {
   if (args.length !== count) throw badArgs(need);
   return [args[0] ?? "", args[1] ?? ""];

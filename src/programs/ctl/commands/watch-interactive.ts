@@ -14,7 +14,10 @@ export async function watchInteractively(
   preset: readonly string[],
 ): Promise<void> {
   const client = await context.client();
-  /** Each watch, and whether a `progress` command awaits its next notification. */
+  /**
+   * The open watches. `isAsked` is set when the user types `progress`, so that the watch's next
+   * progress notification is printed.
+   */
   const asked: { isAsked: boolean; readonly watching: Watch }[] = [];
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => undefined);

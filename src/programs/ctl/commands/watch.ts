@@ -1,4 +1,4 @@
-/** `watch` (CT-05). */
+/** The `watch` command, which prints changes to keys as they happen (CT-05). */
 import type { Command } from "../command.ts";
 import { badArgs, CliError, CliExit, Exit, exitCodeOfSignal } from "#cli";
 import { quote } from "#base";

@@ -41,7 +41,7 @@ export function watchPlan(
   return { keys: [...preset, ...own], command };
 }
 
-/** Begins to watch. Throws CliError. */
+/** Starts a watch on the given keys. Throws CliError if the arguments are invalid. */
 export function begin(client: Client, { keys }: WatchPlan, flags: Flags, wantsProgress = false) {
   const [key, rangeEnd] = keys;
   if (key === undefined) throw badArgs(BAD_COUNT);

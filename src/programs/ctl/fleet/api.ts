@@ -25,7 +25,7 @@ const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent
 
 const COMMAND: UnaryMethod<FleetCommand, { decision: string }> = {
   path: "/holdfast.Fleet/Command",
-  // Every command states the wanted result, so repeating one is harmless.
+  // A command describes the desired state, so sending it twice is harmless.
   repeat: "idempotent",
   encode: (command) => Buffer.from(JSON.stringify(command)),
   decode: (bytes) => JSON.parse(bytes.toString()) as { decision: string },

@@ -12,11 +12,11 @@ import { findingsText, HEADER, hostRow, planLine, planText, statusText } from ".
 import { StopWait } from "./stop-wait.ts";
 
 const POLL_MS = 250;
-/** When the fleet has been at the same step for this long, the step is printed. */
+/** While a command waits for the fleet, it prints any step that takes longer than this. */
 const TELL_WAIT_MS = 5_000;
 /**
- * The longest time that a leader change can delay a committed command's appearance in the fleet
- * status.
+ * How long a committed command may be missing from the fleet status, as happens during a leader
+ * change. After this time, the command is assumed to have been overridden.
  */
 const STALE_MS_MAX = 5_000;
 
@@ -206,9 +206,12 @@ function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
 }
 
 /**
- * Polls the fleet status until `isDone` returns true, and prints the leader's decisions from this
- * command on. `isStored` checks that the fleet's desired state still includes the command's change.
- * Resolves with the last status, or with undefined under --no-wait.
+ * Waits for the fleet to carry out the command that was just sent. Polls the fleet status until
+ * `isDone` returns true, and prints the leader's decisions meanwhile. Resolves with the last
+ * status, or with undefined under --no-wait.
+ *
+ * `isStored` returns whether the requested change is still part of the fleet's desired state. If it
+ * stays false, the wait fails.
  */
 async function follow(
   context: Context,

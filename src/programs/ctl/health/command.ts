@@ -1,6 +1,6 @@
 /**
- * `holdfast health`: the lines and exit codes of etcd's `cluster-health`, then a table of the
- * members and each problem with what to do about it.
+ * The `holdfast health` command. Its first lines and its exit codes match those of `etcdctl
+ * cluster-health`. It then prints a table of the members, and each problem with its remedy.
  */
 import { allowsColors, CLEAR_SCREEN, mapStrings, printable, printableLines } from "#base";
 import { CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";

@@ -91,7 +91,10 @@ function cellsOf(row: MemberRow): string[] {
   ];
 }
 
-/** Text shows the role "silent" as "unreachable". JSON keeps "silent" for compatibility. */
+/**
+ * The role to display. A member that does not respond has the role "silent", which JSON output
+ * keeps for compatibility. Text output shows the state of its host instead, or "unreachable".
+ */
 function roleText({ role, hostState = "unreachable" }: MemberRow): string {
   return role === "silent" ? hostState : role;
 }
@@ -153,8 +156,9 @@ export function changes(before: Assessment, now: Assessment, at: string): string
 }
 
 /**
- * Explains why the members could not be listed. `failures` and `waiting` are both in the order of
- * the endpoints.
+ * Explains why the members could not be listed. Both arrays have one element for each endpoint.
+ * `failures` has the endpoint's error. `waiting` has the reasons that the endpoint gave over HTTP
+ * for not serving, such as a lost quorum.
  */
 export function failureLines(
   failures: readonly Error[],

@@ -1,7 +1,7 @@
 /**
- * Adds the user's connection flags to the `holdfast ctl` commands that advice suggests. The host
- * that wrote the advice cannot know them, and without them a pasted command would go to the local
- * cluster, which may be a different one.
+ * Adds the user's connection flags to the `holdfast ctl` commands that a health finding or fleet
+ * status suggests. The server that wrote the suggestion cannot know these flags. Without them, a
+ * pasted command would go to localhost, which may belong to a different cluster.
  */
 import { type Flags, withConnection } from "#cli";
 import { envNameOf } from "../globals.ts";

@@ -8,7 +8,9 @@ export interface TreeOptions {
   readonly depth: number;
   /** The maximum number of entries to print. */
   readonly linesMax: number;
-  /** Bytes of keys and values in [from, to); undefined = sizes are not wanted. */
+  /**
+   * Returns the total size of the keys and values in [from, to). If undefined, sizes are not shown.
+   */
   readonly bytesOf: ((from: Buffer, to: Buffer) => Promise<number>) | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
  * A local state file that lets `member replace` and `rolling-restart` resume after an interruption.
- * It records only what the cluster no longer reports, so losing it loses no cluster data.
+ * It records facts that the cluster stops reporting during the operation, such as a removed
+ * member's name. Losing the file loses no cluster data.
  */
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { homedir } from "node:os";

@@ -5,7 +5,10 @@ import { othersNeeded } from "#quorum";
 import { array, boolean, type Infer, object, string } from "#schema";
 import { type ClusterView, isServing, type PolledMember, votersOf } from "./view.ts";
 
-/** The state file's contents: facts that the cluster forgets once the old member is removed. */
+/**
+ * What `member replace` saves in its state file in order to resume. The cluster no longer reports
+ * these facts once the old member is removed.
+ */
 export type ReplaceNotes = Infer<typeof REPLACE_NOTES>;
 export const REPLACE_NOTES = object({
   name: string,

@@ -24,7 +24,10 @@ export interface ReplaceOptions extends Operation {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly isVoter: boolean;
-  /** The command that starts the new member; "" = the operator starts it. */
+  /**
+   * The shell command that starts the new member. If it is empty, the operator starts the member by
+   * hand.
+   */
   readonly exec: string;
   readonly notes: Notes<ReplaceNotes>;
   readonly changes: MemberChanges;
@@ -118,7 +121,10 @@ export class Replacement {
     return nextStep(view, { oldId, peerUrls, isLearner, isCaughtUp: this.#isCaughtUp });
   }
 
-  /** Resolves name, URLs and role from the flags, else the state file, else the old member. */
+  /**
+   * Determines the new member's name, peer URLs and role. Flags take precedence, then the state
+   * file of an interrupted run, then the old member's settings.
+   */
   #resolveWanted({ members }: ClusterView): ReplaceNotes {
     if (this.#wanted !== undefined) return this.#wanted;
     const { oldId, name, peerUrls, isVoter, notes } = this.#options;
@@ -269,7 +275,10 @@ export class Replacement {
   }
 }
 
-/** Whether the error is transient: newly connected members, an election, a lost response. */
+/**
+ * Whether a retry may succeed. Such errors occur when members have only just connected, during an
+ * election, or when a response is lost.
+ */
 function isTransient(error: unknown): boolean {
   const { code } = error as { code?: number };
   return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED;

@@ -1,9 +1,10 @@
 /**
- * Decides which member a rolling restart handles next. No I/O.
+ * Decides which member a rolling restart handles next. Does no I/O.
  *
- * A member counts as restarted when its process start time differs from the recorded one. Both
- * times come from the member's own clock, so clocks need not agree. If the state file is lost,
- * members are restarted again; none is ever skipped.
+ * The command records each member's process start time in a local state file. A member counts as
+ * restarted once it reports a different start time. Both times come from the member's own clock, so
+ * the hosts' clocks need not agree. If the state file is lost, members are restarted again, and
+ * none is skipped.
  */
 import { plural } from "#base";
 import { CliError } from "#cli";

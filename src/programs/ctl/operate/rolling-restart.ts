@@ -21,7 +21,10 @@ import { type Found, waitFor } from "./wait.ts";
 
 export interface RollingOptions extends Operation {
   readonly exec: string;
-  /** Members that already run this version are skipped; "" = no version check. */
+  /**
+   * The version to upgrade to. Members that already run it are skipped. If it is empty, versions
+   * are not checked.
+   */
   readonly expectVersion: string;
   readonly notes: Notes<RollingNotes>;
 }
@@ -96,7 +99,10 @@ export class RollingRestart {
     tell(io, `${all} restarted; ${each} has caught up with the leader`);
   }
 
-  /** Picks the next member once the others are healthy. Throws CliError on timeout. */
+  /**
+   * Picks the next member to restart, and waits until all other members are healthy. Throws
+   * CliError on timeout.
+   */
   async #next(notes: RollingNotes) {
     const { io, reader, timeoutMs } = this.#options;
     const hint = "run the same command to resume";

@@ -1,4 +1,7 @@
-/** What replacing and restarting members have in common. */
+/**
+ * The steps that `member replace` and `rolling-restart` share: connecting, transferring leadership,
+ * and waiting for a member to catch up.
+ */
 import { chooseSuccessor } from "#quorum";
 import { object, parseAs, string } from "#schema";
 import { type Client, isRefusal } from "#client";

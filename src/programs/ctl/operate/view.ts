@@ -20,7 +20,7 @@ export interface PolledMember {
   readonly isReplica: boolean;
   /** The member's Status response. Undefined if the member did not respond. */
   readonly status: MemberStatus | undefined;
-  /** The process start time by the member's clock; undefined if it does not say. */
+  /** When the member's process started, by its own clock. Undefined if it is not reported. */
   readonly startSeconds: number | undefined;
   /** The member's Holdfast version, if its health report includes one. */
   readonly release?: string | undefined;
@@ -34,7 +34,7 @@ export interface PolledMember {
 
 export interface ClusterView {
   readonly members: readonly PolledMember[];
-  /** The member that claims leadership in the highest term. */
+  /** The leader. If several members claim to lead, this is the one with the highest Raft term. */
   readonly leader: PolledMember | undefined;
   /** The leader's commit index; 0 without a leader. */
   readonly committed: number;

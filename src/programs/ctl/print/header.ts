@@ -29,12 +29,15 @@ export function hexHeaderJson(header: ResponseHeader): Record<string, GoJson> {
   };
 }
 
-/** Whether the fields format prints IDs in hexadecimal, as --hex does since 3.6. */
+/** Whether `-w fields` prints IDs in hexadecimal. It honors --hex only since etcdctl 3.6. */
 export function areFieldsHex({ isHex, minor }: PrintStyle): boolean {
   return isHex && minor >= 6;
 }
 
-/** Lines such as `"ClusterID" : 1`. Since 3.6, a zero revision is omitted. */
+/**
+ * Formats a response header for `-w fields`, as lines such as `"ClusterID" : 1`. Since 3.6, etcdctl
+ * omits the revision if it is zero.
+ */
 export function headerFields(
   header: ResponseHeader,
   isHex: boolean,

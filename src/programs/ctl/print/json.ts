@@ -28,7 +28,7 @@ export function goJson(value: GoJson): string {
   return String(value);
 }
 
-/** The struct without its zero fields, as the tag `omitempty` does. */
+/** Drops the fields that are zero, false or empty, as Go's JSON tag `omitempty` does. */
 export function omitEmpty(fields: Readonly<Record<string, GoJson>>): Record<string, GoJson> {
   return Object.fromEntries(Object.entries(fields).filter(([, field]) => !isEmpty(field)));
 }

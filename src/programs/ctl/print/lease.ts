@@ -86,8 +86,9 @@ export function printLeases(answer: LeaseLeasesResponse, style: PrintStyle): Pri
 }
 
 /**
- * Mimics etcd's client structs, which embed the header: JSON has the header's fields at the top
- * level, and the protobuf output holds only the header.
+ * Returns the JSON and protobuf formatters for a lease response. They match etcdctl, whose Go
+ * structs embed the response header. As a result, JSON has the header's fields at the top level,
+ * and the protobuf output contains only the header.
  */
 function wrapped(
   header: ResponseHeader,

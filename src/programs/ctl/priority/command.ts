@@ -1,4 +1,4 @@
-/** `member priority`. */
+/** The `member priority` command, which shows or changes the members' leader priorities. */
 import { quote } from "#base";
 import { badArgs, CliError, columns, switchFlag, table } from "#cli";
 import type { UnaryMethod } from "#client";

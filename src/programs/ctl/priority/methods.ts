@@ -1,4 +1,4 @@
-/** The Leadership service's methods. Responses keep their encoded bytes. */
+/** The Leadership service's methods. Each response includes its raw bytes, for `-w protobuf`. */
 import type { UnaryMethod } from "#client";
 import {
   decodeHeaderOf,

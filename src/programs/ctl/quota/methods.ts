@@ -1,4 +1,4 @@
-/** The Quota service's methods. Responses keep their encoded bytes. */
+/** The Quota service's methods. Each response includes its raw bytes, for `-w protobuf`. */
 import type { UnaryMethod } from "#client";
 import {
   decodeHeaderOf,

@@ -10,13 +10,16 @@ import {
   loadCells,
 } from "#health-report";
 
-/** The lines around the rows: title, empty line, header, other, total, empty line and cursor. */
+/**
+ * The number of screen lines that are not available for data rows: the title, the column headers,
+ * the "(other)" and "(total)" rows, two empty lines, and the line with the cursor.
+ */
 const FRAME_LINES = 7;
 const NAME_COLUMNS_MIN = 12;
 
 export interface LoadView extends LoadQuery {
   readonly sort: LoadColumn;
-  /** The most rows to show. The rest go into "(other)". */
+  /** The maximum number of rows to show. The remaining rows are summed in a row named "(other)". */
   readonly limit: number;
 }
 
@@ -73,7 +76,10 @@ function durationText(seconds: number): string {
   return seconds < 120 ? `${Math.round(seconds)}s` : `${Math.round(seconds / 60)}m`;
 }
 
-/** Aligns numbers to the right, and shortens names in the middle until the numbers fit. */
+/**
+ * Lays out the table, with numbers aligned to the right. If it is wider than `columns`, the names
+ * in the first column are shortened in the middle.
+ */
 function aligned(table: readonly (readonly string[])[], columns: number): string[] {
   const [longest = 0, ...widths] = (table[0] ?? []).map((_, at) =>
     Math.max(...table.map((row) => Array.from(row[at] ?? "").length)),

@@ -1,4 +1,7 @@
-/** `top --by client` and `top --by prefix`: who loads the cluster, and where. */
+/**
+ * `top --by client` and `top --by prefix`, which show the clients or key prefixes that cause the
+ * most load.
+ */
 import { CLEAR_SCREEN, errorText } from "#base";
 import { badArgs, CliError, countFlag, durationFlag, Exit, type Flags, textFlag } from "#cli";
 import {

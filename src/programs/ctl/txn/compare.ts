@@ -1,4 +1,4 @@
-/** Conditions of `txn`: `mod("key") > "0"`. */
+/** Parses the conditions of the `txn` command, such as `mod("key") > "0"`. */
 import { compare, type Compare, type Relation } from "#client";
 import { parseInt64 } from "#cli";
 import { quote } from "#base";

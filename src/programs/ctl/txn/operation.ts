@@ -1,4 +1,7 @@
-/** Operations of `txn`: get, put and del with the flags of the commands. */
+/**
+ * Parses the operations of the `txn` command: get, put and del. They take the same flags as the
+ * commands of those names.
+ */
 import { bytesFromLatin1 } from "#base";
 import { op, type KeySpan, type Op } from "#client";
 import { DEL_FLAGS, delRequest } from "../commands/del.ts";

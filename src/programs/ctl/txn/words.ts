@@ -8,12 +8,12 @@ import { CliError, Exit } from "#cli";
 /** Matches a quoted or bare word. Only ASCII whitespace ends a word, as in Go's regexps. */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
 
-/** A typed line as a byte string. */
+/** Converts an input line to a string with one character for each of its UTF-8 bytes. */
 export function byteString(line: string): string {
   return latin1FromText(line);
 }
 
-/** A byte string as it was typed, for messages. */
+/** The inverse of `byteString`. Used to quote the user's input in messages. */
 export function shown(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("utf8");
 }

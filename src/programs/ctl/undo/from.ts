@@ -104,9 +104,9 @@ async function planFromState(job: Job, state: StoredState, source: string): Prom
 }
 
 /**
- * Throws ForeignState unless the backup or snapshot came from this cluster. It compares
- * incarnations or, with etcd, which has none, member IDs. Member IDs are weaker evidence, so
- * `planUndo` makes further checks.
+ * Throws ForeignState unless the backup or snapshot came from this cluster. It compares their
+ * incarnation IDs. etcd has no such ID, so there it looks for a member ID in common. That is weaker
+ * evidence, so `planUndo` makes further checks.
  */
 async function checkOrigin({ start, cluster }: Job, state: StoredState): Promise<void> {
   if (state.incarnation !== undefined && start.incarnation !== undefined) {

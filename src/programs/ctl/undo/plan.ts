@@ -20,23 +20,23 @@ export interface Job extends Request {
   readonly context: Context;
   readonly cluster: Cluster;
   readonly spool: Spool;
-  /** The cluster's position when the command started. */
+  /** The cluster's ID, incarnation and revision when the command started. */
   readonly start: Position;
 }
 
 export interface UndoPlan {
   readonly steps: Iterable<UndoStep>;
   readonly revision: number;
-  /** Where the earlier state came from, in words. */
+  /** Where the old values were read from, for display: for example, "the cluster's history". */
   readonly source: string;
   readonly keepAfter: number;
-  /** With --to-time: when the state was archived. */
+  /** When the revision being restored was backed up. Set only with --to-time. */
   readonly timeMs?: number | undefined;
 }
 
 /**
- * Plans from the cluster's history. Undefined if the revision is compacted before or during the
- * read.
+ * Plans the undo by reading the keys at `revision` from the running cluster. Returns undefined if
+ * that revision is compacted before or during the read.
  */
 export async function planFromHistory(job: Job, revision: number): Promise<UndoPlan | undefined> {
   try {
@@ -58,8 +58,9 @@ export async function planFrom(job: Job, earlier: EarlierState, source: string):
   }
   const onDeletesUnknown = (): void => {
     const { flags } = job.context;
-    // The undo may bring back keys that other clients deleted while this command ran. With --yes,
-    // the user has no prompt at which to cancel after a warning, so fail instead.
+    // A compaction has erased the record of recent deletes, so the undo may bring back keys that
+    // other clients deleted while this command ran. Normally the user is warned and can cancel at
+    // the prompt. With --yes there is no prompt, so fail instead.
     if (job.keepAfter === undefined && flags.on("yes") && !flags.on("dry-run")) {
       throw new CliError(
         `revision ${keepAfter} was compacted while this command ran, so keys that were deleted ` +

@@ -68,7 +68,8 @@ export class Report {
   }
 
   /**
-   * Prints the result. `words` are the connection flags and key selection for the revert command.
+   * Prints the result of the undo, and a command that reverts it. `words` are appended to that
+   * command, so that it targets the same cluster and keys.
    */
   outcome({ tally, isComplete, revert }: UndoOutcome, words: readonly string[]): void {
     const { create, change, delete: deletes } = tally;

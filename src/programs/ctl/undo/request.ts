@@ -44,7 +44,7 @@ export const UNDO_FLAGS: readonly FlagSpec[] = [
 
 export interface Request {
   readonly span: UndoRange;
-  /** The words that select the same keys in another `undo` command. */
+  /** The command-line arguments that select these keys, for printing a follow-up `undo` command. */
   readonly selection: readonly string[];
   readonly revision: number | undefined;
   readonly keepAfter: number | undefined;

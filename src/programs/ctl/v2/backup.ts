@@ -1,4 +1,7 @@
-/** `backup` of the v2 API, which installers run before they restart etcd 3.5. */
+/**
+ * The `backup` command of the v2 API, which copies a member's store into a new data directory. Some
+ * cluster installers run it before they restart etcd 3.5.
+ */
 import { randomUUID } from "node:crypto";
 import { CliExit, pathFlag, switchFlag } from "#cli";
 import { runUtl } from "#utl";

@@ -9,8 +9,8 @@ import { V2_FLAGS } from "./flags.ts";
 import { AllFailed, listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
 /**
- * Calls `ask` with the client URLs of all members as the endpoints. With --no-sync, the given
- * endpoints are kept, as in etcdctl.
+ * Lists the members, and calls `ask` with that list and a session whose endpoints are the members'
+ * client URLs. With --no-sync, the session keeps the user's endpoints, as in etcdctl.
  */
 async function withMembers(
   context: Context,
@@ -170,7 +170,10 @@ export const memberUpdateV2: Command = {
   },
 };
 
-/** Prints the message without an `Error:` prefix, as etcdctl's v2 member commands do. */
+/**
+ * Prints `text` without an `Error:` prefix, as etcdctl's v2 member commands do. Returns the CliExit
+ * for the caller to throw.
+ */
 function refusal(context: Context, text: string): CliExit {
   context.err(`${text}\n`);
   return new CliExit(Exit.ERROR);

@@ -38,7 +38,10 @@ export function indented(lines: readonly string[]): string {
   return lines.map((line) => `  ${line}\n`).join("");
 }
 
-/** The secret file's path, from its flag or its variable. Throws CliError if neither is set. */
+/**
+ * The path of the cluster secret file, from --cluster-secret-file or ETCDCTL_CLUSTER_SECRET_FILE.
+ * Throws CliError if neither is set.
+ */
 export function secretPathOf(flags: Flags, io: CliIo): string {
   applyEnvironment(flags, io.env, "ETCDCTL", [SECRET_FILE_FLAG]);
   const path = flags.text(SECRET_FILE_FLAG.name);

@@ -1,7 +1,10 @@
 /**
- * The subnet agent. The store, the kernel, DNS and the overlay probe each have a loop, so that one
- * that hangs never delays a repair. Stopping the agent leaves the store and the kernel unchanged,
- * so traffic keeps flowing.
+ * The subnet agent, which leases a container subnet for this host and keeps routes to the other
+ * hosts' subnets.
+ *
+ * It runs four independent loops: one talks to the store, one configures the kernel, one resolves
+ * DNS names, and one probes the overlay network. A loop that hangs therefore does not delay the
+ * others. Stopping the agent leaves the store and the kernel unchanged, so traffic keeps flowing.
  */
 import { errorText } from "#base";
 import {
@@ -155,7 +158,10 @@ export class SubnetAgent {
     return this.#prober.counts;
   }
 
-  /** Stops the agent and waits for calls in progress. Close the store too, to abort them. */
+  /**
+   * Stops the agent, and waits for its requests in progress. To abort those requests, the caller
+   * should also close the store client.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#registry.disconnect();
@@ -163,7 +169,8 @@ export class SubnetAgent {
     void this.#dnsLoop.stop();
     this.#prober.stop();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
-    // Stop the prober and the watch again: a loop's last step may have reopened them.
+    // Stop the prober and disconnect from the store a second time, because a loop's last step may
+    // have restarted them.
     this.#prober.stop();
     this.#registry.disconnect();
     await this.#save(true);

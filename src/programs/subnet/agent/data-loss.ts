@@ -1,4 +1,7 @@
-/** Decides whether the store has lost data since it was last seen. */
+/**
+ * Detects that the store has lost data, for example because it was wiped or restored from a
+ * snapshot. It compares the store with the agent's cached copy of the subnet keys.
+ */
 import type { Store, SubnetTable } from "#subnet-store";
 import type { Cache } from "./state.ts";
 
@@ -23,7 +26,8 @@ export async function findDataLoss(
   }
   if (cache.epoch === undefined) return undefined;
   if (epoch.id !== cache.epoch.id) {
-    // An epoch key with a higher generation means that another host already handled the data loss.
+    // The first host to detect a data loss writes a new epoch key with a higher generation. A
+    // higher generation therefore means that another host has already handled the loss.
     const isNewer = epoch.generation > cache.epoch.generation;
     return isNewer ? undefined : "the epoch key was replaced by an older or unrelated one";
   }
@@ -45,8 +49,8 @@ async function findRewrittenHistory(
   const changed = cache.leases
     .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)
     .toSorted((a, b) => b.modRevision - a.modRevision);
-  // Check only the most recently changed lease. A snapshot that lacks any change also lacks the
-  // latest one.
+  // Check only the lease that was written last. If the store was restored from a snapshot that
+  // lacks any of these writes, it also lacks the last one.
   const [newest] = changed;
   if (newest === undefined) return undefined;
   const past = await store.readAt(newest.key, cache.revision);
@@ -56,7 +60,8 @@ async function findRewrittenHistory(
   }
   // The history is compacted, so a lease that was deleted on purpose looks the same as a lost
   // lease. Treat a missing lease as lost, since restoring it by mistake only blocks a subnet for a
-  // day. The exception is a cache loaded from disk, which may be very old.
+  // day. Do not do so if the cache was loaded from disk: it may be so old that the lease has simply
+  // expired.
   const lost = changed.find(({ key, modRevision }) => {
     const now = table.revisionOf(key);
     return now < modRevision && (now > 0 || isCacheLive);

@@ -1,4 +1,7 @@
-/** Whether the kernel forwards the containers' packets, which overlay probes cannot tell. */
+/**
+ * Checks that IP forwarding is enabled, which containers need to reach other hosts. The probes
+ * between hosts cannot detect this fault, because their packets are not forwarded.
+ */
 import type { KernelState } from "../kernel/kernel.ts";
 import type { Files } from "./ports.ts";
 

@@ -1,4 +1,7 @@
-/** The watchdog's basic check: containers must be in the subnet that subnet.env names. */
+/**
+ * Checks that this host's containers and bridge have addresses in the subnet that the subnet.env
+ * file specifies.
+ */
 import { errorText } from "#base";
 import {
   attempt,
@@ -22,7 +25,7 @@ const ADVICE = "This cell must be restarted. Flannel is out of sync with";
 export interface HostCheckOptions {
   readonly subnetFile: string;
   readonly bridge: string;
-  /** Cloud Foundry's container list: a JSON object whose values each have an "ip". */
+  /** The path of Cloud Foundry's container list: a JSON object whose values each have an "ip". */
   readonly metadataFile: string | undefined;
 }
 
@@ -102,7 +105,9 @@ export class HostCheck {
     );
   }
 
-  /** The subnets, or why they cannot be read. */
+  /**
+   * Returns the subnets in subnet.env, or an error message if the file is unreadable or invalid.
+   */
   async #readSubnetFile(): Promise<Subnets | string> {
     const text = await this.#files
       .read(this.#options.subnetFile)

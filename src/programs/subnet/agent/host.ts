@@ -30,7 +30,10 @@ export interface HostOptions extends HostCheckOptions {
   readonly underlay: UnderlayOptions;
   /** How often the kernel is read and compared with the leases. */
   readonly auditMs: number;
-  /** What the agent sets up besides routes. Undefined in the watchdog, where flanneld does it. */
+  /**
+   * What the agent sets up besides routes. Undefined when this process runs only as a watchdog
+   * beside flanneld, because flanneld then does that setup.
+   */
   readonly manages:
     | (Pick<FirewallRules, "masquerade" | "acceptForwarding"> & {
         readonly hasBlackhole: boolean;
@@ -56,7 +59,7 @@ export class Host {
   readonly check: HostCheck;
   readonly uplink: Uplink;
   storeAddresses: readonly string[] = [];
-  /** The kernel's state at the last audit. */
+  /** The kernel's network state as it was last read. */
   state: KernelState;
   /** Whether containers can start: the devices, firewall rules and subnet.env are in place. */
   isReady = false;
@@ -132,13 +135,16 @@ export class Host {
     return this.state.links.some((link) => link.addresses.some((one) => one.address === address));
   }
 
-  /** The host's networks, which no lease or route may overlap. `own` are its container subnets. */
+  /**
+   * Returns the networks that this host needs to reach, such as its LAN. No lease or route may
+   * overlap them. `own` is the host's container subnets.
+   */
   networks(config: NetworkConfig, own: Subnets | undefined): HostNetwork[] {
     const { state, storeAddresses, roles } = this;
     return hostNetworks(state, { ...roles, config, own, storeAddresses });
   }
 
-  /** Replaces the MAC addresses of the VXLAN devices. */
+  /** Discards the VXLAN devices' MAC addresses, so that `identify` generates new ones. */
   renewMacs(): void {
     for (const family of [4, 6] as const) {
       this.#takenMacs.add(this.macs[family]);
@@ -173,8 +179,9 @@ export class Host {
   }
 
   /**
-   * The probe port to publish, or undefined if the host has no address in its subnet to be probed
-   * at. With host-gw, it has one only after the bridge has been created.
+   * The UDP port on which this host answers probes, for its lease record. Undefined if the host has
+   * no address in its own subnet, since peers send probes to that address. With the host-gw
+   * backend, the address exists only once the bridge has been created.
    */
   #probePort(config: NetworkConfig): number | undefined {
     const { subnets } = this.check;
@@ -194,8 +201,8 @@ export class Host {
   }
 
   /**
-   * Removes subnet.env unless containers use the subnets. Resolves to whether the subnets are
-   * unused.
+   * Prepares to release `subnets` by removing subnet.env, so that no new container can start in
+   * them. Resolves to false if a container uses them, in which case they must not be released.
    */
   async vacate(subnets: Subnets): Promise<boolean> {
     const isInUse = async (): Promise<boolean> => {
@@ -210,7 +217,10 @@ export class Host {
     return !(await isInUse());
   }
 
-  /** Applies changes of the target, and periodically rereads the kernel to repair any drift. */
+  /**
+   * Brings the host's network setup in line with `target`. It also rereads the kernel's state
+   * periodically, to repair changes made by other programs.
+   */
   async reconcile(target: Target | undefined): Promise<void> {
     const { clock, kernel } = this.#ports;
     const nowMs = clock.monotonicMs();
@@ -251,7 +261,8 @@ export class Host {
   }
 
   /**
-   * Switches to a new datapath if the target or the interface has changed. Returns whether it did.
+   * Creates a new Datapath if the configuration, this host's subnets or its network interface have
+   * changed. Returns whether it did.
    */
   #retarget({ config, subnets }: Target): boolean {
     const self = this.identify(config);

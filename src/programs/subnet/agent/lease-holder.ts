@@ -1,4 +1,7 @@
-/** Obtains this host's lease and keeps it: carries out the decisions of ownership.ts. */
+/**
+ * Acquires and renews this host's subnet lease. ownership.ts decides what to do, and this file
+ * makes the changes in the store.
+ */
 import {
   type Condition,
   describeSubnets,
@@ -42,7 +45,7 @@ export interface HolderParts {
   readonly problems: Problems;
   readonly registry: SubnetRegistry;
   readonly host: Host;
-  /** Whether the store's addresses are known, so that a new subnet can avoid them. */
+  /** Whether the store's IP addresses are resolved. A new subnet must not overlap them. */
   readonly knowsStore: () => boolean;
   /** Stops setting the host up for its subnets. Resolves when nothing writes subnet.env anymore. */
   readonly withdraw: () => Promise<void>;
@@ -77,12 +80,18 @@ export class LeaseHolder {
     this.#ownerCheck = new OwnerCheck(parts.ports, parts.registry);
   }
 
-  /** The lease key that this host republishes after a data loss. Undefined for a likely clone. */
+  /**
+   * The key of this host's lease, which it writes again after a data loss. Undefined if it has no
+   * subnets, or if its saved state seems to have been copied from another machine.
+   */
   get ownKey(): string | undefined {
     return this.claim && !this.#isInherited ? leaseKey(this.claim) : undefined;
   }
 
-  /** Whether the host may use its remembered subnets while the store is down. A clone may not. */
+  /**
+   * Whether the host may use the subnets in its saved state while the store is down. If it might be
+   * a clone of another host, it may do so only if its containers already use them.
+   */
   get isUsableOffline(): boolean {
     const { host } = this.#parts;
     const { claim } = this;
@@ -156,9 +165,9 @@ export class LeaseHolder {
         return false;
       case "verify": {
         const { publicIp, hostId } = decision.lease;
-        // Decide whether the owner check may ping the lease's address. It may not while local
-        // containers use the subnet: a reply from an unrelated machine that now has the address
-        // would cost them their subnet.
+        // Decide whether to ping the address in the lease to find out if its owner is running. Do
+        // not ping while local containers use the subnet. An unrelated machine may have that
+        // address by now, and its reply would cost the containers their subnet.
         const asksNetwork =
           !isInUse &&
           hostId !== self.hostId &&
@@ -291,7 +300,9 @@ export class LeaseHolder {
         `the store has no lease for ${describeSubnets(subnets)}; publishing it again`,
       );
     }
-    // Restore a missing reservation only after a data loss; otherwise it was released on purpose.
+    // A reservation is a record without an etcd lease, so it never expires. If this host's
+    // reservation is missing, restore it only after a data loss. Otherwise an operator released it
+    // on purpose.
     const isReserved = own
       ? own.leaseId === 0n
       : claim?.reservedIn !== undefined && claim.reservedIn !== registry.epochId;
@@ -327,7 +338,10 @@ export class LeaseHolder {
     return this.#spare.id;
   }
 
-  /** Gives the subnets up, unless that would strand containers. */
+  /**
+   * Releases this host's subnets, unless containers still use them. Resolves to true if the host
+   * keeps them.
+   */
   async #yield({ rival, own }: Action<"yield">): Promise<boolean> {
     const { ports, problems, registry, host, withdraw } = this.#parts;
     const subnets = this.claim ?? own;

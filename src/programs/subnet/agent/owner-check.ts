@@ -1,15 +1,20 @@
 /**
- * Finds out whether the host that wrote a lease is still running. This is needed because a clone,
- * or a second host behind the same NAT address, could mistake that lease for its own.
+ * Finds out whether the host that wrote a subnet lease is still running. Without this check, a
+ * clone of that host, or a second host behind the same NAT address, could mistake the lease for its
+ * own.
  *
- * The check marks the lease as restored, which changes no route, and waits. If the owner's agent is
- * running, whatever its release, it confirms the lease by writing it again.
+ * The check sets the "restored" flag in the lease record, which changes no route, and waits. An
+ * agent of any release reacts to this flag on its own lease by writing the lease again without it.
+ * If the flag disappears, the owner is running.
  */
 import { formatRestored, type SubnetLease } from "#subnet-store";
 import type { Ports } from "./ports.ts";
 import type { SubnetRegistry } from "./registry.ts";
 
-/** How long the owner has to confirm its lease, while the store is reachable and intact. */
+/**
+ * How long the owner has to confirm its lease by writing it again. The wait starts over if the
+ * connection to the store is lost.
+ */
 const CONFIRM_MS = 5_000;
 
 export type OwnerState = "running" | "gone" | "unknown";
@@ -48,8 +53,9 @@ export class OwnerCheck {
   }
 
   /**
-   * Advances the check; call it until `stateOf` has a result. With `asksNetwork`, a ping reply from
-   * the lease's address counts as a running owner, which protects a host whose agent is stopped.
+   * Runs the next step of the check. Call it until `stateOf` no longer returns "unknown". If
+   * `asksNetwork` is set, the lease's address is pinged first, and a reply means that the owner is
+   * running. This protects the subnet of a host that is up but whose agent is stopped.
    */
   async advance(lease: SubnetLease, asksNetwork: boolean): Promise<void> {
     const { clock, log, datagrams } = this.#ports;

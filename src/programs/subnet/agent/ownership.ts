@@ -1,4 +1,4 @@
-/** Decides what a host does about its own lease. A pure function of what the host knows. */
+/** Decides whether this host should keep, write or release its subnet lease. Does no I/O. */
 import {
   allocate,
   type Cidr,
@@ -32,7 +32,10 @@ export interface OwnershipFacts {
   readonly isPublished: boolean;
   /** Whether this process has ever held the lease on the claimed subnets. */
   readonly isHeld: boolean;
-  /** Whether the writer of a lease is running, as far as that has been checked. */
+  /**
+   * Returns whether the host that wrote a lease is running, or "unknown" if that has not been
+   * checked.
+   */
   readonly ownerOf: (lease: SubnetLease) => OwnerState;
   /** Returns the host's networks, which no lease may overlap, given its container subnets `own`. */
   readonly hostNetworks: (own: Subnets | undefined) => readonly HostNetwork[];
@@ -59,7 +62,10 @@ export type Decision =
       readonly rival: SubnetLease | undefined;
       readonly own: SubnetLease | undefined;
     }
-  /** The lease may be this host's or a clone's: find out whether its writer is still running. */
+  /**
+   * The lease may belong to this host or to a clone of it. Check whether another running host wrote
+   * it.
+   */
   | { readonly action: "verify"; readonly lease: SubnetLease }
   /** Another running host has a lease with this host's public address. */
   | { readonly action: "blocked"; readonly twin: SubnetLease }
@@ -68,7 +74,8 @@ export type Decision =
 
 export function decide(situation: OwnershipFacts): Decision {
   const { config, table, self, claim } = situation;
-  // A subnet from subnet.env or from a device is only a hint, unless containers use it.
+  // A subnet that was merely found in subnet.env or on a network device is only a hint. The host
+  // insists on a subnet only if it has leased it before, or if containers use it.
   const isFirm = claim?.sinceMs !== undefined || situation.isInUse;
   if (claim !== undefined && isFirm) return defend(situation, claim);
   const mine = [...table.leases.values()].filter(({ publicIp }) => publicIp === self.publicIp);
@@ -129,12 +136,13 @@ function authorOf(
     return isSameHost && isOccupied ? "self" : "unsure";
   }
   const isOtherDevice = lease.mac !== undefined && lease.mac !== self.mac;
-  // Return "unsure", which triggers an owner check, only for a lease that an agent wrote. flanneld
-  // and reservations cannot answer that check.
+  // Return "unsure" only for a lease that a Holdfast agent wrote. That result starts a check in
+  // which the writer must confirm its lease, and nothing would confirm a reservation or a lease
+  // written by flanneld.
   if (!isObserver && lease.sinceMs !== undefined && lease.hostId !== self.hostId) {
     return lease.hostId === undefined && isOccupied && !isOtherDevice ? "self" : "unsure";
   }
-  // If another device has overwritten the lease that this host published, treat it as another
+  // If the lease that this host published now has a different MAC address, treat it as another
   // host's. Otherwise two hosts with one public address would overwrite each other forever.
   const isCopy = lease.isRestored || table.isSuperseded(lease, claim.sinceMs);
   return isPublished && isOtherDevice && !isCopy ? "other" : "self";
@@ -159,7 +167,8 @@ function defend(situation: OwnershipFacts, claim: Claim): Decision {
     (lease) => lease !== outdated && lease.createRevision <= (own?.createRevision ?? Infinity),
   );
   if (rival !== undefined) return { action: "yield", rival, own };
-  // After a data loss, a clone waits out the grace period so that the original publishes first.
+  // This host's saved state was copied from another machine, and the store has no lease for it,
+  // perhaps after a data loss. Wait, so that the original machine can publish its lease first.
   if (own === undefined && isInherited(claim, self) && !situation.mayAllocate)
     return { action: "wait" };
   const unchanged = situation.isInUse ? { v4: claim.v4, v6: claim.v6 } : undefined;

@@ -1,10 +1,13 @@
-/** The I/O interfaces of the subnet agent and the watchdog. The simulation replaces them all. */
+/**
+ * The interfaces through which the subnet agent and the watchdog do all I/O. Simulation tests
+ * replace them with fakes.
+ */
 import type { Clock, Entropy, Logger, Timers } from "#io";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Store } from "#subnet-store";
 
 export interface Files {
-  /** Undefined if the file does not exist. */
+  /** Returns the file's contents, or undefined if it does not exist. */
   read(path: string): Promise<string | undefined>;
   /** Replaces the file atomically and durably; creates its directory. */
   write(path: string, text: string): Promise<void>;
@@ -29,7 +32,7 @@ export interface Datagrams {
 }
 
 export interface Resolver {
-  /** The names or addresses in the store's endpoints. */
+  /** The host names or IP addresses of the store's endpoints. */
   readonly storeHosts: readonly string[];
   /** Rejects if the name does not resolve. */
   lookUp(name: string): Promise<string[]>;

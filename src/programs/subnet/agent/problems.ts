@@ -1,7 +1,7 @@
-/** What is wrong on this host, by reason: the source of logs, metrics and the health endpoint. */
+/** Tracks this host's current problems, for the log, the metrics and the health endpoint. */
 import type { Clock, Logger } from "#io";
 
-/** A problem that repair has not cleared after this long counts against the host's health. */
+/** A problem of severity "degraded" makes the host unhealthy once it has lasted this long. */
 const REPAIR_MS_MAX = 5_000;
 /** The maximum number of items that one log line lists. */
 const NAMED_MAX = 5;

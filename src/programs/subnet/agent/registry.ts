@@ -1,6 +1,8 @@
 /**
- * A host's view of the network's keys. It follows the store with a watch, checks that the watch
- * can be trusted, and puts back the configuration and other hosts' leases after a data loss.
+ * This host's cached copy of the keys that describe the container network: the configuration and
+ * all subnet leases. A watch keeps the copy current, and periodic checks detect a watch that has
+ * stalled. If the store loses data, the configuration and the other hosts' leases are written back
+ * from the copy.
  */
 import {
   attempt,
@@ -29,15 +31,18 @@ import type { Cache } from "./state.ts";
 
 export const PROBE_MS = 500;
 /**
- * The time added for each key to the interval between checks of the watch. A check scans all keys,
- * so larger networks are checked less often.
+ * The cache is periodically compared with the store, to detect a stalled watch. The minimum
+ * interval is this value times the number of keys, because each comparison scans all keys.
  */
 const VERIFY_MS_PER_KEY = 30;
 /** A watch that has not delivered a known change after this long is considered stalled. */
 const DEAF_MS = 500;
 /** Leases restored per transaction. It is below etcd's default limit of 128 operations. */
 const RESTORE_BATCH = 50;
-/** Longest random delay before restoring lost leases, if another host noticed the loss first. */
+/**
+ * The maximum random delay before this host restores lost leases, so that the hosts do not all
+ * write at once. The host that noticed the loss first does not wait.
+ */
 const RESTORE_JITTER_MS = 1_000;
 /** The limit on full reads of the store in one sync. Beyond it, the sync fails and is retried. */
 const LISTINGS_MAX = 5;
@@ -50,9 +55,11 @@ export class SubnetRegistry {
   configError: string | undefined;
   /** A counter that grows with each change, so that readers can skip work while it is unchanged. */
   version = 0;
-  /** When the store was last listed. */
+  /** When all keys were last read from the store, by the monotonic clock. */
   listedMs = 0;
-  /** When the store was last known to be intact, and past the grace period after any data loss. */
+  /**
+   * The last time at which the store was reachable, with no recovery from a data loss under way.
+   */
   settledMs = -Infinity;
   readonly #ports: Ports;
   readonly #problems: Problems;
@@ -153,7 +160,10 @@ export class SubnetRegistry {
     return revision !== undefined;
   }
 
-  /** Writes the other hosts' lost leases back to the store. `ownKey` is published separately. */
+  /**
+   * After a data loss, writes the other hosts' leases from the cache back to the store. It skips
+   * `ownKey`, this host's lease, which LeaseHolder writes.
+   */
   async restorePeers(ownKey: string | undefined): Promise<void> {
     if (!this.isCurrent || this.#now < this.#restoreDueMs) return;
     const writes = [...this.#unrestored.values()]
@@ -212,7 +222,10 @@ export class SubnetRegistry {
     if (!this.isRecovering) this.settledMs = startMs;
   }
 
-  /** Adopts the listing and starts watching. If it shows a data loss, starts recovery instead. */
+  /**
+   * Replaces the cache with `listing`, a full read of the store, and starts watching for changes.
+   * If the listing shows that the store has lost data, keeps the cache and starts recovery instead.
+   */
   async #load(listing: SubnetListing): Promise<void> {
     const table = new SubnetTable(listing);
     const seen = { table, incarnation: listing.incarnation, isCacheLive: this.#isLive };
@@ -271,8 +284,8 @@ export class SubnetRegistry {
 
   #apply(events: readonly StoreEvent[]): void {
     if (events.some(({ key }) => key === EPOCH_KEY)) {
-      // Treat deletion of the whole prefix as a data loss: stop watching, so that the cache keeps
-      // the keys.
+      // A change to the epoch key signals a data loss, such as the deletion of the whole prefix.
+      // Stop watching without applying the events, so that the cache still has the keys to restore.
       this.disconnect();
       this.#onChange();
       return;

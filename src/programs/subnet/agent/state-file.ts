@@ -26,7 +26,10 @@ export class StateFile {
     this.#path = path;
   }
 
-  /** Reads the saved state. A file that is damaged, or belongs to another network, is set aside. */
+  /**
+   * Reads the saved state. If the file is damaged or belongs to another network, copies it to a
+   * ".rejected" file and returns undefined.
+   */
   async load(prefix: string): Promise<State | undefined> {
     const { files, log } = this.#ports;
     const text = await files.read(this.#path);

@@ -36,7 +36,7 @@ export interface Claim extends Subnets {
   readonly renewedMs?: number | undefined;
 }
 
-/** The store as it was last seen. */
+/** The agent's copy of the network's keys, as it last read them from the store. */
 export interface Cache {
   readonly config: NetworkConfig | undefined;
   readonly epoch: Epoch | undefined;

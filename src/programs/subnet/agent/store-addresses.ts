@@ -1,4 +1,7 @@
-/** Keeps the addresses of the store's endpoints, so that no lease or route covers them. */
+/**
+ * Resolves the store's endpoints to IP addresses. The agent avoids subnets and routes that cover
+ * these addresses, since they would cut it off from the store.
+ */
 import type { Ports } from "./ports.ts";
 
 const REFRESH_MS = 30_000;
@@ -19,8 +22,9 @@ export class StoreAddresses {
   }
 
   /**
-   * Whether the store's addresses are as complete as they can be: either every endpoint name has
-   * resolved, or the lookups were repeated after `reachedMs`, when the store was reached.
+   * Whether there is no point in waiting for more lookups. That is so if every name has resolved.
+   * It is also so if the lookups were tried after `reachedMs`, a time at which the store was
+   * reachable and the network therefore worked.
    */
   isKnown(reachedMs: number): boolean {
     return this.#isComplete || this.#lookedUpMs >= reachedMs;

@@ -77,8 +77,8 @@ export class Uplink {
   }
 
   /**
-   * Chooses the interface again. In watchdog mode (`isObserver`), a change of the default route is
-   * ignored.
+   * Selects the network interface again, to pick up changes in the kernel's state. A watchdog
+   * (`isObserver`) keeps its interface even if the default route moves to another.
    */
   async follow(state: KernelState, mode: { hasV6: boolean; isObserver: boolean }): Promise<void> {
     const before = this.underlay;

@@ -1,6 +1,6 @@
 import type { CliIo, Command, Invocation } from "#cli";
 
-/** What `holdfast subnet` needs from the program that it is part of. */
+/** The process-level services that the `holdfast subnet` commands need. */
 export interface SubnetProcess extends CliIo {
   readonly version: string;
   /** Reports readiness to the service manager, such as systemd, if it expects a notification. */

@@ -18,7 +18,10 @@ import type { UnderlayOptions } from "../kernel/underlay.ts";
 import { STORE_FLAGS } from "./store-flags.ts";
 
 export const CHECK_MS = 1_000;
-/** The 24-hour lease is renewed at least this often, so it outlasts an outage of almost a day. */
+/**
+ * The longest interval between lease renewals. A lease lasts 24 hours, so with hourly renewals it
+ * survives a store outage of 23 hours.
+ */
 const RENEW_MINUTES_MAX = 60;
 const LEASE_MINUTES = 24 * 60;
 

@@ -1,4 +1,7 @@
-/** `holdfast subnet agent` and `holdfast subnet watchdog`: the logic, wired to the real machine. */
+/**
+ * The `holdfast subnet agent` and `holdfast subnet watchdog` commands. They connect the agent's
+ * logic to the real kernel, files and store.
+ */
 import { mkdir } from "node:fs/promises";
 import { errorText } from "#base";
 import { CliError, type Flags } from "#cli";

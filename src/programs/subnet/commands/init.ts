@@ -1,4 +1,4 @@
-/** `holdfast subnet init`. */
+/** The `holdfast subnet init` command, which writes the network configuration to the store. */
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import { errorText, userText } from "#base";

@@ -1,4 +1,4 @@
-/** UDP and name lookups on the real machine. */
+/** Implements the subnet agent's UDP and DNS interfaces with real sockets and lookups. */
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** Tells the outside how the host is doing: health endpoints, Prometheus metrics and StatsD. */
+/** Reports the host's health through HTTP endpoints, Prometheus metrics and StatsD. */
 import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { errorText } from "#base";

@@ -1,4 +1,6 @@
-/** What the kernel shows about the host's containers and the subnet that they use. */
+/**
+ * Infers from the kernel's links and routes whether this host runs containers, and in which subnet.
+ */
 import {
   type Cidr,
   cidrOf,

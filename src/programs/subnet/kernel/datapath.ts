@@ -1,4 +1,7 @@
-/** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
+/**
+ * Keeps the kernel's routes, neighbor entries and VXLAN forwarding entries in line with the hosts'
+ * subnet leases.
+ */
 import type { Clock } from "#io";
 import { type Cidr, type SubnetLease, listSubnets } from "#subnet-store";
 import { findHarmed, type HostNetwork } from "./host-networks.ts";
@@ -20,9 +23,9 @@ import {
 } from "./plan.ts";
 
 /**
- * How long a route or neighbor entry is kept after its lease disappears. The entry is removed only
- * if the store is seen intact after this delay. A running host republishes its deleted lease within
- * the delay, so no packets are lost.
+ * How long a route or neighbor entry is kept after its lease disappears from the store. If the
+ * lease's host is still running, it writes the lease again within this time, so no packets are
+ * lost. The entry is kept longer while the store is down or recovering from a data loss.
  */
 const LINGER_MS = 3_000;
 
@@ -62,7 +65,10 @@ export class Datapath {
   #hostNetworks: readonly HostNetwork[] = [];
   #plans = new WeakMap<SubnetLease, Planned>();
   #wanted = new Map<string, TableEntry>();
-  /** What the kernel is believed to hold; undefined before the first audit and after a failure. */
+  /**
+   * The entries that the kernel had at the last `audit`, updated with the changes made since.
+   * Undefined before the first audit and after a failed change.
+   */
   #installed: Map<string, TableEntry> | undefined;
   #convergedTo: readonly SubnetLease[] | undefined;
   readonly #unwantedSinceMs = new Map<string, number>();
@@ -144,8 +150,9 @@ export class Datapath {
         !entry.isBlackhole &&
         findHarmed(this.#hostNetworks, [entry.destination])
       ) {
-        // This route covers a host network, and may cut off the store. Remove it at once if it
-        // leads to a peer. Otherwise it is the host's own route, and stays.
+        // This route covers one of the host's own networks. If it leads to another host's
+        // containers, remove it at once, because it may cut this host off from the store. Otherwise
+        // the agent did not add it, so keep it.
         const isViaPeer = (lease: SubnetLease): boolean =>
           lease.publicIp === entry.gateway || lease.publicIpv6 === entry.gateway;
         return isOverlayDevice(entry.device) || leases.some(isViaPeer);

@@ -19,7 +19,7 @@ interface Rule {
 }
 
 interface Tool {
-  /** Our rules as the tool prints them; "" if there are none. */
+  /** Lists the agent's rules as iptables or nft prints them. Returns "" if there are none. */
   list(family: Family): Promise<string>;
   write(rules: FirewallRules, listed: string): Promise<unknown>;
 }

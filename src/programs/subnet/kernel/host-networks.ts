@@ -1,4 +1,7 @@
-/** The networks and addresses that the host itself needs, which no lease or route may cover. */
+/**
+ * Finds the networks and addresses that the host itself must reach, such as its LAN, its gateway
+ * and the store. No container subnet or route may cover them.
+ */
 import {
   type Cidr,
   contains,
@@ -13,7 +16,7 @@ import { isOverlayDevice, type KernelState, routesOf } from "./kernel.ts";
 
 export interface HostNetwork {
   readonly cidr: Cidr;
-  /** For messages: "192.168.5.0/24 on eth0". */
+  /** A description for messages, such as "192.168.5.0/24 on eth0". */
   readonly name: string;
   /**
    * Whether this host network contains the whole container network, as 10.0.0.0/8 may. Such a

@@ -1,4 +1,4 @@
-/** The Kernel on Linux, through iproute2's JSON output and batch mode. */
+/** Implements the Kernel interface on Linux by running the `ip` and `bridge` commands. */
 import { writeFile } from "node:fs/promises";
 import { errorText } from "#base";
 import type { Logger } from "#io";
@@ -131,8 +131,8 @@ function routeOf(json: JsonRoute): TableEntry[] {
 }
 
 /**
- * Builds one line of a batch, and throws if a word has unsafe characters. This is a second check:
- * values were already validated when they were parsed.
+ * Builds one command line for `ip -batch` or `bridge -batch`. Throws if a word has unsafe
+ * characters. This is a second check: values were already validated when they were parsed.
  */
 function line(...parts: readonly (string | number | false | undefined)[]): string {
   const words = parts.filter((part) => part !== false && part !== undefined).map(String);

@@ -26,7 +26,7 @@ export interface NetworkLink {
   readonly name: string;
   /** The kernel's interface index, which stays the same when the link is renamed. */
   readonly index: number;
-  /** "vxlan", "bridge", "veth"; undefined for a physical device. */
+  /** The link type, such as "vxlan", "bridge" or "veth". Undefined for a physical device. */
   readonly kind: string | undefined;
   readonly mac: string | undefined;
   readonly mtu: number;
@@ -64,7 +64,10 @@ export interface Neighbor {
   readonly mac: string;
 }
 
-/** A permanent entry of a VXLAN device's forwarding database: the host that has this MAC. */
+/**
+ * A permanent entry in a VXLAN device's forwarding database. It maps a MAC address to the IP
+ * address of the remote host that has it.
+ */
 export interface Forwarding {
   readonly kind: "fdb";
   readonly device: string;
@@ -104,7 +107,7 @@ export interface FirewallRules {
   readonly useNftables: boolean;
 }
 
-/** A tool is missing, or the kernel refused. */
+/** A command such as `ip` or `iptables` is missing or has failed. */
 export class KernelError extends Error {}
 
 /** Reads and changes the kernel's network configuration. Calls reject with KernelError. */
@@ -112,7 +115,10 @@ export interface Kernel {
   read(): Promise<KernelState>;
   /** Applies the changes in order. One that fails does not prevent the others. */
   apply(changes: readonly KernelChange[]): Promise<void>;
-  /** How `address` is reached; undefined if there is no route to it. */
+  /**
+   * Returns the device and source address used to reach `address`, or undefined if there is no
+   * route to it.
+   */
   routeTowards(address: string): Promise<{ device?: string; source?: string } | undefined>;
   /**
    * Installs the firewall rules if needed. Resolves to true if another program had changed them.

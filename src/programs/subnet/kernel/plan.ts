@@ -1,4 +1,7 @@
-/** What the kernel should contain, given the configuration and the leases. Pure functions. */
+/**
+ * Computes the devices, routes and neighbor entries that the kernel should have, given the network
+ * configuration and the hosts' subnet leases. Does no I/O.
+ */
 import {
   type Cidr,
   cidrOf,
@@ -30,7 +33,7 @@ export const VXLAN_DEFAULT_PORT = 8472;
 /** The blackhole route's metric. It is high, so that the bridge's route wins while it exists. */
 const BLACKHOLE_METRIC = 4096;
 
-/** This host's part of the network. */
+/** This host's settings in the container network. */
 export interface Local {
   readonly config: NetworkConfig;
   readonly underlay: Underlay;
@@ -55,7 +58,7 @@ export function containerMtu({ config, underlay }: Local): number {
   return Math.min(backend.mtu ?? Infinity, underlay.mtu) - VXLAN_OVERHEAD[config.v6 ? 6 : 4];
 }
 
-/** Creates or corrects the VXLAN devices. A device that is right is left alone. */
+/** Returns the changes needed to create or correct the VXLAN devices, if any. */
 export function deviceChanges(local: Local, state: KernelState): KernelChange[] {
   const { backend } = local.config;
   if (backend.type !== "vxlan") return [];
@@ -125,8 +128,8 @@ function isInNetwork({ v4, v6 }: NetworkConfig, cidr: Cidr): boolean {
 }
 
 /**
- * Resets a bridge that has no containers and still has the address of an earlier subnet. The CNI
- * plugin would refuse to use it.
+ * Returns the changes that remove an earlier subnet's addresses from the CNI bridge, provided that
+ * no containers are attached. The CNI plugin refuses to use a bridge with such an address.
  */
 export function bridgeChanges(
   { config, bridge, subnets }: Local,

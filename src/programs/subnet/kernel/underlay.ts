@@ -45,7 +45,10 @@ interface Choice {
   readonly address?: string | undefined;
 }
 
-/** Whether the address is a poor choice, because other hosts cannot reach it, or soon cannot. */
+/**
+ * Whether the address is a poor choice, because other hosts cannot reliably reach it. That applies
+ * to loopback, link-local, deprecated and tentative addresses.
+ */
 function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): boolean {
   return /^(127\.|169\.254\.|::1$)/.test(address) || isDeprecated === true || isTentative === true;
 }
@@ -115,7 +118,10 @@ function defaultDevice(state: KernelState): string | undefined {
     .toSorted((a, b) => (a.metric ?? 0) - (b.metric ?? 0))[0]?.device;
 }
 
-/** The source addresses of the VXLAN devices: what the host has been using. */
+/**
+ * The source addresses of the existing VXLAN devices. They show which addresses the host used
+ * before this process started.
+ */
 function deviceSources(state: KernelState): (string | undefined)[] {
   return state.links.filter(({ name }) => isOverlayDevice(name)).map(({ vxlan }) => vxlan?.local);
 }

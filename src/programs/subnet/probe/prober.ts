@@ -1,4 +1,7 @@
-/** Checks that packets flow: probes a few other hosts in turn, and reports what it finds. */
+/**
+ * Checks that packets get through the container network. In each round it sends probes to a few
+ * other hosts, and reports failures as problems.
+ */
 import { errorText } from "#base";
 import type { Ports } from "../agent/ports.ts";
 import { type Problems, summarize } from "../agent/problems.ts";
@@ -145,8 +148,8 @@ export class Prober {
   }
 
   /**
-   * Picks the peers to probe. Those that responded last time are included, so that a series of dead
-   * hosts does not look like isolation.
+   * Picks the peers to probe in this round. It includes peers that responded in the last round.
+   * Otherwise the sample might consist only of dead hosts, and this host would seem to be cut off.
    */
   #sample(peers: readonly string[], requesters: readonly string[]): string[] {
     const start = (this.#cursor ??= this.#ports.entropy.bytes(2).readUInt16BE());

@@ -1,4 +1,7 @@
-/** The probe reports in the store. A report expires soon after its host has stopped. */
+/**
+ * Reads and writes probe reports, through which hosts share their probe results in the store. A
+ * report expires soon after its host has stopped.
+ */
 import type { Ports } from "../agent/ports.ts";
 import type { SubnetRegistry } from "../agent/registry.ts";
 import { parseReport, type ProbeReport, REPORTS_PREFIX } from "./verdict.ts";

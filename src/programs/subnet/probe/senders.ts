@@ -52,7 +52,10 @@ export class Senders {
     return true;
   }
 
-  /** Whether the host's probes have lately arrived, in every address family. */
+  /**
+   * Whether probes from the owner of `lease` have arrived recently, in each of its address
+   * families.
+   */
   hears(config: NetworkConfig, lease: SubnetLease): boolean {
     const sinceMs = this.#clock.monotonicMs() - HEARD_MS;
     return listSubnets(lease).every((subnet) =>

@@ -9,8 +9,8 @@ import { attempt, FormatError, JsonFields } from "#subnet-store";
 export type ProbeOutcome = "ok" | "lost" | "too-large";
 
 /**
- * Stored under `_meta/probe/` while hosts cross-check a failure. Hosts are identified by their IPv4
- * subnets.
+ * A host's probe results. It stores them under `_meta/probe/` while it or another host is
+ * diagnosing a failure. Hosts are identified by their IPv4 subnets.
  */
 export interface ProbeReport {
   /** The hosts that the reporting host asks to probe it, because it cannot reach any host. */
