@@ -20,7 +20,8 @@ export function findCommand<Context>(
   program: Program<Context>,
   words: readonly string[],
 ): Found<Context> | undefined {
-  // As in cobra, a command's flag and its value may come before the command's name.
+  // A command's own flag and its value may come before the command's name, as in etcdctl. So if no
+  // command is found, try again and skip the word after each unknown flag.
   return (
     commandAt(program, words, argumentPositions(program, words)) ??
     commandAt(program, words, argumentPositions(program, words, true))

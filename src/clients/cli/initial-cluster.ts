@@ -1,6 +1,6 @@
 /**
- * The value of `--initial-cluster`: `name=url,name=url`, with a name repeated for each of its URLs.
- * The error texts are etcd's.
+ * Parses and formats the value of `--initial-cluster`: `name=url,name=url`. A member's name is
+ * repeated for each of its URLs. The error messages match etcd's.
  */
 import { FlagError } from "./flags.ts";
 

@@ -18,7 +18,7 @@ export interface CliIo extends CliOutput {
   readonly rows: number;
   /** Whether stdin is a terminal, so that a person can answer a question. */
   readonly isInteractive?: boolean;
-  /** All of stdin, unchanged; `userText` decodes it. Rejects when it cannot be read. */
+  /** Reads all of stdin as raw bytes, which `userText` can decode. Rejects if the read fails. */
   readStdin(): Promise<Buffer>;
   /** The lines of stdin, decoded by `userLines`. */
   stdinLines(): AsyncIterable<string>;
@@ -31,7 +31,10 @@ export interface CliIo extends CliOutput {
   onTyped(take: (text: string) => void): (() => void) | undefined;
   /** Runs `handle` at each SIGINT and SIGTERM until the returned function is called. */
   onInterrupt(handle: (signal: "SIGINT" | "SIGTERM") => void): () => void;
-  /** Starts a program with `env` added to our environment, our stdout and stderr, and no stdin. */
+  /**
+   * Starts a child process, with `env` added to this process's environment. The child shares this
+   * process's stdout and stderr, and has no stdin.
+   */
   start(words: readonly string[], env: Readonly<Record<string, string>>): Child;
 }
 

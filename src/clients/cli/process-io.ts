@@ -1,4 +1,4 @@
-/** The process's own streams, environment and signals. */
+/** Implements `CliIo` with the real streams, environment and signals of this process. */
 import { readSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { constants } from "node:os";

@@ -10,7 +10,7 @@ export function columns(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${row.map(pad).join("  ").trimEnd()}\n`).join("");
 }
 
-/** The lines of `columns`, and an empty line to end the block. */
+/** Formats `rows` as `columns` does, and returns the lines followed by an empty line. */
 export function columnBlock(rows: readonly (readonly string[])[]): string[] {
   return [...columns(rows).trimEnd().split("\n"), ""];
 }

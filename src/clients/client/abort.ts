@@ -60,8 +60,9 @@ export async function pause(timers: Timers, delayMs: number, signal?: AbortSigna
 
 /**
  * Makes the signal's `aborted` and `throwIfAborted` first call `check`, which may abort the signal.
- * A timer alone is not enough: after a pause of the process or a blocked event loop, a lock
- * holder's code may run before the timer fires.
+ * This is for signals that report the loss of a lease or lock. A timer alone is not enough: after
+ * the process was paused or the event loop blocked, the lock holder's code may run before the timer
+ * fires.
  */
 export function checkedOnRead(signal: AbortSignal, check: () => void): AbortSignal {
   const isAborted = (): boolean => {

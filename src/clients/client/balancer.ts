@@ -27,7 +27,10 @@ export class Balancer implements LinkEvents {
   readonly #prefersNearest: boolean;
   readonly #clock: Clock;
   #links: Link[];
-  /** Links for pinned endpoints that are not configured, least recently used first. */
+  /**
+   * Links to endpoints that a call asked for but that are not in the client's endpoint list. The
+   * least recently used comes first.
+   */
   readonly #extra = new Map<string, Link>();
   /** Links removed by `setEndpoints` that still have calls in flight. */
   #retired: Link[] = [];
@@ -139,8 +142,8 @@ export class Balancer implements LinkEvents {
         this.#nextIndex = at + 1;
         return link;
       }
-      // If all links are suspect, prefer a member that refused a call over a silent member, which
-      // would leave the call unanswered.
+      // Remember a fallback in case every link has failed recently. Prefer a member that refused a
+      // call over a silent member, which would leave the call unanswered.
       if (second < 0 || this.#links[second]?.client?.isLate === true) second = at;
     }
     if (second < 0) return undefined;
@@ -148,7 +151,7 @@ export class Balancer implements LinkEvents {
     return this.#links[second];
   }
 
-  /** Connects to all endpoints. This is deferred until the first call that is not pinned. */
+  /** Connects to all endpoints. This is deferred until a call may use any endpoint. */
   #connectAll(): void {
     this.#isStarted = true;
     for (const link of this.#links) link.wake();
@@ -179,7 +182,7 @@ export class Balancer implements LinkEvents {
     );
   }
 
-  /** Whether an endpoint other than `link` is connected or connecting, and not suspect. */
+  /** Whether a link other than `link` is connected or connecting, and has not failed recently. */
   hasAlternativeTo(link: Link, nowMs: number): boolean {
     for (const other of this.#links) {
       if (other !== link && other.failure === "" && !other.isSuspect(nowMs)) return true;

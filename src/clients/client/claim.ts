@@ -1,14 +1,14 @@
 /**
- * A session's claim to its key in one lock or election. The session's calls for that name share
- * the key, so they share this state.
+ * A session takes part in a lock or election by writing a key. All of the session's calls for the
+ * same lock or election share that key, and a claim tracks their use of it.
  *
- *   free     No call wants the key. If it exists all the same, it may be withdrawn or swept.
+ *   free     No call wants the key. If it exists all the same, it may be deleted.
  *   waiting  At least one call is writing the key or waiting for its turn.
  *   held     A call was granted the key and has not released it. Further calls may be waiting.
  *
  * Invariants:
  * 1. A free claim has no waiters, and a waiting claim has at least one.
- * 2. Only a call that has entered writes the key, and it ends its wait once.
+ * 2. Only a waiting call writes the key, and each call ends its wait exactly once.
  * 3. A hold ends only when a response shows that its key is gone, never because a call gives up.
  */
 import { assert } from "#base";

@@ -58,8 +58,8 @@ export interface ClientOptions {
   /** Detects dead connections by pinging a server that is silent while a call is open. */
   readonly keepalive?: {
     /**
-     * How long the server may be silent before a ping. Default 6 000. Servers reject less than 5
-     * 000.
+     * How long the server may be silent before a ping. Default 6 000. Servers disconnect a client
+     * that pings more often than every 5 s.
      */
     readonly timeMs?: number | undefined;
     /** How long to wait for a reply before dropping the connection. Default 3 000. */
@@ -80,11 +80,11 @@ export interface ClientOptions {
   readonly receiveBytesMax?: number | undefined;
   /** The `user-agent` header of requests. Default "holdfast-client". */
   readonly userAgent?: string | undefined;
-  /** @internal For the tools: time spent waiting for a rate quota does not count as a timeout. */
+  /** @internal For the CLI: time spent waiting for a rate quota is excluded from the timeout. */
   readonly waitsForQuota?: boolean | undefined;
   /**
-   * @internal For the tools: a timeout has its cause only in `detail`, and a malformed endpoint
-   * fails to connect instead of being refused.
+   * @internal Reports errors as etcdctl does. The cause of a timeout appears only in `detail`, and
+   * a malformed endpoint fails to connect instead of being rejected at once.
    */
   readonly likeEtcdctl?: boolean | undefined;
 }
@@ -292,8 +292,9 @@ export class Client {
   }
 
   /**
-   * Resolves when the configuration is fresh, its conditions hold and the lock, if any, is held.
-   * Rejects with GuardError if a condition is false, or no read succeeds within `maxStaleMs`.
+   * Starts a guard, which tells the program when it must stop working. Resolves once the guard has
+   * read its keys, its conditions hold and its lock, if any, is held. Rejects with GuardError if a
+   * condition is false, or if no read succeeds within `maxStaleMs`.
    */
   guard(options: GuardOptions): Promise<Guard> {
     if (this.#core.isClosed) return Promise.reject(closing());

@@ -1,10 +1,11 @@
 /**
- * The queue behind locks and elections, laid out as etcd's clients lay it out: each contender has
+ * The queue behind locks and elections. It uses the same keys as etcd's clients: each contender has
  * the key `<name>/<lease in hex>`, and the oldest key wins.
  *
- * Calls with the same lease share a key, and a request that timed out may still be applied later.
- * So, as in rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
- * and every delete compares the key's mod revision. sweeper.ts deletes a key that is created late.
+ * Calls with the same lease share a key, and a request that timed out may still be applied later. A
+ * late delete must not remove a key that a newer call relies on. So, as in rpc/wait-queue.ts, a
+ * call that finds the key in place writes it again (adoption), and every delete compares the key's
+ * mod revision. sweeper.ts deletes a key that is created late.
  */
 import { errors } from "#errors";
 import type { Backoff } from "./backoff.ts";
@@ -42,7 +43,7 @@ export function queuePrefix(name: Bytes): Buffer {
   return Buffer.concat([valueOf(name), Buffer.from("/")]);
 }
 
-/** One call's place in the queue. */
+/** One call's place in the queue of a lock or an election. */
 export class Contender {
   readonly key: Buffer;
   readonly session: Session;

@@ -1,4 +1,4 @@
-/** What all calls of a client share: endpoints, time, the token and the limits. */
+/** Starts a client's calls, and holds what they share: endpoints, clock, auth token and limits. */
 import { assert } from "#base";
 import { Code, errors } from "#errors";
 import type { HeaderList } from "#http2";
@@ -100,7 +100,8 @@ export class Core implements CallContext {
           await backoff.take();
           continue;
         }
-        // Fail over as a unary read does, but try each endpoint only once.
+        // This member cannot serve the call, so try another. Make at most as many attempts as there
+        // are endpoints.
         if (remedy === "failover" && options.endpoint === undefined && moves < this.balancer.size) {
           moves += 1;
           this.streamFailed(error, stream);
@@ -182,7 +183,10 @@ export class Core implements CallContext {
     return new ClientError(code, text, { detail, connectionCodes, endpoint, isUnprocessed });
   }
 
-  /** Prepares for the next stream after one has failed. Returns the failure as a ClientError. */
+  /**
+   * Handles a stream's failure so that the next stream can succeed: depending on the error, it
+   * avoids the endpoint or discards the auth token. Returns the failure as a ClientError.
+   */
   streamFailed(
     error: unknown,
     stream: Pick<DuplexCall<never, unknown>, "endpoint" | "tokenNumber"> | undefined,

@@ -1,4 +1,4 @@
-/** Reads endpoints as users write them, and refuses those that cannot be connected to. */
+/** Converts endpoints, as users write them, to URLs, and rejects malformed ones. */
 import { Code } from "#errors";
 import { ClientError } from "./error.ts";
 import { shown } from "./kv-messages.ts";
@@ -18,7 +18,7 @@ export class EndpointReader {
     this.#isLenient = isLenient;
   }
 
-  /** The URL for a call that is pinned to `endpoint`. Throws ClientError. */
+  /** Returns the URL of a single endpoint. Throws ClientError if it is malformed. */
   one(endpoint: string): string {
     const problem = this.problemOf(endpoint);
     if (problem === undefined) return this.urlOf(endpoint);
@@ -44,7 +44,7 @@ export class EndpointReader {
     const url = this.urlOf(endpoint);
     if (this.#isLenient || SOCKET.test(url)) return undefined;
     if (Number(HOST_AND_PORT.exec(url)?.[1]) <= 65_535) return undefined;
-    // The error may be logged, and a URL may hold a password.
+    // Hide any password in the URL, because the error may be logged.
     const named = endpoint.trim().replace(/[^/]*@/, "***@");
     return `the endpoint "${named}" is malformed: write it as ${FORMS}`;
   }

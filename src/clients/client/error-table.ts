@@ -101,7 +101,10 @@ const BY_CODE: Readonly<Record<Code, Meaning>> = {
   [Code.UNAUTHENTICATED]: refused("stop"),
 };
 
-/** Classifies an error. Unless the client has a password (`canLogIn`), a refused token is final. */
+/**
+ * Classifies an error. `canLogIn` says whether the client has a password. Without one it cannot
+ * replace a refused auth token, so that error is not retried.
+ */
 export function meaningOf(error: unknown, canLogIn: boolean): Meaning {
   if (!(error instanceof ClientError)) return unknown("stop");
   const row = BY_TEXT.find(([start]) => error.message.startsWith(start));

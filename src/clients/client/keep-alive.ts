@@ -1,13 +1,13 @@
 /**
- * Renews all leases on one stream, each after a third of its TTL. A lease is lost when the server
- * does not know it, or when its TTL runs out without a response.
+ * Renews all of a client's leases on one stream, each after a third of its TTL. A lease is lost
+ * when the server does not know it, or when its TTL runs out without a response.
  *
- * The TTL counts from when the grant or renewal was sent. The server starts counting later, so
- * `lost` fires before another client can acquire a lock that depends on the lease.
+ * The TTL counts from when the grant or renewal was sent. The server starts counting later, so the
+ * lease's `lost` signal fires before another client can acquire a lock that depends on the lease.
  *
- * The server ends the stream when it denies a renewal, and does not say which. The leases that were
- * unanswered are then renewed by separate calls, and each returns to the stream once such a call
- * succeeds.
+ * If the user lacks permission to renew one lease, the server ends the whole stream without saying
+ * which lease it was. The leases with unanswered renewals are then renewed by separate calls, and
+ * each returns to the stream once such a call succeeds.
  */
 import { errorText } from "#base";
 import { Code, errors } from "#errors";
@@ -45,7 +45,10 @@ export interface LeaseKeeper {
 /** How long to wait for the first renewal when the TTL is unknown. */
 const FIRST_RESPONSE_MS = 10_000;
 
-/** LeaseKeepAlive as a unary call of one request and one response, so that it is retried. */
+/**
+ * The streaming method LeaseKeepAlive, declared as a unary method. A single renewal then gets the
+ * same retries as a read.
+ */
 export const RENEW_ONCE: UnaryMethod<{ id: bigint }, LeaseKeepAliveResponse> = {
   ...STREAMS.leaseKeepAlive,
   repeat: "read",
@@ -101,12 +104,15 @@ class Keeper implements LeaseKeeper {
   }
 }
 
-/** The check interval for a TTL. A TTL of less than a second is treated as one second. */
+/**
+ * Returns how often to check whether a lease with this TTL is due for renewal or has expired. A TTL
+ * of less than a second is treated as one second.
+ */
 function tickMsOf(ttlSeconds = Number.POSITIVE_INFINITY): number {
   return Math.min(LEASE_TICK_MS, (Math.max(ttlSeconds, 1) * 1000) / LEASE_TICKS_MIN);
 }
 
-/** The interval at which the lease is checked. */
+/** Returns how often the client checks whether this lease is due for renewal or has expired. */
 export function tickMsFor(keeper: LeaseKeeper): number {
   return keeper instanceof Keeper ? keeper.tickMs : LEASE_TICK_MS;
 }

@@ -27,10 +27,16 @@ export const NEAR_MARGIN_MS = 10;
  */
 export const ROUND_TRIPS_KEPT = 6;
 export const ROUND_TRIPS_MIN = 3;
-/** Interval of probes: the minimum for a new or unhealthy endpoint, otherwise the maximum. */
+/**
+ * How often the client probes an endpoint's latency and health. The minimum interval applies to a
+ * new or unhealthy endpoint, and the maximum to all others.
+ */
 export const PROBE_MS_MIN = 1_000;
 export const PROBE_MS_MAX = 10_000;
-/** Limit on a probe. If exceeded: the endpoint is not preferred until a later probe succeeds. */
+/**
+ * Timeout of a request that probes an endpoint's latency and health. If exceeded: the endpoint is
+ * not preferred until a later probe succeeds.
+ */
 export const PROBE_TIMEOUT_MS = 3_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
@@ -98,7 +104,10 @@ export const LEASE_TICK_MS = 250;
 export const LEASE_TICKS_MIN = 8;
 /** Default TTL of a session's lease, the same as in etcd's clients. */
 export const SESSION_TTL_SECONDS_DEFAULT = 60;
-/** Number and interval of a watch stream's polls for the incarnation ID of a new cluster. */
+/**
+ * A newly created cluster has no incarnation ID yet, so a watch stream polls for it. These are the
+ * maximum number of polls and the interval between them.
+ */
 export const INCARNATION_POLLS_MAX = 60;
 export const INCARNATION_POLL_MS = 250;
 /** Backoff of an update after a conflict, doubling from minimum to maximum. */
@@ -109,13 +118,16 @@ export const INCREMENTS_MERGED_MAX = 100_000;
 /** Default TTL of the lease behind `withLock` and `lead`. */
 export const HOLD_TTL_SECONDS_DEFAULT = 15;
 /**
- * A lock is treated as lost when its lease has only this many check intervals left: one until the
- * next check, and one as a safety margin.
+ * Leases are checked periodically (see LEASE_TICK_MS). A lock is treated as lost when its lease has
+ * only this many check intervals left: one until the next check, and one as a safety margin.
  */
 export const HOLD_MARGIN_TICKS = 2;
 /** How long a call waits for an unneeded lease to be revoked. If exceeded: it returns anyway. */
 export const CLEANUP_MS_MAX = 2_000;
-/** How long the revocation of a key's old lease is retried. If exceeded: the lease expires. */
+/**
+ * A put with a TTL revokes the key's previous lease, and retries that for this long. If exceeded:
+ * the lease is left to expire.
+ */
 export const REVOKE_RETRY_MS_MAX = 300_000;
 /** Keys in one page of a live map's listing. */
 export const LIST_PAGE_KEYS = 1_000;

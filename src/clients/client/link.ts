@@ -78,7 +78,10 @@ export class Link {
   #openedMs = 0;
   #readySinceMs = 0;
   #isRetired = false;
-  /** Unary calls in flight, and the time of the last response (or of the first call). */
+  /**
+   * The number of unary calls in flight, and the time since which they have waited without any
+   * response.
+   */
   #calls = 0;
   #lastResponseMs = 0;
 

@@ -290,7 +290,7 @@ export const METHODS = {
   /** Lists, raises or clears alarms. */
   alarm: unary(
     "Maintenance/Alarm",
-    // Setting or clearing an alarm is idempotent.
+    // Raising or clearing an alarm twice has the same effect as doing it once.
     "idempotent",
     (request: AlarmRequest) => marshal(encodeAlarmRequest, request),
     (bytes): t.AlarmResponse => {

@@ -1,4 +1,4 @@
-/** The client library on Node's sockets, clocks and randomness. */
+/** Creates a client that uses Node's real sockets, clocks and randomness. */
 import { userPem } from "#base";
 import {
   bootClock,

@@ -161,9 +161,9 @@ function distanceOf({ handshakeMs }: Link, isFar: boolean): Distance {
 }
 
 /**
- * The time between probes of an endpoint. For a new or unhealthy endpoint it is half of
- * PROBE_MS_MIN, so that a probe is due at the next timer tick even if the tick comes slightly
- * early.
+ * Returns the time between probes of an endpoint. A healthy endpoint is probed without a pause
+ * until it has ROUND_TRIPS_MIN samples. Any other new or unhealthy endpoint is probed at each timer
+ * tick. Its interval is half a tick, so that a probe is due even if the tick comes slightly early.
  */
 function probeIntervalMs({ samples, isHealthy }: Distance): number {
   if (isHealthy && samples.length < ROUND_TRIPS_MIN) return 0;

@@ -1,6 +1,6 @@
 /**
- * Limits the request bytes in flight on one connection. A burst waits here, in order, because
- * HTTP/2 closes a connection that has too much data blocked by flow control.
+ * Limits the request bytes in flight on one connection. Further requests wait here, in order,
+ * because the HTTP/2 layer closes a connection that has too much data blocked by flow control.
  */
 import { SEND_BYTES_IN_FLIGHT_MAX, SEND_BYTES_SMALL, WAITING_CALLS_MAX } from "./limits.ts";
 

@@ -94,7 +94,7 @@ export class Session {
  */
 const CLAIMS = Symbol("claims");
 
-/** The session's claims that are not free, by key. */
+/** Returns the session's state for each lock or election key that it holds or waits for. */
 export function claimsOf(session: Session & { [CLAIMS]?: Map<string, Claim> }): Map<string, Claim> {
   return (session[CLAIMS] ??= new Map());
 }

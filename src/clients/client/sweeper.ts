@@ -3,9 +3,9 @@
  *
  * A request to join a lock's queue can be applied at any time after it has timed out, even after a
  * later call has acquired and released the lock. Its key has the session's lease, and would hold
- * the lock although no caller wants it. This cannot be prevented. So once a join has an unknown
- * outcome, the key is watched until the session ends, and deleted whenever its claim (claim.ts) is
- * free.
+ * the lock although no caller wants it. This cannot be prevented. So once such a request has an
+ * unknown outcome, the key is watched until the session ends. It is deleted whenever no call of the
+ * session holds or waits for the lock (see claim.ts).
  */
 import { bytesFromLatin1, type Key, withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
@@ -48,8 +48,8 @@ export class Sweepers {
   }
 
   /**
-   * Called when `session` claims the key. Stops another session's sweeper for that key, which would
-   * not see the claim and would delete the key.
+   * Called when `session` starts to wait for the lock key `id`. Stops another session's sweeper for
+   * that key, which would take the key for unwanted and delete it.
    */
   claimedBy(id: Key, session: Session): void {
     if (this.#entries.get(id)?.session !== session) this.#stop(id);
@@ -84,14 +84,18 @@ export class Sweepers {
     }
   }
 
-  /** Deletes the key if it exists without a claim. Otherwise waits until that may have changed. */
+  /**
+   * Deletes the lock key if it exists although no call holds or waits for the lock. Otherwise waits
+   * until that may have changed.
+   */
   async #sweep(id: Key, { session, nudge }: Sweeper, signal: AbortSignal): Promise<void> {
     const key = bytesFromLatin1(id);
     if (claimsOf(session).has(id)) return await untilAborted(nudge.promise, signal);
     const { header, kvs } = await this.#kv.get(key, { signal });
     if (claimsOf(session).has(id) || signal.aborted) return;
     if (kvs[0] !== undefined) {
-      // A call that claims the key from now on writes it again, which makes this comparison fail.
+      // Delete the key only if it is unchanged. A call that asks for the lock from now on writes
+      // the key again, so this delete cannot remove a key that is wanted.
       const isUnchanged = compare.modRevision(key, "=", kvs[0].modRevision);
       const txn = { compare: [isUnchanged], success: [op.delete(key)], failure: [] };
       await this.#kv.commit(txn, { signal, isRepeatable: true });

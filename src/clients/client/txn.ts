@@ -1,4 +1,7 @@
-/** Transactions: compares and operations as plain values, put together by a builder. */
+/**
+ * Describes a transaction's conditions and operations as plain values, and provides a builder that
+ * combines them.
+ */
 import type { Key } from "#base";
 import {
   type Compare as WireCompare,

@@ -34,7 +34,10 @@ export interface CallOptions {
   readonly failFast?: boolean | undefined;
 }
 
-/** A key-value pair. `value` is a view into the response; copy it to keep it for long. */
+/**
+ * A key-value pair. `value` shares its memory with the whole response, so copy it if you keep it
+ * for long.
+ */
 export interface KeyValue {
   /** The key, without the client's namespace. */
   readonly key: Buffer;
@@ -140,7 +143,10 @@ export interface UpdateOptions extends CallOptions {
    * `timeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
-  /** Runs the function again after a lost response. Set it only if applying it twice is safe. */
+  /**
+   * Calls the update function again if the response to its write is lost. Set this only if applying
+   * the update twice is safe.
+   */
   readonly isRepeatable?: boolean | undefined;
   /** The lease for the written keys, or 0n for none. By default each key keeps its lease. */
   readonly lease?: bigint | undefined;

@@ -1,7 +1,7 @@
 /**
- * One unary call with all its retries (FR-34), as error-table.ts decides them. Retries go to the
- * other endpoints first, then back off, all within the deadline. A member without a leader is
- * passed over while another may have one.
+ * Runs one unary call with all its retries (FR-34). error-table.ts decides which errors are
+ * retried. The call first tries the other endpoints and then backs off, all within its deadline. It
+ * skips a member that has no leader as long as another member may have one.
  */
 import { assert } from "#base";
 import { Code, errors } from "#errors";
@@ -412,7 +412,8 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     this.#isDone = true;
     offAbort(this.#options.signal, this);
     this.#timer?.cancel();
-    // A call with no timeout has no timer, but may still be waiting for a connection.
+    // Unregister the call even if it had no timer, because a call without a timeout may also be
+    // waiting for a connection.
     this.#core.balancer.stopWaiting(this);
   }
 }

@@ -76,7 +76,10 @@ export class ClientWatchHub implements WatchHost {
     if (this.#subscriptions.size === 0) this.#stop();
   }
 
-  /** Cancels a slow reader's watch on the server, so that it does not block the others. */
+  /**
+   * Pauses a watch whose reader is too slow, by canceling it on the server. It would otherwise
+   * block the other watches on the stream.
+   */
   park(subscription: Subscription): void {
     subscription.isParked = true;
     this.#cancel(subscription);
@@ -120,7 +123,8 @@ export class ClientWatchHub implements WatchHost {
   #cancel(subscription: Subscription): void {
     const { watchId } = subscription;
     subscription.watchId = 0;
-    // A watch whose create is still pending is cancelled in #created.
+    // If the server has not confirmed the watch yet, `#created` cancels it when the confirmation
+    // arrives.
     if (watchId !== 0 && this.#byId.delete(watchId)) this.#send({ kind: "cancel", watchId });
   }
 
@@ -165,15 +169,17 @@ export class ClientWatchHub implements WatchHost {
       // A failed assertion is a bug. Fail all watches, since they might miss events if they
       // resumed.
       if (error instanceof AssertionError) for (const one of this.#subscriptions) one.fail(failure);
-      // Do not report a cancellation. If closing the client caused it, all watches have ended.
+      // A cancellation is not a failure: either this hub canceled the stream itself, or the client
+      // was closed and all watches have already ended.
       if (failure.code !== Code.CANCELLED) return failure;
     }
     return undefined;
   }
 
   /**
-   * Whether `error` ends the watch. An established watch retries with new tokens indefinitely: its
-   * credentials have worked, so a refused token is due to a restart or an auth change.
+   * Whether `error` ends the watch. If its auth token is refused, a new watch logs in again at most
+   * LOGINS_MAX times. An established watch does so indefinitely: its credentials have worked
+   * before, so the refusal is due to a server restart or an auth change.
    */
   #isFinal(subscription: Subscription, error: unknown): boolean {
     const { remedy } = this.#core.meaningOf(error);
@@ -297,8 +303,8 @@ export class ClientWatchHub implements WatchHost {
   }
 
   /**
-   * Handles a watch that the server refused. The token is sent when a stream opens, so a new token
-   * needs a new stream.
+   * Handles a watch that the server refused, by failing or retrying it. A retry with a new auth
+   * token restarts the whole stream, because the token is sent only when a stream opens.
    */
   async #refused(subscription: Subscription, error: ClientError): Promise<void> {
     const core = this.#core;

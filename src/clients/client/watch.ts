@@ -74,7 +74,7 @@ export interface WatchBatch {
  * and watch from the revision after that read.
  */
 export class CompactedError extends ClientError {
-  /** The oldest revision that can still be watched. */
+  /** The oldest revision that can still be watched, or 0 if the server did not report it. */
   readonly compactRevision: number;
 
   /** Creates the error for a store that was compacted at `compactRevision`. */
@@ -191,7 +191,10 @@ export class Subscription implements Watch {
     this.resetDetector.advance(header.revision);
   }
 
-  /** A cheap linearizable read that any user who may watch these keys is permitted to make. */
+  /**
+   * A cheap linearizable read, used to learn the cluster's current revision. It reads the watch's
+   * first key, so any user who may create the watch may also make this read.
+   */
   get probe(): RangeRequest {
     return { ...rangeRequestOf("", { countOnly: true }, ""), key: this.#create.key };
   }
@@ -271,8 +274,9 @@ export class Subscription implements Watch {
   }
 
   /**
-   * Forwards a progress notification without advancing the resume revision. etcd 3.4.23 responds
-   * to a stream-wide progress request at once, even while events are pending.
+   * Passes a progress notification to the reader, if the reader asked for them. It does not advance
+   * the revision to resume from, because etcd 3.4.23 responds to a stream-wide progress request at
+   * once, even while events are pending.
    */
   tellProgress(header: ResponseHeader): void {
     if (this.#wantsProgress) this.#push({ kind: "progress", header, events: [] }, 0);

@@ -1,6 +1,6 @@
 /**
- * Fetches a member's pages: the cluster report that it has collected from its peers, and its
- * details.
+ * Fetches two of a member's HTTP health pages: the cluster report, which the member collects from
+ * its peers, and the details page, which describes the member itself.
  */
 import { assess, CLUSTER_REPORT_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
@@ -52,7 +52,10 @@ export async function findingsAt(
   return await Promise.any(asked).catch(() => leaderless);
 }
 
-/** Whether the request should carry the user's credentials. */
+/**
+ * Whether `url` is one of the detailed health pages. Requests for these should carry the user's
+ * credentials.
+ */
 export function isDetailsUrl(url: string): boolean {
   const [page = ""] = url.split("?");
   return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, CLUSTER_REPORT_PATH].some((path) =>

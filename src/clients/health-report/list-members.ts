@@ -65,7 +65,8 @@ export async function listMembers(
   } catch (error) {
     const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
     if (failures.some((failure) => isRefusal(failure, "UserEmpty"))) throw new CredentialsNeeded();
-    // Fail on wrong credentials: all calls would be refused, and members would seem leaderless.
+    // Do not fall back if the credentials are wrong. Every later call would be refused too, and the
+    // members would be reported as having no leader.
     if (failures.some(isOfWrongCredentials)) throw error;
     const pages = endpoints.map((url) =>
       fetchDetails(reader.get, url).then(parseSelfReport, () => undefined),
@@ -149,8 +150,8 @@ export async function waitingMembers(
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
     const faults = report?.faults.map(findingText) ?? [];
     if (faults.length > 0) return faults;
-    // A member gives its reason in capitals, as etcd does. An agent gives a lowercase sentence that
-    // already includes advice.
+    // A member gives its reason in capitals, as etcd does. A lowercase reason comes from `holdfast
+    // agent`, and already includes advice.
     if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
     // After a disk rollback, starting other members may not help: they may all be running already.
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";

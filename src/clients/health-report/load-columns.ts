@@ -1,4 +1,7 @@
-/** The columns in which `ctl top` and the console show the load. */
+/**
+ * The columns of the table in which `ctl top` and the console show the request load by client or by
+ * key prefix.
+ */
 import { humanBytes } from "#base";
 import type { LoadRates } from "./load.ts";
 

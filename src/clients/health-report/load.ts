@@ -1,4 +1,7 @@
-/** Asks every member for its load by client or by prefix, and adds the answers up as rates. */
+/**
+ * Fetches each member's request statistics, grouped by client or by key prefix, and adds them up
+ * into rates per second.
+ */
 import { parseJsonObject } from "#base";
 import type { ClusterMember } from "#client";
 import { array, type Infer, number, object, parseAs, string } from "#schema";
@@ -28,7 +31,7 @@ export interface LoadRates {
    * request is in progress on average.
    */
   readonly timeMsPerSecond: number;
-  /** The part of `timeMsPerSecond` that the requests spent in the queue. */
+  /** The part of `timeMsPerSecond` that the requests spent queued on the member. */
   readonly waitMsPerSecond: number;
 }
 
@@ -39,7 +42,7 @@ export interface LoadRow extends LoadRates {
 
 export interface MemberLoad {
   readonly name: string;
-  /** The length of the period that the member counted; 0 if it gave no counts. */
+  /** How many seconds the member's statistics cover; 0 if it returned none. */
   readonly seconds: number;
   /** Why the member's load statistics are missing or incomplete. */
   readonly problem?: string;
@@ -110,7 +113,7 @@ export async function pollLoad(
   };
 }
 
-/** The member's counts, or the reason why there are none. */
+/** Fetches one member's load statistics. If there are none, returns the reason as text. */
 async function pageOf(
   reader: ClusterReader,
   { clientUrls }: ClusterMember,

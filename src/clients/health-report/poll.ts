@@ -83,8 +83,8 @@ async function fetchAnswers(
     .flatMap(({ clusterReport }) => clusterReport ?? [])
     .filter(({ clusterId }) => clusterId === listed.clusterId.toString(16));
   const reached = first.filter(({ status }) => status !== undefined);
-  // If we reach a member that is not among our endpoints, we are not behind a tunnel, and should be
-  // able to reach every member.
+  // If a member that the user did not list as an endpoint is reachable, this process is not behind
+  // a tunnel. It should then be able to reach every member.
   const isInside = reached.some(
     ({ member }) => !member.clientUrls.some((url) => endpoints.includes(url)),
   );
@@ -97,7 +97,10 @@ async function fetchAnswers(
   return { polls, others, clusterReports, clusters, alarms, expected, closedStandbys };
 }
 
-/** Asks one member at its client URLs, which may be out of the caller's reach. Never rejects. */
+/**
+ * Fetches one member's health, status, metrics and cluster report from its client URLs. Never
+ * rejects, even if the URLs are unreachable.
+ */
 async function pollMember(
   reader: ClusterReader,
   member: ClusterMember,
@@ -135,9 +138,9 @@ async function firstClusterReport(reader: ClusterReader, member: ClusterMember):
 }
 
 /**
- * Polls one member again after no cluster report arrived in time. A member waits half of the
- * timeout for a silent host, and on a busy machine the concurrent handshakes can take the other
- * half. Polling a single member may still succeed.
+ * Polls one member again, after no member returned a cluster report in time. A member that collects
+ * the report waits half of the timeout for an unresponsive peer. On a busy machine, connecting to
+ * all members at once can take the other half, so polling a single member may still succeed.
  */
 async function withOneRetried(
   reader: ClusterReader,
@@ -197,7 +200,10 @@ async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoi
   return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
 }
 
-/** Checks that clients could reach each standby after its promotion. Any response is a success. */
+/**
+ * Returns the standbys whose client URLs do not respond. Clients could not reach such a standby
+ * after its promotion. Any response counts as a success.
+ */
 async function probeStandbys(
   reader: ClusterReader,
   clusterReports: readonly ClusterReport[],

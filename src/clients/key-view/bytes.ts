@@ -18,7 +18,10 @@ export function readableText(bytes: Uint8Array): string | undefined {
     : text;
 }
 
-/** Each line has an offset and sixteen bytes, in hex and in ASCII. */
+/**
+ * Formats the first DUMP_BYTES_MAX bytes as a hex dump. Each line has an offset and sixteen bytes,
+ * in hex and in ASCII.
+ */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   const hi = Math.min(bytes.length, DUMP_BYTES_MAX);

@@ -8,13 +8,16 @@ import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
 
 /** Keys per page. */
 export const PAGE_KEYS = 256;
-/** Keys per page with values. It is small because a value may be 1.5 MiB by default. */
+/**
+ * Keys per page when their values are read too. It is small because each value may be 1.5 MiB by
+ * default.
+ */
 const SIZED_KEYS = 64;
 
 export interface LevelEntry {
   /** The key, or the directory's prefix including the separator. */
   readonly path: Buffer;
-  /** The display name, relative to the level's path. */
+  /** The display name, relative to the directory that is being listed. */
   readonly name: string;
   readonly isDirectory: boolean;
 }
@@ -109,7 +112,7 @@ export class Level {
     if (!hasMore || last === undefined) this.#isOver = true;
     else {
       const from = last.isDirectory ? endOf(last.path) : Buffer.concat([last.path, ZERO]);
-      // No key can sort after this directory.
+      // An empty range end means that no key can sort after this subdirectory.
       if (from.length === 0) this.#isOver = true;
       this.#cursor = from;
     }

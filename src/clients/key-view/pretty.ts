@@ -1,4 +1,4 @@
-/** `get -w pretty`: human-readable key-value pairs. */
+/** Formats key-value pairs for a person to read, as `ctl get -w pretty` prints them. */
 import type { KeyValue, RangeResponse } from "#client";
 import { quote } from "#base";
 import { hexDump, readableText } from "./bytes.ts";

@@ -20,7 +20,10 @@ export interface RawField {
   readonly value: Value;
 }
 
-/** One line per field; undefined if `bytes` is not a valid message. */
+/**
+ * Formats a protobuf message, one field per line. Returns undefined if `bytes` is empty or not a
+ * valid message.
+ */
 export function prettyProtobuf(bytes: Buffer, paint: Paint, depth = 0): string | undefined {
   const fields = depth < DEPTH_MAX ? readFields(bytes) : undefined;
   if (fields === undefined || fields.length === 0) return undefined;

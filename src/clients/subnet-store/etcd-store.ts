@@ -1,4 +1,4 @@
-/** The Store on etcd's v3 API, through the client library. */
+/** Implements `Store`, the subnet logic's access to etcd, with the client library. */
 import { errorText } from "#base";
 import { type Client, ClientError, compare, type KeyValue, type Op, op } from "#client";
 import { Code } from "#errors";
@@ -28,8 +28,9 @@ export class EtcdStore implements Store {
   #isClosed = false;
 
   /**
-   * If `client` is a factory, a new client is made after each failure to connect, because the old
-   * client's reconnect backoff would delay the recovery from a data loss by seconds.
+   * `client` is a client to use, or a function that creates one. With a function, a new client is
+   * created after each failure to connect. The old client's reconnect backoff could take seconds,
+   * and hosts must restore their leases quickly when etcd comes back without its data.
    */
   constructor(client: Client | (() => Client), prefix: string) {
     this.#open = typeof client === "function" ? client : () => client;
@@ -139,7 +140,10 @@ export class EtcdStore implements Store {
     this.#dropClient();
   }
 
-  /** Ends the calls in progress. A client that was passed in stays open. */
+  /**
+   * Makes later calls fail. If the store created its own client, closes it, which also ends the
+   * calls in progress. A client that was passed in stays open.
+   */
   close(): void {
     this.#isClosed = true;
     this.#dropClient();
@@ -157,7 +161,8 @@ export class EtcdStore implements Store {
       return await run(client);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      // Reconnect after a timeout too: it is the only sign that this host's address has changed.
+      // Reconnect after a timeout too. If this host's IP address has changed, the connection is
+      // dead, and a timeout is the only sign of that.
       const isUnreachable =
         error.code === Code.DEADLINE_EXCEEDED ||
         (error.code === Code.UNAVAILABLE && error.detail !== undefined);

@@ -1,4 +1,7 @@
-/** A network as `holdfast subnet list` shows it. Plain data: it is also the JSON output. */
+/**
+ * Builds the report on a flannel network that `holdfast subnet list` shows. The report is also the
+ * command's JSON output, so it holds only plain data.
+ */
 import type { Client } from "#client";
 import { attempt, FormatError } from "./format/json-fields.ts";
 import { type SubnetLease, subnetsOverlap } from "./format/lease.ts";
@@ -39,9 +42,12 @@ export interface NetworkReport {
     readonly capacity: number;
   } | null;
   readonly configError: string | null;
-  /** Seconds for which new subnets are still withheld after a data loss; otherwise null. */
+  /**
+   * After etcd loses data, no new subnets are handed out for a while, so that hosts can restore
+   * their leases. This is the time left in that period, or null outside it.
+   */
   readonly graceSeconds: number | null;
-  /** In address order. */
+  /** The subnet leases, sorted by IPv4 address. */
   readonly leases: readonly LeaseReport[];
   readonly malformed: readonly { readonly key: string; readonly error: string }[];
 }

@@ -18,7 +18,7 @@ export type Condition =
   | { readonly key: string; readonly value: string }
   | { readonly key: string; readonly modRevision: number };
 
-/** Applied atomically if all its conditions hold. */
+/** A group of puts and deletes that is applied atomically if all its conditions hold. */
 export interface Write {
   readonly conditions: readonly Condition[];
   readonly puts?: readonly Pick<SubnetEntry, "key" | "value" | "leaseId">[];
@@ -45,7 +45,10 @@ export interface WatchHandler {
 /** The store cannot be reached, or rejected the request. */
 export class StoreError extends Error {}
 
-/** Reads are linearizable. Calls reject with StoreError. */
+/**
+ * Access to one network's keys in etcd. Reads are linearizable. A failed call rejects with
+ * StoreError.
+ */
 export interface Store {
   /** Reads all keys of the network, or only `key`. */
   list(key?: string): Promise<SubnetListing>;

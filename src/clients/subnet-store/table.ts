@@ -1,11 +1,14 @@
-/** The keys of one network at one revision, parsed. */
+/** A parsed in-memory copy of a flannel network's keys in etcd, as of one revision. */
 import { attempt, FormatError, JsonFields, required } from "./format/json-fields.ts";
 import { type SubnetLease, LEASES_PREFIX, parseLease } from "./format/lease.ts";
 import type { SubnetEntry, SubnetListing, StoreEvent } from "./store.ts";
 
 export const CONFIG_KEY = "config";
 export const EPOCH_KEY = "_meta/epoch";
-/** While this key exists, no new subnet is handed out. An etcd lease removes it. */
+/**
+ * While this key exists, no new subnet is handed out, so that hosts can restore their leases after
+ * etcd has lost data. The key is removed when its etcd lease expires.
+ */
 export const GRACE_KEY = "_meta/grace";
 
 /** A period in which etcd lost no data. A host that notices a data loss starts a new epoch. */

@@ -55,7 +55,8 @@ export function decide(
   if (reason !== undefined) return { action: "skip", key, reason };
   const modRevision = now?.modRevision ?? 0;
   if (earlier === undefined) return { action: "delete", key, value: EMPTY, lease, modRevision };
-  // Copy the value, since a view would keep its whole page in memory.
+  // Copy the value, because it shares memory with a whole page of keys and would keep that page
+  // from being freed.
   const value = Buffer.from(earlier.value);
   return { action: now === undefined ? "create" : "change", key, value, lease, modRevision };
 }

@@ -1,4 +1,7 @@
-/** Puts a span of keys back as it was, through the public API, for ctl and the console. */
+/**
+ * Reverts a range of keys to an earlier state, using only the public etcd API. `ctl undo` and the
+ * console use it.
+ */
 export { joinPairs } from "./join.ts";
 export { ForeignState, planUndo } from "./plan.ts";
 export {

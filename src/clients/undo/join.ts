@@ -1,4 +1,4 @@
-/** Walks through lists of pairs that are in key order, without holding them in memory. */
+/** Steps through sorted lists of key-value pairs side by side, without holding them in memory. */
 import type { Key } from "#base";
 import type { Pair } from "./types.ts";
 
@@ -22,7 +22,7 @@ function smaller(a: Key | undefined, b: Key | undefined): Key | undefined {
   return a === undefined || (b !== undefined && b < a) ? b : a;
 }
 
-/** A position in pairs that are in key order. */
+/** A forward-only cursor over key-value pairs that are sorted by key. */
 export class Cursor<P extends Pair> {
   readonly #pairs: AsyncIterator<P, undefined> | Iterator<P, undefined>;
   #next: P | undefined;

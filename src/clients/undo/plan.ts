@@ -60,7 +60,10 @@ function checkCommonPast(state: EarlierState, key: Key, earlier?: Pair, now?: Pa
 /** The earlier state is not from this cluster's past. The message gives the evidence. */
 export class ForeignState extends UndoRefused {}
 
-/** Returns a reader of mod revisions at `keepAfter`. It must be called with ascending keys. */
+/**
+ * Returns a function that looks up the mod revision that a key had at the revision `keepAfter`. The
+ * function must be called with keys in ascending order.
+ */
 function modRevisionReader({ cluster, span, keepAfter, onDeletesUnknown }: PlanOptions) {
   let cursor: Cursor<Pair> | undefined;
   let isCompacted = false;

@@ -5,7 +5,10 @@ import { Code } from "#errors";
 import { endOf } from "#key-view";
 import { type EarlierState, type Pair, type UndoRange, UndoRefused } from "./types.ts";
 
-/** The number of keys per page adapts to the size of the last page. */
+/**
+ * Page sizes for reading keys. The first page has `keysFirst` keys. Each later page aims for
+ * `bytes`, based on the size of the previous page, and has at most `keysMax` keys.
+ */
 const PAGE = { keysFirst: 16, keysMax: 4_000, bytes: 4 * 1024 * 1024 };
 
 export interface Cluster {

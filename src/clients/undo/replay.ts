@@ -1,6 +1,7 @@
 /**
- * Turns writes in revision order, as a snapshot holds them, into the resulting pairs in key order.
- * It is an external merge sort: sorted runs go to a spool, and the newest run wins for each key.
+ * Replays the writes in a snapshot, which are in revision order, and returns the resulting
+ * key-value pairs in key order. To limit memory, it uses an external merge sort: sorted runs go to
+ * a temporary file (spool.ts), and the newest run wins for each key.
  */
 import type { Key } from "#base";
 import { bytesOfItem, type Spool } from "./spool.ts";

@@ -27,7 +27,7 @@ export class Spool {
   #file: number | undefined;
   #fileBytes = 0;
 
-  /** No file is created until `memoryBytes` are used. */
+  /** The first `memoryBytes` of data stay in memory. Only the rest goes to a temporary file. */
   constructor(memoryBytes = MEMORY_BYTES) {
     this.#memoryBytes = memoryBytes;
   }

@@ -1,6 +1,9 @@
 import type { SkipReason, UndoStep } from "./types.ts";
 
-/** Counts steps by action, and skips by reason. */
+/**
+ * Counts the keys that an undo creates, changes, deletes or skips. Skipped keys are also counted by
+ * reason.
+ */
 export class Tally {
   create = 0;
   change = 0;

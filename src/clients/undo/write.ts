@@ -1,7 +1,7 @@
 /**
- * Applies a plan in transactions. Each change has its own guard (a comparison), so a concurrent
- * write causes only that key to be skipped. Servers do not publish their limits, so a refused
- * transaction is split in two and retried.
+ * Writes the changes of an undo in transactions. Each change applies only if its key is unchanged
+ * since it was planned, so a concurrent write causes only that key to be skipped. Servers do not
+ * publish their size limits, so a refused transaction is split in two and retried.
  */
 import { assert, bytesFromLatin1 as bytesOf } from "#base";
 import { ClientError, compare, isRefusal, op, type TxnParts } from "#client";
@@ -15,7 +15,7 @@ import type { UndoChange, SkipReason, UndoStep } from "./types.ts";
  */
 const CHANGES_MAX = 127;
 const BYTES_MAX = 1024 * 1024;
-/** The encoded size of a change's guard and operation, apart from key and value. */
+/** The encoded size of one change's comparison and operation, apart from its key and value. */
 const CHANGE_OVERHEAD_BYTES = 64;
 
 export class UndoWriter {

@@ -1,4 +1,4 @@
-/** How the command receives its configuration: environment variables and a JSON file. */
+/** Passes the configuration to the guarded command, in environment variables and a JSON file. */
 import { isUtf8 } from "node:buffer";
 import type { Permit } from "#client/guard";
 import { replaceFile } from "#host/replace-file";

@@ -1,7 +1,8 @@
 /**
- * Writes the heartbeat. Each heartbeat is a compare-and-swap on the previous one, which also elects
- * a single writer: a standby takes over when heartbeats stop, and a writer whose compare-and-swap
- * fails becomes a standby.
+ * Keeps rewriting the heartbeat key, by which guards with `--method heartbeat` tell that their
+ * local member is up to date. Each write is a compare-and-swap on the previous write. That also
+ * elects a single writer if several run: a standby takes over when heartbeats stop, and a writer
+ * whose compare-and-swap fails becomes a standby.
  */
 import {
   type Beat,

@@ -21,7 +21,10 @@ const OWN = [
 ];
 /** After the guard receives one of these signals, it does not restart the command. */
 const FINAL = [S.SIGTERM, S.SIGINT, S.SIGQUIT];
-/** A terminal sends these to a whole process group. */
+/**
+ * Signals that are forwarded to the command's whole process group, because a terminal would send
+ * them to the whole group too.
+ */
 const TO_GROUP = [S.SIGINT, S.SIGQUIT, S.SIGWINCH, S.SIGTSTP, S.SIGCONT];
 
 export const FORWARDED_SIGNALS: readonly number[] = [...new Set(Object.values(S))]

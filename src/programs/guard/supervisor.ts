@@ -1,4 +1,7 @@
-/** Decides when `holdfast guard run` starts, signals and stops its command. It does no I/O. */
+/**
+ * Decides when `holdfast guard run` starts, signals and stops its command. All I/O goes through the
+ * injected client and runner.
+ */
 import { assert } from "#base";
 import {
   type Denial,
@@ -95,7 +98,10 @@ export class Supervisor {
   readonly monitor: GuardMonitor;
   readonly stops = new Map<StopReason, number>();
   starts = 0;
-  /** Resolves when the command is gone for good and the registration is removed. */
+  /**
+   * Resolves when the command has exited for the last time, and the guard has tried to remove its
+   * registration from the cluster.
+   */
   readonly outcome: Promise<GuardOutcome>;
   readonly #runtime: GuardRuntime;
   readonly #options: SupervisorOptions;

@@ -1,4 +1,7 @@
-/** Waits until no guard can still be running on values older than a revision. It does no I/O. */
+/**
+ * Performs a switchover: after a configuration change, it waits until no guard can still be running
+ * on the older values. All I/O goes through the injected client.
+ */
 import {
   boundMsOf,
   describeFailure,
@@ -37,7 +40,7 @@ export interface PendingGuard {
 export interface SwitchProgress {
   readonly revision: number;
   readonly pending: readonly PendingGuard[];
-  /** Guards that did not respond, but whose staleness bound has passed, so they have stopped. */
+  /** Guards that did not respond, but have had enough time to stop their work by themselves. */
   readonly waitedOut: readonly RegisteredGuard[];
   /** Time left to wait for guards whose registration a wipe or restore may have erased. */
   readonly forgottenMs: number;
@@ -47,8 +50,8 @@ export interface SwitchProgress {
 export interface SwitchOptions {
   readonly registryPrefix: string;
   /**
-   * How long to wait for guards whose registrations were erased by a restore. Default: the longest
-   * staleness bound, at least 30 s.
+   * How long to wait for guards whose registrations a restore may have erased. Default: the longest
+   * time that any registered guard may run on stale values, and at least 30 s.
    */
   readonly forgottenBoundMs?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -101,8 +104,8 @@ export class Switcher {
   async wait(switchover: Switchover): Promise<SwitchProgress> {
     const { clock } = this.#runtime;
     let registry = await this.#read(switchover);
-    // Start the countdown of each guard's staleness bound. The switchover's revision is committed
-    // by now, so a guard can have read older values only before this time.
+    // Each guard may run on stale values only for a limited time. Count that time from now: the
+    // change is already committed, so no later read can confirm the older values.
     const beganAtMs = clock.monotonicMs();
     const { barrier } = registry;
     if (barrier.modRevision <= switchover.revision) {
@@ -149,7 +152,10 @@ export class Switcher {
     resetDetector.advance(header.revision);
   }
 
-  /** Records that the wait for guards erased by a restore is over, so later switchovers skip it. */
+  /**
+   * A restore may have erased the registrations of running guards. This records that those guards
+   * have had `ageMs` to stop, so that later switchovers need not wait for them again.
+   */
   async #markSettled(
     { incarnation, settledMs, barrier }: GuardRegistry,
     ageMs: number,
@@ -194,8 +200,9 @@ function resetError(cause: string): SwitchError {
 }
 
 /**
- * The longest time that any registered guard may run on stale values. The same bound is assumed for
- * guards whose registrations a restore has erased.
+ * Returns the longest time that any registered guard may run on stale values, but at least
+ * FORGOTTEN_BOUND_MS_DEFAULT. The same bound is assumed for guards whose registrations a restore
+ * has erased.
  */
 function longestBoundMs({ guards }: GuardRegistry): number {
   return guards.reduce(

@@ -12,7 +12,10 @@ interface Point {
   readonly revision: number;
 }
 
-/** The JSON form of one timeline. Each gap excludes its `after` and `before` points. */
+/**
+ * The backups of one timeline, as `backup list -w json` prints them. `ranges` can be restored. A
+ * gap lies between two ranges, and excludes its `after` and `before` points.
+ */
 interface Listed {
   readonly incarnation: string;
   /** The value of `--incarnation` that selects this timeline. */

@@ -1,4 +1,4 @@
-/** The flags that select a backup location, and a state in it. */
+/** The flags that select a backup location, and the revision or time to restore from it. */
 import { checkLocation, type RestoreTarget } from "#backup";
 import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, singleFlag, textFlag } from "#cli";
 import { hostDisk, systemClock } from "#host";

@@ -1,4 +1,7 @@
-/** `backup verify`: restores from a backup location into a scratch directory, and removes that. */
+/**
+ * `backup verify`: tests a backup location by restoring from it into a temporary directory, which
+ * is then removed.
+ */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openLmdbBackend } from "#backend";
@@ -20,7 +23,7 @@ import type { UtlCommand } from "./types.ts";
 
 interface Verified {
   readonly revision: number;
-  /** The time of the last file that the restore used. */
+  /** The timestamp of the newest backup file that the restore used. */
   readonly timeMs: number;
   readonly keys: number;
   readonly files: number;

@@ -1,6 +1,6 @@
 /**
- * `hashkv`: the hash that members compare (UT-05), of a snapshot, of etcd's `member/snap/db`, or of
- * the data directory of a stopped member.
+ * `hashkv`: computes the key-value hash that members compare to detect corruption (UT-05). It reads
+ * a snapshot, etcd's `member/snap/db`, or the data directory of a stopped member.
  */
 import { statSync } from "node:fs";
 import { closing } from "#base";

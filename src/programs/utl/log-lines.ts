@@ -1,4 +1,4 @@
-/** Lines of JSON on stderr, as etcd's logger writes them. */
+/** Writes log lines to stderr in the JSON format of etcd's logger. */
 import { systemClock } from "#host";
 import type { CliOutput } from "#cli";
 

@@ -23,7 +23,10 @@ export interface OfflineOptions {
   readonly timeoutMs: number;
   /** Opens the store read-only. */
   readonly isReadOnly: boolean;
-  /** Whether to compress the values that are written. Default: if the store has format 2. */
+  /**
+   * Whether to compress the values that are written. By default they are compressed if the store
+   * already has format 2, the format that allows compression.
+   */
   readonly compresses?: boolean | undefined;
 }
 
@@ -50,8 +53,8 @@ export async function withStore<T>(
       : await openLmdbBackend({ directory: paths.store, compresses });
     return await closing(backend, () => work(backend, paths));
   } finally {
-    // Restore the ownership: even a read-only open creates files that the member must be able to
-    // write.
+    // Give the files back to the owner of the member directory. This tool may run as root, and even
+    // a read-only open creates files that the member must be able to write.
     giveOwner(member, `${member}/store`);
     giveOwner(member, `${member}/format`);
     await lock.release();

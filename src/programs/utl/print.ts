@@ -6,11 +6,11 @@ const BAD_FORMAT_EXIT = 3;
 
 /** A field of a result, with its name in each format. */
 export interface ResultField {
-  /** The name in `json`. */
+  /** The field's name with `-w json`. */
   readonly key: string;
-  /** The name in `fields`. */
+  /** The field's name with `-w fields`. */
   readonly label: string;
-  /** The name in `table`. */
+  /** The field's column heading with `-w table`. */
   readonly column: string;
   readonly value: string | number;
   /** The text for `simple` and `table`, if it differs from the value. */
@@ -19,7 +19,7 @@ export interface ResultField {
 
 export type Printer = (fields: readonly ResultField[]) => string;
 
-/** Throws CliError for an unknown format. */
+/** Returns the printer for a --write-out format. Throws CliError for an unsupported format. */
 export function printerOf(format: string): Printer {
   switch (format) {
     case "simple":

@@ -148,8 +148,9 @@ async function checkInput(location: string | undefined, snapshotPath: string): P
 }
 
 /**
- * Derives the cluster token from the file's checksum, if it has one. The token is the same on every
- * host but differs from the lost cluster's, so a returning old member has the wrong IDs.
+ * Derives the cluster token from the snapshot file's checksum, if it has one. Every host that
+ * restores the file gets the same token, but it differs from the lost cluster's token. Cluster and
+ * member IDs derive from the token, so an old member that comes back cannot join the new cluster.
  */
 async function tokenOf(snapshotPath: string): Promise<string> {
   return closing(hostDisk.open(snapshotPath, "read"), async (file) => {
@@ -158,7 +159,7 @@ async function tokenOf(snapshotPath: string): Promise<string> {
   });
 }
 
-/** The restore options that do not depend on the source. */
+/** Returns the restore options that are the same for a snapshot file and for scheduled backups. */
 function newMemberOf(flags: Flags) {
   const name = flags.text("name");
   const members = parseInitialCluster(flags.text("initial-cluster"));

@@ -1,4 +1,7 @@
-/** What `snapshot restore` accepts besides a plain snapshot: compressed files and store files. */
+/**
+ * Checks the input of `snapshot restore`, and converts a compressed snapshot or a Holdfast store
+ * file into a plain snapshot.
+ */
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Readable, Transform } from "node:stream";
@@ -36,7 +39,10 @@ export function refusePipe(path: string): void {
   }
 }
 
-/** Throws CliError if `path` is a pipe or a directory, with advice that fits what it is. */
+/**
+ * Throws CliError if `path` is an S3 URL, a pipe or a directory instead of a snapshot file. The
+ * error says what to do in each case.
+ */
 export async function refuseNonFile(path: string): Promise<void> {
   if (isS3Url(path)) {
     throw new CliError("to restore from a bucket, give s3://BUCKET/PREFIX with --from");

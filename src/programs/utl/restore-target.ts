@@ -1,4 +1,8 @@
-/** The directories that a restore fills: checked, locked, and handed to the service's user. */
+/**
+ * Prepares the data and WAL directories for a restore, and locks them while it runs. The restored
+ * files then get the owner of the data directory (or of its parent, if it is new), so that the
+ * member can use them after a restore by root.
+ */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { checkRestorePlace } from "#datadir";
@@ -12,7 +16,10 @@ import {
   type MemberDirectories,
 } from "#host";
 
-/** Runs `restore` while no member can start there. A failure leaves no new directory behind. */
+/**
+ * Runs `restore` with the target directories locked, so that no member can start on them. After a
+ * failure, directories that were created here are removed if they are empty.
+ */
 export async function withRestoreTarget<T>(
   target: MemberDirectories,
   restore: () => Promise<T>,

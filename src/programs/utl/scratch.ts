@@ -1,4 +1,7 @@
-/** A temporary directory. It may hold decrypted data, so it is removed at a signal or exit too. */
+/**
+ * Provides a temporary directory for a command. It may hold decrypted data, so it is also removed
+ * if the process exits early or is interrupted by a signal.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CliError } from "#cli";
@@ -8,7 +11,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 export interface ScratchPlace {
   readonly parent: string;
-  /** The command, for the directory's name. */
+  /** The command's name, which becomes part of the temporary directory's name. */
   readonly name: string;
   /** Advice for error messages on how to choose another parent directory. */
   readonly remedy: string;

@@ -16,8 +16,9 @@ export async function copyStoreFile(from: string, to: string): Promise<void> {
 }
 
 /**
- * Writes the store at `path` as a snapshot without a checksum, in a directory that the caller
- * removes. Throws DirectoryInUse if a member is running on that store.
+ * Converts the store file at `path` into a snapshot without a checksum. Temporary files are created
+ * next to `snapshotPath`, so the caller must remove that directory afterwards. Throws
+ * DirectoryInUse if a member is running on the store.
  */
 export async function writeStoreAsSnapshot(path: string, snapshotPath: string): Promise<void> {
   const source = dirname(realpathSync(path));

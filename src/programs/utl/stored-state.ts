@@ -32,7 +32,7 @@ const REVISION_BYTES = 17;
 
 export interface StoredState {
   readonly revision: number;
-  /** Undefined in a snapshot of etcd. */
+  /** The cluster's incarnation ID. Undefined if etcd wrote the snapshot. */
   readonly incarnation: string | undefined;
   readonly memberIds: readonly bigint[];
   /** The writes to the wanted keys up to `revision`, oldest first. */

@@ -6,7 +6,7 @@ export const DATA_DIR_FLAG: FlagSpec = {
   isRequired: true,
 };
 
-/** A non-negative decimal number; read it with readDecimal. */
+/** Declares a flag that takes a non-negative decimal integer. Read it with `readDecimal`. */
 export function decimalFlag(name: string, help: string): FlagSpec {
   return { ...textFlag(name, "", help), valueName: "number" };
 }
@@ -22,7 +22,10 @@ export function readDecimal(flags: Flags, name: string): number {
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)((?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d))$/;
 const TIME_FORMS = 'a time such as 2026-11-21T15:04:05Z, with its time zone, or "10m ago"';
 
-/** RFC 3339 with a time zone, or `10m ago`, in milliseconds since the epoch. */
+/**
+ * Reads a flag as a time, in milliseconds since the Unix epoch. Accepts RFC 3339 with a time zone,
+ * or a relative time such as `10m ago`.
+ */
 export function readTime(flags: Flags, name: string, nowMs: number): number {
   const text = flags.text(name);
   const ago = /^(\d\S*) +ago$/.exec(text)?.[1];

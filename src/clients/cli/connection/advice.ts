@@ -1,6 +1,6 @@
 /**
- * Prefixes each `holdfast ctl` command in advice with the ETCDCTL_* variables that it needs to
- * connect, so that the operator can paste it.
+ * Completes the `holdfast ctl` commands that a report suggests to the operator. Each gets the
+ * ETCDCTL_* variables that it needs to connect, so that it can be pasted into a shell.
  */
 import { mapStrings, shellLine } from "#base";
 import { variableOf } from "../environment.ts";

@@ -1,4 +1,7 @@
-/** One HTTP/1.1 request, a GET by default, with a time limit and Go's error messages. */
+/**
+ * Sends one HTTP/1.1 request, a GET by default, with a time limit. Errors are worded as in Go, so
+ * that they match the output of etcd's tools.
+ */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { TlsOptions } from "#client";
 

@@ -49,8 +49,8 @@ export async function openClient(
     receiveBytesMax: orDefault(flags.count("max-recv-bytes")),
     userAgent: "etcdctl",
     likeEtcdctl: true,
-    // Time spent waiting for a request rate quota counts toward the timeout only if the user set
-    // --command-timeout.
+    // The client waits and retries when it exceeds the server's request rate quota. That wait
+    // counts toward the timeout only if the user set --command-timeout.
     waitsForQuota: !flags.isGiven("command-timeout"),
     ...overrides,
   });

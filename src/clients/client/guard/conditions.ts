@@ -1,4 +1,4 @@
-/** Checks and comparisons of the guarded values. */
+/** Checks the values of a guard's keys against its conditions, and detects changes in them. */
 import { parseJson } from "#base";
 import { type Denial, deny, type GuardCondition, type GuardValues } from "./types.ts";
 

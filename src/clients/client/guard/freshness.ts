@@ -1,4 +1,7 @@
-/** Computes from a guard's reads how old its configuration may be, and why it is stale. */
+/**
+ * Tracks a guard's reads, to compute how old the values that it has read may be. When they are too
+ * old to use, it also works out the likely cause.
+ */
 import { type ClusterResetError, ResetDetector } from "../cluster-reset.ts";
 import { sameValues } from "./conditions.ts";
 import { HeartbeatTracker } from "./heartbeat.ts";

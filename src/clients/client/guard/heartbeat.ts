@@ -1,5 +1,6 @@
 /**
- * Bounds the age of a local read by the heartbeat key in it, without comparing wall clocks.
+ * Computes how stale a read from the local member may be, without comparing wall clocks. Each read
+ * includes a heartbeat key, which `holdfast guard beat` keeps rewriting. One such write is a beat.
  *
  * A writer sends each beat no sooner than `periodMs` after it saw the previous beat committed, and
  * adds that period to `elapsedMs`. Suppose that a linearizable read sent at time t saw beat A. The
@@ -32,7 +33,10 @@ export function parseBeat(kv: KeyValue | undefined): Beat | undefined {
 /** The heartbeat counts as stalled when it has not advanced for this many periods. */
 const STALLED_PERIODS = 2;
 
-/** Bounds the age of local reads by their heartbeats. Reads must be given in revision order. */
+/**
+ * Computes how stale each read may be from the heartbeat value that it returned. Reads must be
+ * given in revision order.
+ */
 export class HeartbeatTracker {
   /** The newest beat seen. */
   beat: Beat | undefined = undefined;

@@ -61,7 +61,7 @@ export class GuardMonitor {
   #stopWatching: (() => void) | undefined = undefined;
   #timer: Timer | undefined = undefined;
   #checked: { values: GuardValues; denial: Denial | undefined } | undefined = undefined;
-  /** Why the last lease was lost. Kept until a request on a new lease succeeds or fails. */
+  /** Why the guard last lost its lease. Cleared when a later read succeeds or a request fails. */
   #loss: Denial | undefined = undefined;
   #failure: unknown = undefined;
   #state: GuardState = "waiting";
@@ -220,7 +220,8 @@ export class GuardMonitor {
     const verdict = this.verdict();
     const wantsLock = verdict.isPermitted || LOCK_REASONS.has(verdict.reason);
     if (this.#session?.hasAskedForLock === true && !wantsLock && this.#state === "waiting") {
-      // Drop the whole lease, not just the lock key, so no delayed request can take the lock again.
+      // The guard has asked for the lock but can no longer use it. Revoke the whole lease, not just
+      // the lock key, so that no delayed request can take the lock again.
       this.#loseSession(verdict);
     }
     const session = this.#session;
@@ -283,7 +284,7 @@ export class GuardMonitor {
     const { client } = this.#runtime;
     const ttlSeconds = Math.ceil(withMargin(this.#leaseMs + this.#options.stopMs) / 1000);
     const { id } = await client.lease.grant(ttlSeconds, call);
-    // If an earlier grant attempt has already succeeded, this extra lease expires unused.
+    // Attempts can overlap. If another has already granted a lease, this one expires unused.
     if (this.#session === undefined && !this.#isClosed) {
       this.#session = new GuardSession(client, this.#options, id, sentAtMs);
       this.#scheduleOf("renew").dueMs = sentAtMs + this.#leaseMs / 4;

@@ -9,8 +9,9 @@ import type { GuardMethod } from "./types.ts";
 export const REGISTRY_PREFIX_DEFAULT = "/holdfast/guard/";
 
 /**
- * How long a switchover waits for guards whose registration a wipe or restore may have erased. It
- * covers the default `--max-stale` and `--kill`.
+ * A wipe or restore can erase the registrations of guards whose work is still running. A switchover
+ * waits this long for such work to stop. That is enough for the default `--max-stale` and `--kill`
+ * of `holdfast guard`.
  */
 export const FORGOTTEN_BOUND_MS_DEFAULT = 30_000;
 

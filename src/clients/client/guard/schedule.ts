@@ -1,4 +1,7 @@
-/** Events that trigger a request are coalesced for this long. */
+/**
+ * When an event triggers a request, the request is sent at least this long after the previous one,
+ * so that a burst of events causes few requests.
+ */
 const TRIGGER_GAP_MS = 20;
 
 /**
@@ -46,7 +49,10 @@ export class Schedule {
     };
   }
 
-  /** Makes the request due now, even if an attempt that is already in flight then succeeds. */
+  /**
+   * Makes the request due now, or TRIGGER_GAP_MS after the last attempt began if that is later. It
+   * stays due even if an attempt that is already in flight then succeeds.
+   */
   trigger(): void {
     this.#triggers += 1;
     this.dueMs = Math.min(this.dueMs, this.#sentMs + TRIGGER_GAP_MS);

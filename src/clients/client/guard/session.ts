@@ -25,7 +25,10 @@ export interface Reading extends Snapshot {
 export class GuardSession {
   readonly lease: bigint;
   readonly registrationKey: string;
-  /** The lock's key. It follows etcd's lock recipe, so `etcdctl lock` waits in the same queue. */
+  /**
+   * This guard's key in the lock's queue. It is named as etcd's clients name theirs, so `etcdctl
+   * lock` waits in the same queue.
+   */
   readonly lockKey: string | undefined;
   /** When the last successful grant or renewal was sent. */
   renewedAtMs: number;

@@ -1,4 +1,7 @@
-/** What the patterns need of a client, and the helpers that they share. */
+/**
+ * The client interface and helpers shared by the patterns: higher-level operations such as
+ * `kv.update`, `withLock` and `liveMap`.
+ */
 import type { Key } from "#base";
 import type { Entropy } from "#io";
 import { offAbort, onAbort } from "../abort.ts";
@@ -18,8 +21,10 @@ export interface PatternContext {
 
 /**
  * Returns a controller that is also aborted by `signal` and by closing the client. Abort it when
- * the work is done, which detaches it from both. `AbortSignal.any` would leave an entry in a
- * long-lived signal for each call on Node.js 20.
+ * the work is done, which detaches it from both.
+ *
+ * `AbortSignal.any` is not used because on Node.js 20 each call leaks memory for as long as
+ * `signal` lives.
  */
 export function scopeOf(core: Core, signal: AbortSignal | undefined): AbortController {
   const scope = new AbortController();

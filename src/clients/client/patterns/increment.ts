@@ -1,6 +1,7 @@
 /**
- * Counters. One client's queued increments of a key are batched into one transaction. Each call
- * still gets the sum that it would have got alone, and keeps its own timeout and signal.
+ * Implements `kv.increment`. One client's queued increments of a key are batched into one
+ * transaction. Each call still gets the sum that it would have got alone, and keeps its own timeout
+ * and signal.
  */
 import { assert, type Key } from "#base";
 import { sleep, type Timer } from "#io";
@@ -140,7 +141,7 @@ class Batch {
     this.#turn.end();
   }
 
-  /** Makes one attempt, and returns false after a conflict. */
+  /** Tries once to write the new sum. Returns false if another writer changed the key first. */
   async #write(): Promise<boolean> {
     const change = ([value]: (Buffer | undefined)[]) => [this.#sumAll(value)];
     const isWritten = (await this.#updater.attempt([this.#key], change, this.#run)) !== undefined;
@@ -184,8 +185,9 @@ class Batch {
   }
 
   /**
-   * Handles a call's timeout. The batch's requests use the longest timeout of its calls, so once
-   * the batch has begun, a call with a shorter timeout needs its own timer.
+   * Handles a call's timeout. A call that is still queued fails. Once the batch has begun, its
+   * requests use the longest timeout of its calls. A call with a shorter timeout then gets that
+   * much time again, and fails alone if the batch has not finished by then.
    */
   #expire(call: Increment): void {
     if (!this.#hasBegun) this.#leave(call, timedOutInQueue([this.#key]));

@@ -1,4 +1,7 @@
-/** A copy of a prefix that a watch keeps up to date, and that is listed again if the watch ends. */
+/**
+ * An in-memory copy of the keys under a prefix. A watch keeps it up to date, and the keys are
+ * listed again if the watch ends.
+ */
 import { assert, endOfPrefix } from "#base";
 import { isRevisionGone, ResetDetector } from "../cluster-reset.ts";
 import { keyOf } from "../kv-messages.ts";
@@ -69,7 +72,10 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     return this.#revision;
   }
 
-  /** Why the map cannot list or watch its keys, until a retry succeeds. Not set by a disconnect. */
+  /**
+   * The error that keeps the map from listing or watching its keys. It is cleared when a retry
+   * succeeds. A lost connection alone does not set it.
+   */
   get error(): Error | undefined {
     return this.#error;
   }
@@ -215,8 +221,8 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   #set(key: string, value: Buffer | undefined): void {
     for (const { changed } of this.#readers) {
       const existed = changed.get(key) ?? this.#values.has(key);
-      // Forget a key that was created and deleted between two reads. That limits `changed` to the
-      // keys of the old and the new map.
+      // Do not report a key that was created and deleted between two iterations of the reader's
+      // loop. Otherwise `changed` could grow without limit for a slow reader.
       if (value === undefined && !existed) changed.delete(key);
       else changed.set(key, existed);
     }

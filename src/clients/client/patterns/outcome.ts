@@ -1,4 +1,4 @@
-/** Tells a write that certainly failed from one that may have been applied. */
+/** Distinguishes a write that certainly failed from a write that may have been applied. */
 import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
 import type { UnaryOptions } from "../unary-call.ts";
 

@@ -13,9 +13,12 @@ export interface Turn {
   readonly ready: Promise<unknown>;
   /** Whether no later update is queued for any of this update's keys. */
   isLast(): boolean;
-  /** Starts the turn. It ends after `limitMs` at the latest, even if the update never returns. */
+  /**
+   * Marks this update as running. The next update of its keys may start after `limitMs` at the
+   * latest, even if this update never returns.
+   */
   begin(limitMs: number): void;
-  /** Ends the turn, or gives up the wait for it. */
+  /** Lets the next update run. Call it when this update finishes or stops waiting. */
   end(): void;
 }
 

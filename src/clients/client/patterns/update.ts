@@ -231,7 +231,7 @@ export function timedOutInQueue(keys: Buffer[]): ClientError {
   return timedOut(Code.DEADLINE_EXCEEDED, keys, "behind this client's earlier updates");
 }
 
-/** The error of an update that has no time for another attempt. */
+/** Returns the error for an update that hit a conflict and has no time left to try again. */
 export function conflicted(keys: Buffer[], conflicts: number, run: Run): ClientError {
   if (run.mayBeApplied) return deadlineExceeded();
   return timedOut(Code.ABORTED, keys, `after ${conflicts} conflicts`);

@@ -1,6 +1,6 @@
 /**
- * Decodes a Kubernetes object's protobuf into the tree that its JSON has. A field that the schema
- * lacks, or that does not decode as its type, is kept under its number.
+ * Decodes a Kubernetes object from protobuf into the same structure as its JSON form. A field that
+ * the schema lacks, or that does not decode as its type, is kept under its field number.
  */
 import { parseJson } from "#base";
 import { readableText } from "../bytes.ts";
@@ -136,7 +136,10 @@ function decodeJson(bytes: Buffer): DecodedValue | undefined {
   return isExact ? tree : bytes.toString();
 }
 
-/** A value without a schema: text if it is printable, else a message if it parses, else hex. */
+/**
+ * Decodes a field whose type is unknown. Bytes become text if they are printable, otherwise a
+ * message if they parse as one, and otherwise hex.
+ */
 function guess(value: Value, depth: number): DecodedValue {
   if (value.kind === "number") return value.value;
   const { bytes } = value;

@@ -1,9 +1,10 @@
 /**
  * The protobuf schemas of Kubernetes' built-in kinds, parsed from schema-table.ts on first use.
  *
- * Both tables are words separated by white space. A kind is `apps/v1/Deployment:Message`. A message
- * is its name, followed by its fields as `number:name:type`. A type may end in `[]` for a list,
- * `{}` for a map, or `?` if JSON omits its zero value.
+ * That file has two strings of words separated by white space. In KINDS, each word maps a kind to
+ * its message: `apps/v1/Deployment:Message`. In MESSAGES, a message's name is followed by its
+ * fields as `number:name:type`. A type may end in `[]` for a list, `{}` for a map, or `?` if JSON
+ * omits its zero value.
  */
 import { KINDS, MESSAGES } from "./schema-table.ts";
 

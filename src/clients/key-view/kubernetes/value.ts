@@ -23,7 +23,10 @@ export function kubernetesKind(value: Buffer): string | undefined {
   return envelopeOf(value)?.kind;
 }
 
-/** YAML with no final newline. Undefined unless kube-apiserver wrote `value` in a binary format. */
+/**
+ * Formats a Kubernetes protobuf object as YAML, without a final newline. An encrypted or damaged
+ * object gets a note that says so. Returns undefined for any other value.
+ */
 export function prettyKubernetes(value: Buffer, paint: Paint): string | undefined {
   const encrypted = ENCRYPTED.exec(value.toString("latin1", 0, ENCRYPTED_PREFIX_BYTES_MAX));
   if (encrypted !== null) {

@@ -30,7 +30,7 @@ export function formatAddress(family: Family, value: bigint): string {
   return new SocketAddress({ address, family: "ipv6" }).address;
 }
 
-/** The block of that length which contains `value`. */
+/** Returns the CIDR block with this prefix length that contains the address `value`. */
 export function cidrOf(family: Family, value: bigint, prefixLength: number): Cidr {
   const size = blockSize(family, prefixLength);
   const first = value - (value % size);
@@ -91,7 +91,10 @@ export function parseHostAddress(text: unknown, family: Family): string | undefi
   return isMulticast || parsed.address === "255.255.255.255" ? undefined : parsed.address;
 }
 
-/** Parses a unicast MAC address into lower case. Rejects all zeros, which VXLAN uses to flood. */
+/**
+ * Parses a unicast MAC address into lower case. Rejects the all-zero address, which VXLAN reserves
+ * for traffic to unknown destinations.
+ */
 export function parseMac(text: unknown): string | undefined {
   if (typeof text !== "string" || !/^[\da-f][02468ace](:[\da-f]{2}){5}$/i.test(text)) {
     return undefined;

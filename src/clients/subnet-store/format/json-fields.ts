@@ -33,7 +33,10 @@ export class JsonFields {
     return this.#fields.get(name.toLowerCase())?.value ?? undefined;
   }
 
-  /** Converts a field that is set. `convert` returns undefined to reject it. */
+  /**
+   * Returns the field `name` as converted by `convert`, or undefined if it is not set. If `convert`
+   * returns undefined, throws a FormatError that says the field must be `expected`.
+   */
   read<T>(name: string, expected: string, convert: (value: unknown) => T | undefined) {
     const value = this.get(name);
     if (value === undefined) return undefined;

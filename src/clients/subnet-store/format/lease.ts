@@ -35,11 +35,11 @@ export interface Owner {
    * sets it.
    */
   readonly hostId?: string | undefined;
-  /** The UDP port on which the host answers overlay probes, if it does. */
+  /** The UDP port on which the host answers other hosts' connectivity checks, if it does. */
   readonly probePort?: number | undefined;
 }
 
-/** A lease as the store or the state file holds it. */
+/** An unparsed subnet lease, as stored in etcd or in a host's local state file. */
 export interface LeaseRecord {
   /** The lease's etcd key, relative to the network's prefix. */
   readonly key: string;

@@ -1,10 +1,16 @@
-/** subnet.env: what the flannel CNI plugin and Docker's start scripts read. */
+/**
+ * Writes and parses subnet.env, the file from which the flannel CNI plugin and Docker's start
+ * scripts learn this host's subnet.
+ */
 import { type Cidr, formatAddress, parseCidr } from "./address.ts";
 import { FormatError } from "./json-fields.ts";
 import type { Subnets } from "./lease.ts";
 import type { NetworkConfig } from "./network-config.ts";
 
-/** The subnet's first usable address, which the bridge gets, with the prefix length. */
+/**
+ * Returns the subnet's first usable address with its prefix length, such as "10.1.2.1/24". The
+ * host's container bridge gets this address.
+ */
 function gatewayOf({ family, first, prefixLength }: Cidr): string {
   return `${formatAddress(family, first + 1n)}/${prefixLength}`;
 }

@@ -1,4 +1,4 @@
-/** The flags of `holdfast guard run`, checked. */
+/** Declares, parses and validates the flags of `holdfast guard run`. */
 import { constants, hostname } from "node:os";
 import { basename } from "node:path";
 import {

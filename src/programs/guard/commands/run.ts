@@ -187,7 +187,10 @@ function containment(mode: RunOptions["cgroup"]): { cgroup: string | undefined; 
   };
 }
 
-/** Reports each read of fresh configuration to systemd, and touches a file for monit. */
+/**
+ * Returns a function to call after each read of fresh configuration. It notifies systemd, and
+ * updates the timestamp of the --touch file for monitors such as monit.
+ */
 function announcer(
   systemd: SystemdNotifier,
   touchPath: string,
@@ -236,8 +239,8 @@ function forwardSignals(
 }
 
 /**
- * Checks at startup that the command exists. Otherwise a standby would discover a missing command
- * only when it has to take over.
+ * Checks at startup that the command exists and is executable. Otherwise a guard that waits for its
+ * lock or condition would discover the mistake only when it has to take over.
  */
 function checkExecutable(program: string, searchPath: string): void {
   const directories = program.includes("/") ? ["."] : searchPath.split(":");

@@ -1,4 +1,4 @@
-/** Flags and set-up that all guard commands have. */
+/** The flags and the client setup that all `holdfast guard` subcommands share. */
 import {
   applyEnvironment,
   CliError,

@@ -1,4 +1,7 @@
-/** A cgroup (version 2) for the command, below the guard's own. */
+/**
+ * Creates, kills and removes the cgroup (version 2) in which the guarded command runs. It is a
+ * child of the guard's own cgroup.
+ */
 import {
   accessSync,
   constants,

@@ -1,4 +1,7 @@
-/** Job control: lends the terminal to the command, and suspends the guard along with it. */
+/**
+ * Makes shell job control work for the guarded command. The guard lets the command use the
+ * terminal, and suspends itself when the command is suspended.
+ */
 import { constants } from "node:os";
 import {
   foregroundGroup,

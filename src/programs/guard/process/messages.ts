@@ -16,8 +16,9 @@ export interface StartMessage {
   readonly kind: "start";
   readonly request: ExecRequest;
   /**
-   * The signal escalation. Do not rename the field: after an upgrade, a guard that is already
-   * running may send this message to the watchdog of a newer release.
+   * The signals that stop the command, and when to send each. Do not rename the field: after an
+   * upgrade, a guard that is already running may send this message to a watchdog of a newer
+   * release.
    */
   readonly ladder: SignalEscalation;
   readonly deadlineMs: number;

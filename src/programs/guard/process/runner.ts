@@ -1,4 +1,7 @@
-/** Runs the real command for a Supervisor: through the watchdog, with its environment and file. */
+/**
+ * Starts and stops the guarded command when the Supervisor says so. It prepares the command's
+ * environment and configuration file, and has the watchdog process (watchdog.ts) run the command.
+ */
 import type { Permit } from "#client/guard";
 import { bootClock } from "#host/supervision";
 import { environmentOf, writeConfigFile } from "../command-config.ts";
@@ -21,7 +24,7 @@ export interface RunnerOptions {
   readonly file: string;
   readonly escalation: SignalEscalation;
   readonly cgroup: string | undefined;
-  /** The caller's `NAME=value` entries. */
+  /** The environment of the guard's caller, as `NAME=value` entries. */
   readonly env: readonly string[];
   readonly caller: CallerState;
   readonly log: (line: string) => void;

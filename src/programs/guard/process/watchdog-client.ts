@@ -1,4 +1,7 @@
-/** The guard's side of the watchdog. It kills the command itself if the watchdog dies or hangs. */
+/**
+ * Starts the watchdog process (watchdog.ts) from the guard, and exchanges messages with it. If the
+ * watchdog dies or hangs, this code kills the guarded command itself.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import {
   becomeSubreaper,
@@ -100,8 +103,8 @@ export class WatchdogClient {
       // Forget an exited child, because its pid can be reused.
       if (kind === "exited") unrelated.delete(pid);
     });
-    // If every child belongs to the command, `hasChildren` is the answer. Read /proc only
-    // otherwise, because it may hide the processes of other users.
+    // Without unrelated children, any remaining child belongs to the command. Avoid reading /proc
+    // in that case, because it may hide the processes of other users.
     if (unrelated.size === 0) return hasChildren;
     return ownChildren().some((pid) => !unrelated.has(pid));
   }

@@ -22,7 +22,7 @@ async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): 
   return closing(hostDisk.open(path, "read"), work);
 }
 
-/** Prints any faults, and then throws CliError if there were some. */
+/** Checks every page of a bbolt file. Prints "OK", or prints the faults and throws CliError. */
 export async function checkBbolt(path: string, io: CliOutput): Promise<void> {
   const { faults } = await withFile(path, async (file) => {
     const found = await (await BboltPages.open(file)).scan();

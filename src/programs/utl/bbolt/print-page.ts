@@ -1,4 +1,4 @@
-/** A page of a bbolt file as text, as bbolt's own tool shows it. */
+/** Formats one page of a bbolt file as text, in the layout of bbolt's own tool. */
 import { createHash } from "node:crypto";
 import { hex16, quote, runeLength } from "#base";
 import type { BboltPages, RawPage } from "#snapshot";
@@ -7,7 +7,10 @@ import { badArgs } from "#cli";
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;
 
-/** Throws CliError for an unknown format. */
+/**
+ * Returns the function that formats keys or values in `format`. Throws CliError for an unknown
+ * format.
+ */
 export function formatterOf(format: string): Formatter {
   switch (format) {
     case "auto":
@@ -43,7 +46,10 @@ function keyText(key: Buffer): string {
   return isPrintable(key) ? quote(key) : key.toString("hex");
 }
 
-/** Throws SnapshotCorrupt if an offset in the page points outside it. */
+/**
+ * Formats a page's header and contents. Throws SnapshotCorrupt if an offset in the page points
+ * outside it.
+ */
 export function pageText(pages: BboltPages, page: RawPage, formatter: Formatter): string {
   const type = pages.typeOf(page);
   const head = [

@@ -16,7 +16,7 @@ export function readSpan(flags: Flags): UndoRange {
   return prefixSpan(Buffer.from(flags.text("prefix")));
 }
 
-/** Throws if a path does not exist. */
+/** Pairs each data directory in `paths` with its --wal-dir. Throws if a path does not exist. */
 export function readSources(paths: readonly string[], flags: Flags): Source[] {
   const wals = [...flags.repeated("wal-dir")];
   const directories = paths.filter((path) => statSync(path).isDirectory());

@@ -1,4 +1,7 @@
-/** `diff`: the keys in which old data differs from a running cluster, or from other data. */
+/**
+ * `diff`: lists the keys that differ between old data (a snapshot or a stopped member) and either a
+ * running cluster or other such data.
+ */
 import { bytesFromLatin1 } from "#base";
 import { applyEnvironment, CliError, CliExit, CONNECTION_FLAGS, type Flags } from "#cli";
 import { openClient } from "#cli/open-client";

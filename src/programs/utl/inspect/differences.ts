@@ -1,8 +1,10 @@
 /**
- * Compares old data with new, and decides which side changed each key since the two forked.
+ * Compares an old copy of the data with a new copy, and decides which side changed each key since
+ * the two forked.
  *
- * The revision of the fork has to be estimated: a recovery compacts the new side, and does not
- * record it. The newest write that both sides hold gives a lower bound.
+ * The revision of the fork has to be estimated, because a disaster recovery compacts the new side's
+ * history and does not record that revision. The newest write that both sides hold gives a lower
+ * bound.
  */
 import type { Key } from "#base";
 import type { Store } from "#mvcc";
@@ -21,7 +23,10 @@ export interface Difference {
 }
 
 export interface Comparison {
-  /** In key order. Valid until the spool is closed. */
+  /**
+   * The keys that differ, in key order. They can be iterated until the `Spool` that was passed to
+   * `compare` is closed.
+   */
   readonly differences: Iterable<Difference>;
   /** Both sides have the same history at least up to this revision. */
   readonly sharedRevision: number;

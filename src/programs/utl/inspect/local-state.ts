@@ -1,6 +1,7 @@
 /**
- * The keys of a snapshot or a stopped member, as a member that started on it would have them. The
- * WAL is applied to a temporary copy of the store: even opening the original would write to it.
+ * Loads the keys of a snapshot or a stopped member, as a member that started on that data would
+ * have them. The WAL is applied to a temporary copy of the store, because even opening the original
+ * would write to it.
  */
 import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

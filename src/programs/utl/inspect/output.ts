@@ -1,4 +1,7 @@
-/** What `dump` and `diff` print: a line of text for each item, or with `-w json` an object. */
+/**
+ * Prints the output of `dump` and `diff`. Each item is a line of text, or a JSON object with `-w
+ * json`.
+ */
 import { quote } from "#base";
 import { CliError, type Flags, processIo } from "#cli";
 import { idText } from "#feature";
@@ -9,7 +12,10 @@ import type { LocalState } from "./local-state.ts";
 const VALUE_BYTES_MAX = 200;
 const BAD_FORMAT_EXIT = 3;
 
-/** Buffers are base64 in JSON, and quoted in text. Undefined fields are left out. */
+/**
+ * The fields of one printed item. Buffers are base64 in JSON, and quoted in text. Undefined fields
+ * are left out.
+ */
 export type OutputFields = Readonly<Record<string, unknown>>;
 
 export class InspectOutput {

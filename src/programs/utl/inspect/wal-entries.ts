@@ -1,4 +1,4 @@
-/** The entries of a WAL, and what may be shown of each. */
+/** Reads the entries of a WAL and describes them for `dump --wal`, without showing secrets. */
 import { FEATURE_OF_KIND } from "#apply";
 import { bytesFromLatin1 as bytesOf, unlessMalformed } from "#base";
 import { formatId, requestOf } from "#datadir";

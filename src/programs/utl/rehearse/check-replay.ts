@@ -104,8 +104,9 @@ async function scanWal(shop: Workshop, { paths, walBytes, state, etcd }: EtcdFil
 }
 
 /**
- * Replays the WAL from `start`. `isDisputed` is true if every difference comes after an entry that
- * etcd's own releases apply in different ways, so that the differences prove nothing.
+ * Replays the WAL from `start`, and returns how the result differs from etcd's store. `isDisputed`
+ * is true if every difference may stem from an entry that etcd's own releases apply in different
+ * ways. The differences then prove nothing.
  */
 async function replayFrom(
   shop: Workshop,

@@ -1,4 +1,7 @@
-/** `rehearse`: tries a migration in scratch space. It only reads etcd's files. */
+/**
+ * `rehearse`: tries a migration from etcd on a temporary copy of its data. etcd's own files are
+ * only read.
+ */
 import { realpathSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
@@ -20,8 +23,8 @@ import { type Conflict, type Trial, tryDirectory, trySnapshot } from "./trial.ts
 import { Workshop } from "./workshop.ts";
 
 /**
- * Exit codes for the negative verdicts. 1 means a failure without a verdict, and other commands use
- * 2 to 7.
+ * The exit codes if something blocks the migration, or if Holdfast's results differ from etcd's. 1
+ * means that the rehearsal itself failed, and other commands use 2 to 7.
  */
 const EXIT_CODES = { blocked: 8, differs: 9 } as const;
 /** The estimated size of the new store, as a multiple of the size of etcd's files. */

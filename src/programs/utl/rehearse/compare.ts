@@ -37,7 +37,10 @@ function sameView(view: (row: Buffer) => unknown): RowRule {
     JSON.stringify(ours && view(ours)) === JSON.stringify(etcds && view(etcds));
 }
 
-/** The rules for an imported store. Holdfast's own extra row in the table `auth` is ignored. */
+/**
+ * How to compare a freshly imported store with etcd's. Rows must be identical, except that
+ * Holdfast's own extra row in the table `auth` is ignored.
+ */
 export const IMPORTED: Rules = {
   auth: (ours, etcds, key) => key.toString().startsWith("holdfast") || sameBytes(ours, etcds, key),
   authRoles: sameBytes,

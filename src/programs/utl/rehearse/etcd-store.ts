@@ -1,4 +1,7 @@
-/** What etcd stored, read straight from its bbolt file and not through the import. */
+/**
+ * Reads what etcd stored straight from its bbolt file. It does not use the import code, because
+ * that code is what a rehearsal checks.
+ */
 import { readMeta } from "#backup";
 import { assert } from "#base";
 import { CliError } from "#cli";
@@ -54,8 +57,9 @@ export async function readEtcdStore(db: BboltFile): Promise<EtcdStore> {
 export class HistoryIncomplete extends CliError {}
 
 /**
- * Throws if a revision is missing. bbolt's pages have no checksums, so such a gap is the sign of a
- * file that was copied while etcd wrote to it.
+ * Passes the key records through, and throws if a revision is missing. Such a gap suggests that the
+ * file was copied while etcd wrote to it. bbolt's data pages have no checksums that would reveal
+ * that.
  */
 async function* withoutGaps(
   pages: AsyncIterable<readonly BucketRow[]>,

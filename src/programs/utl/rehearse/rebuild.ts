@@ -49,7 +49,7 @@ export async function findStart(
       const index = version === 0 ? undefined : scan.writerOf(key, value);
       if (index === undefined) continue;
       // An entry creates at most one revision. If the revision advanced more than the index, the
-      // earlier ties were false matches with older writes, so start over.
+      // earlier records were matched to the wrong entries, so start over.
       if (index - last.index < revision - last.revision) [start, ties] = [undefined, 0];
       last = { index, revision };
       ties += 1;
@@ -60,8 +60,8 @@ export async function findStart(
 }
 
 /**
- * Creates the store in `directory` as it was at `start`. `start` must be after the scan's `limit`
- * and `rebuildLimit`.
+ * Creates a store in `directory` with the state that etcd had just before the entry `start.index`.
+ * That entry must come after both `scan.limit` and `scan.rebuildLimit`.
  */
 export async function rebuild(
   shop: Workshop,

@@ -1,4 +1,7 @@
-/** Turns a trial into the verdict, and prints it. */
+/**
+ * Decides from the results of a rehearsal whether the member is ready to migrate, and formats the
+ * report.
+ */
 import { resolve } from "node:path";
 import { humanBytes, shellWord } from "#base";
 import { FILE_COPY_WARNING } from "#datadir";
@@ -7,7 +10,10 @@ import type { TriedOptions } from "#server/migration";
 import type { Migrated, Trial } from "./trial.ts";
 
 const MIB = 2 ** 20;
-/** The sizing rule of docs/operating/capacity.md. */
+/**
+ * A member's memory need is estimated as a base amount plus a multiple of its key index's size, as
+ * in docs/operating/capacity.md.
+ */
 const BASE_MEMORY_BYTES = 192 * MIB;
 const MEMORY_PER_INDEX_BYTE = 2.5;
 const MEMORY_STEP_BYTES = 256 * MIB;

@@ -1,6 +1,6 @@
 /**
- * The only code of a rehearsal that sees etcd's own files. It lists and copies them, and takes no
- * lock. Everything else works on the copy.
+ * Lists and copies etcd's own files, without locking them. The rest of a rehearsal reads its data
+ * from the copy.
  */
 import {
   closeSync,
@@ -52,7 +52,10 @@ export interface Source {
   readonly files: readonly SourceFile[];
 }
 
-/** Throws CliError unless `path` is a file or etcd's data directory. */
+/**
+ * Lists the files to copy from `path`. Throws CliError unless it is a snapshot file or an etcd data
+ * directory.
+ */
 export async function findSource(path: string, walDirectory: string | undefined): Promise<Source> {
   if (statSync(path).isFile()) {
     if (await isStoreFile(path)) {

@@ -25,7 +25,7 @@ import type { Workshop } from "./workshop.ts";
 /** Returns why a member would refuse to migrate this data, or undefined if it would accept it. */
 export type Conflict = (data: Pick<EtcdState, "minorVersion" | "hasV2Keys">) => string | undefined;
 
-/** The store that a member would start with. */
+/** The size of the migrated store, and how long the migration took. */
 export interface Migrated {
   readonly keys: number;
   readonly indexBytes: number;
@@ -207,8 +207,9 @@ function checkImport(shop: Workshop, { paths, etcd, rules, isCopy, elapsed, entr
 }
 
 /**
- * Returns a blocker if the member was removed. Uncommitted removals are included, because a removed
- * member is often disconnected before it learns of the commit.
+ * If this member was removed from its cluster, returns a message that blocks the migration.
+ * Uncommitted removals count too, because a removed member is often disconnected before it learns
+ * of the commit.
  */
 function removal({ metadata, membership, entries }: EtcdState): string[] {
   const isRemoved =

@@ -31,7 +31,7 @@ const STABLE_PERMISSIONS_MAX = 12;
 const INT64_MAX = 2n ** 63n - 1n;
 const AUTH_READS = /^(authenticate|status|(user|role)(Get|List))$/;
 
-/** A replay must begin after `index`. */
+/** A WAL entry that a replay cannot include. The replay must begin after `index`. */
 export interface Barrier {
   readonly index: number;
   /** The reason, worded to follow "entry N" in a message. */
@@ -53,7 +53,10 @@ export interface WalScanOptions {
 export class WalScan {
   /** Every replay must begin after this entry. */
   limit: Barrier | undefined;
-  /** A replay from a rebuilt state must also begin after this entry. */
+  /**
+   * A replay that starts from a state rebuilt from etcd's store, instead of from an empty store,
+   * must also begin after this entry.
+   */
   rebuildLimit: Barrier | undefined;
   /** Ascending indexes of the entries that etcd's own releases apply in different ways. */
   readonly disputed: number[] = [];
@@ -100,7 +103,7 @@ export class WalScan {
       : this.#puts.get(fingerprint(key, value)) || undefined;
   }
 
-  /** Call with every entry, in the order of the files. */
+  /** Scans one entry. Call it with every entry, in the order in which the WAL files hold them. */
   take(entry: Entry): void {
     const { index } = entry;
     const { storedIndex, mayBeAhead } = this.#options;
@@ -158,9 +161,10 @@ export class WalScan {
   }
 
   /**
-   * `isTie` says whether a put may be matched to a stored record with the same value. It is false
-   * in a branch that clients often resend without effect, such as "create if absent", because the
-   * stored record may then be older than the WAL.
+   * Scans one operation, including those nested in a transaction. `isTie` says whether a put may be
+   * taken for the writer of a stored record with the same key and value. It is false in a branch
+   * that clients often resend without effect, such as "create if absent", because the stored record
+   * may then be older than the WAL.
    */
   #takeOperation(
     index: number,
@@ -232,8 +236,9 @@ export class WalScan {
   }
 
   /**
-   * Marks the entry as disputed on etcd 3.4. That release reapplies failed requests when it
-   * restarts, and a change of alarms, leases or auth can make them succeed the second time.
+   * If etcd 3.4 wrote the WAL, records that a replay of this entry may rightly differ from etcd's
+   * result. That release reapplies failed requests when it restarts, and a change of alarms, leases
+   * or auth can make them succeed the second time.
    */
   #disputeIn34(index: number): void {
     if (this.#isEtcd34) this.#dispute(index);

@@ -1,4 +1,7 @@
-/** The disk, clock and store access of a rehearsal, with a progress bar that counts bytes read. */
+/**
+ * Gives the steps of a migration rehearsal access to the disk, the clock and stores. It counts the
+ * bytes that each step reads, to show a progress bar.
+ */
 import { type Backend, openLmdbBackend } from "#backend";
 import { closing } from "#base";
 import { ProgressReporter, type ProgressIo } from "#cli";
@@ -25,7 +28,7 @@ export class Workshop {
       return file;
     },
   };
-  /** What the import and the restore need of the host. */
+  /** The disk, clock and other dependencies to pass to `importEtcd` and `restoreSnapshot`. */
   readonly host = {
     disk: this.disk,
     clock: systemClock,
