@@ -48,9 +48,12 @@ import {
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
-/** A report is valid for this many election timeouts. */
+/** A report fetched from another host stays valid for this many election timeouts. */
 const REPORT_TIMEOUTS = 3;
-/** A report lists at most this many of the directories moved aside, the newest ones. */
+/**
+ * This host's report lists the directories of old member data that the agent has moved aside. It
+ * lists only the newest ones, up to this number.
+ */
 const ASIDE_REPORTED_MAX = 8;
 /** After these steps, the agent decides its next step at once instead of at the next tick. */
 const PARTIAL_STEPS: readonly HostStep["kind"][] = [
@@ -367,8 +370,9 @@ export class Agent {
       await this.#readDirectory();
     await this.#memory.remember(this.hosts());
     const original = await this.#memory.findOriginal(this.hosts());
-    // An earlier search suggested that this host is a copy, but this search found no original. The
-    // original may have just become reachable through --join, so poll again before deciding.
+    // An earlier search suggested that this host's disk is a copy of another host's disk, but this
+    // search did not find that original host. The search skips URLs that --join lists, and --join
+    // may have just started to list the original. So poll again before deciding.
     if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
     await this.#memory.apply({ kind: "searched", original });
     let step: HostStep;

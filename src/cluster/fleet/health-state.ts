@@ -1,4 +1,4 @@
-/** What an agent adds to the health reports. Pure. */
+/** Computes the facts about a fleet that an agent adds to its health reports. Pure. */
 import type { AgentState } from "#assessment";
 import type { KnownStandby } from "#exchange";
 import type { ObserverInput } from "./observer.ts";
@@ -68,7 +68,10 @@ function successorsIn(view: FleetView): string[] {
   return [...learners, ...linked].map(({ name }) => name);
 }
 
-/** The hosts without a member that health checks cover: responding and missing standbys. */
+/**
+ * Lists the hosts that run no member, including missing standbys, so that health checks can cover
+ * them.
+ */
 export function knownStandbys(view: FleetView): KnownStandby[] {
   return [
     ...view.free.map(({ name, zone, peerUrls, version }) => {

@@ -21,8 +21,9 @@ export class LocalMember {
   readonly id: string;
   readonly #member: ManagedMember;
   /**
-   * For each redirected member, by ID: its peer URLs in the member list and in its agent's report,
-   * as JSON. Used to avoid repeating the same redirect.
+   * Remembers the members whose Raft traffic `followAddresses` has redirected, to avoid repeating a
+   * redirect. The key is the member ID. The value is the JSON of its peer URLs in the member list
+   * and in its agent's report.
    */
   readonly #redirected = new Map<string, string>();
   #isPublished = false;
@@ -84,7 +85,7 @@ export class LocalMember {
     return blockingMembers.map(({ id, name }) => ({ name: name || formatId(id) }));
   }
 
-  /** On the leader: the time since the member last took part in Raft. */
+  /** The time since member `id` last took part in Raft. Only the leader knows this. */
   silentMs(id: string): number {
     return this.#member.fleet.silentMs(parseId(id));
   }
@@ -97,7 +98,7 @@ export class LocalMember {
     return this.#member.fleet.isConnected(parseId(id));
   }
 
-  /** On the leader: the last index that the member has stored. */
+  /** The index of the last log entry that member `id` has stored. Only the leader knows this. */
   match(id: string): number {
     return this.#member.fleet.matchIndex(parseId(id));
   }
@@ -147,7 +148,7 @@ export class LocalMember {
     }
   }
 
-  /** Resolves when everything committed so far is applied here. */
+  /** Resolves when the local member has applied every entry committed so far. */
   barrier(): Promise<void> {
     return promised((waiter) => this.#member.readIndex(waiter));
   }
@@ -162,7 +163,10 @@ export class LocalMember {
     await this.commit(amend(replacing(record, replaces), {}, event), JSON.stringify(waived));
   }
 
-  /** Resolves when the record, and so every earlier entry, is applied here. */
+  /**
+   * Commits the fleet record through Raft. Resolves when the local member has applied it, and
+   * therefore every earlier entry too.
+   */
   async commit(record: FleetRecord, waived?: string): Promise<void> {
     const { name = "", clientUrls = [] } = this.#rows().find(({ id }) => id === this.id) ?? {};
     const attributes = { name, clientUrls: [...clientUrls] };

@@ -17,7 +17,9 @@ const STEPS_MAX = 8;
 
 export interface ManagerOptions {
   readonly local: LocalMember;
-  /** Returns a fresh view. Undefined until the member can store a fleet record. */
+  /**
+   * Returns a fresh view of the fleet. Undefined until the local member can store a fleet record.
+   */
   readonly view: () => FleetView | undefined;
   readonly initialSize: number;
   readonly clock: Clock;
@@ -55,7 +57,10 @@ export class Manager {
       });
   }
 
-  /** Commits an operator command and returns its event text. Rejects: FleetRefusal or EtcdError. */
+  /**
+   * Commits an operator's command, and returns the text that describes it in the fleet's events.
+   * Rejects with FleetRefusal or EtcdError.
+   */
   command(command: FleetCommand): Promise<string> {
     return this.#inTurn(async () => {
       const view = this.#viewIn(this.#readyTerm);

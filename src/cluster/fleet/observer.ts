@@ -52,8 +52,9 @@ export class Observer {
   #standbySinceMs = new Map<string, number>();
   #hadLeaderAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * Times the wait for the host that is restarting. The wait began at `beganMs`. Its timeout runs
-   * from `sinceMs`, which is moved forward while the host opens its store.
+   * During a rolling restart, times the wait for the host that is restarting. The wait began at
+   * `beganMs`. Its timeout runs from `sinceMs`, which is moved forward while the host opens its
+   * store.
    */
   #restart:
     | { readonly boot: string | undefined; readonly beganMs: number; sinceMs: number }

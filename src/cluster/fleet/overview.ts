@@ -36,7 +36,10 @@ export class Overview {
     return statusOf(view, next, this.hosts, lagOf);
   }
 
-  /** The findings for `holdfast health`. Except for forks, only the leader reports them. */
+  /**
+   * The fleet's findings for `holdfast health`. Every host reports forks, but only the leader
+   * reports the other findings.
+   */
   findings(conflicts: readonly string[]): Finding[] {
     const { hosts } = this;
     const forks = forkFindings(hosts);

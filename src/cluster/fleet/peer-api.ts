@@ -1,4 +1,4 @@
-/** The agents' calls to each other, on the peer URLs and therefore under peer TLS. */
+/** The HTTP calls between fleet agents. They use the peer URLs, so peer TLS protects them. */
 import { errorText, scaledTimeoutMs } from "#base";
 import {
   type HttpClient,
@@ -17,9 +17,15 @@ import type { FleetStatus } from "./status.ts";
 
 /** The header with the caller's peer URL. Requiring it blocks cross-origin browser requests. */
 const FROM = "x-holdfast-agent";
-/** Asks for the lineage in a report. Releases before 0.6.0 ignore it. */
+/**
+ * This header asks a host to include its lineage, which identifies the writes that it has stored,
+ * in its report. Releases before 0.6.0 ignore it.
+ */
 const WITH_LINEAGE = "x-holdfast-with-lineage";
-/** Asks a member for its leader's status. Releases before 0.6.0 ignore it. */
+/**
+ * This header asks a member to fetch the fleet's status from its leader. Releases before 0.6.0
+ * ignore it.
+ */
 const ASK_LEADER = "x-holdfast-ask-leader";
 const BODY_BYTES_MAX = 512 * 1024;
 const COMMAND_TIMEOUT_MS = 5_000;

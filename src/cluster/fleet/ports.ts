@@ -1,4 +1,7 @@
-/** What an agent needs from its process. server/agent/ and the simulator implement it. */
+/**
+ * The interfaces through which a fleet agent reaches its member, its host and the network.
+ * server/agent/ and the simulator implement them.
+ */
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
 import type { StoredWrites } from "#lineage";
 import type { RaftMember } from "#member";
@@ -75,7 +78,10 @@ export type ManagedMember = Pick<
 
 export interface HostedMember {
   readonly member: ManagedMember;
-  /** How the member ended. "replaced": it repaired itself and must restart. An error is fatal. */
+  /**
+   * Resolves with the reason why the member stopped by itself. "replaced" means that it has
+   * repaired itself and must be restarted. An error is fatal.
+   */
   readonly ended: Promise<"removed" | "replaced" | Error>;
   close(): Promise<void>;
 }
@@ -85,7 +91,10 @@ export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest
 export interface MemberHost {
   /** Starts the member. Rejects with NothingToResume, RestoreWithdrawn, or a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
-  /** Reads which writes the stopped member holds. They are unknown if its files are corrupt. */
+  /**
+   * Reads from disk which writes the stopped member has. If its files are corrupt, the result marks
+   * the writes as unknown.
+   */
   readStoredWrites(): Promise<StoredWrites>;
   /** Puts the host in standby mode, without a member. May be called repeatedly. */
   standBy(): Promise<void>;

@@ -7,7 +7,10 @@ import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from 
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
-/** The limit on `formerUrls`. URLs from the earliest recoveries are dropped first. */
+/**
+ * The maximum length of the record's `formerUrls`, which lists the peer URLs that members had
+ * before each disaster recovery. URLs from the earliest recoveries are dropped first.
+ */
 const FORMER_URLS_MAX = 32;
 
 /** Which host a member runs on. It is still known when the host is down. */
@@ -27,7 +30,10 @@ const RECORDED_STANDBY = object({
   peerUrls: array(string),
   /** `zone` and `seat` were added in 0.6.0. */
   zone: string.optional(),
-  /** Set if the host's voter was removed as dead: "vacant", then "taken" once it is replaced. */
+  /**
+   * Set if this host ran a voter that was removed as dead. The value is "vacant" until another
+   * voter replaces the dead voter, and "taken" afterward.
+   */
   seat: string.optional(),
 });
 
@@ -64,7 +70,10 @@ export const FLEET_RECORD = object({
   incarnation: string,
   /** The number of voters wanted; 0 until the first leader has set it. */
   size: count,
-  /** The zones whose hosts may vote. Empty for all, and missing if never set. Since 0.5.0. */
+  /**
+   * The zones whose hosts may vote. An empty list allows every zone. The field is missing if voter
+   * zones were never set. Added in 0.5.0.
+   */
   voterZones: array(string).optional(),
   /**
    * The last log index at the time the voter zones were cleared. Read by voter-zones.ts in #apply.
@@ -175,8 +184,8 @@ interface Recovery {
 }
 
 /**
- * The voter zones after a disaster recovery. If it ran on a replica, the zones of all surviving
- * hosts may vote.
+ * Returns the voter zones to use after a disaster recovery. They are unchanged unless the recovered
+ * host is outside them. In that case, the zones of all surviving hosts become the voter zones.
  */
 export function voterZonesAfter(
   before: FleetRecord,
@@ -227,7 +236,10 @@ export function recordAfterDisaster(
   return JSON.stringify(replacing(amend(before, changes, event), recovery.replaces ?? []));
 }
 
-/** Makes the hosts of `clusters` join this record's cluster. */
+/**
+ * Records that this cluster replaces `clusters`. Their hosts join this cluster once they see the
+ * record.
+ */
 export function replacing(record: FleetRecord, clusters: readonly ClusterRef[]): FleetRecord {
   return {
     ...record,

@@ -9,7 +9,10 @@ const MEMBER_REPORT = object({
   ...MEMBER_FIELDS,
   /** Undefined until the cluster version is decided, and in reports of releases up to 0.2.0. */
   clusterVersion: string.optional(),
-  /** For a member imported from etcd 3.Y, the minor version Y that it keeps. Absent up to 0.4.0. */
+  /**
+   * For a member imported from etcd 3.Y, the minor version Y that the member stays at. Releases up
+   * to 0.4.0 do not report it.
+   */
   keptMinorVersion: count.optional(),
   /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
@@ -21,7 +24,7 @@ const MEMBER_REPORT = object({
   record: FLEET_RECORD.optional(),
 });
 
-/** The newest state in a host's backups. */
+/** Describes the newest backup that a host can see. */
 export type HostBackups = Infer<typeof HOST_BACKUPS>;
 const HOST_BACKUPS = object({
   incarnation: string,
@@ -37,11 +40,14 @@ const HOST_BACKUPS = object({
   directory: string,
   revision: count,
   index: count,
-  /** The end of the backup's lineage. Absent if the writer or the reporter predates 0.6.0. */
+  /**
+   * The most recent part of the backup's lineage, which identifies the writes that it contains.
+   * Absent if a release before 0.6.0 wrote the backup or sent this report.
+   */
   lineage: LINEAGE.optional(),
   /** Whether the backup location is of a kind that hosts share, such as a bucket. */
   isShared: boolean,
-  /** Why the state cannot be restored. */
+  /** Why this backup cannot be restored. Absent if no problem is known. */
   refusal: string.optional(),
 });
 
@@ -75,15 +81,24 @@ export const HOST_REPORT = object({
    * in --backup-location.
    */
   backups: oneOf("none", "found", "restorable"),
-  /** Why it is unknown whether backups exist. `backups` is then "found", so that all hosts wait. */
+  /**
+   * The error that prevents the host from checking for backups. `backups` is then "found", so that
+   * no host creates an empty cluster.
+   */
   backupsError: string.optional(),
   /** The newest state in the host's backups. Absent up to 0.4.0. */
   newest: HOST_BACKUPS.optional(),
   /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
-  /** Until the host has a cluster: its --join hosts that do not respond. Absent up to 0.2.0. */
+  /**
+   * The --join hosts that do not respond. Filled in only while this host has no cluster. Releases
+   * up to 0.2.0 do not report it.
+   */
   silent: array(string).optional(),
-  /** Until the host has a cluster: its --join entries whose number of hosts is unknown. */
+  /**
+   * The --join entries whose number of hosts is not known yet. Filled in only while this host has
+   * no cluster.
+   */
   unresolved: array(string).optional(),
   /** Directories with former member data that the host has moved aside. */
   setAside: array(string),
@@ -91,7 +106,7 @@ export const HOST_REPORT = object({
   unfit: string.optional(),
   /** Whether a restart would fail, because a required file is unusable. Since 0.5.0. */
   cannotRestart: boolean.optional(),
-  /** What the host is waiting for, if it is neither a member nor a standby. */
+  /** What the host is waiting for, if anything, as a message for the operator. */
   note: string.optional(),
 });
 

@@ -7,7 +7,7 @@ import type { Agent } from "./agent.ts";
 import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
 import type { PublicId } from "./public-status.ts";
 
-/** What the member would report on /version. */
+/** The versions that a member on this host would report on /version. */
 export interface ServerVersions {
   readonly etcdserver: string;
   readonly holdfast: string;

@@ -3,7 +3,7 @@ import { isSameCluster } from "#recovery";
 import { voterZonesAfter } from "./record.ts";
 import type { HostReport } from "./report.ts";
 
-/** The zones of this host and of the other survivors. */
+/** The zones of the responding hosts that belong to this host's cluster, this host first. */
 export function survivorZones(hosts: readonly [HostReport, ...HostReport[]]): string[] {
   const [self] = hosts;
   return hosts

@@ -43,8 +43,8 @@ export function liveLeaderOf({ leader, isLearner, serving, fleet }: Following): 
 }
 
 /**
- * The member's writes. While it has a leader, unapplied entries are skipped, since they are about
- * to be applied.
+ * Returns which writes the member has stored. While it has a leader, only applied writes are
+ * included, because the remaining entries are about to be applied.
  */
 export function storedWritesOf(running: Running): StoredWrites {
   const { fleet } = running;

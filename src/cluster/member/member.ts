@@ -78,7 +78,10 @@ export interface MemberDiagnostics {
   faults(): readonly MemberFault[];
   /** Problems that do not affect health probes. Users may read them, but some are for root only. */
   findings(isRoot: boolean): readonly Finding[];
-  /** Call it once for each scrape. */
+  /**
+   * Returns the member's metrics. Call it again for each scrape, because some values are captured
+   * at the time of the call.
+   */
   metrics(): MetricSource[];
   /** Faults found and repairs made, oldest first, across restarts. */
   readonly repairEvents: readonly RepairEventRow[];
@@ -116,7 +119,10 @@ export interface CoreMember extends MemberInfo, MemberDiagnostics {
    * progress, not for the entry's end. A read that follows is therefore not linearizable.
    */
   probe(waiter: Waiter<void>): void;
-  /** A read found corruption: starts a repair, or raises this member's CORRUPT alarm. */
+  /**
+   * Call this when a read finds store corruption. It starts a repair, or raises this member's
+   * CORRUPT alarm if no repair is possible.
+   */
   reportCorruption(error: Error): void;
 }
 

@@ -94,7 +94,10 @@ class RunningMember implements CoreMember {
 
   /* Status */
 
-  /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
+  /**
+   * Resolves to true once this member's name and client URLs have been published through Raft, or
+   * to false if the member stops first.
+   */
   get published(): Promise<boolean> {
     return this.runner.published;
   }
@@ -266,7 +269,10 @@ class RunningMember implements CoreMember {
     if (!this.core.snapshots.isOldStoreRead) this.core.stateRepair.report(error);
   }
 
-  /** Calls `listener` after each applied batch, so that its responses leave in one write. */
+  /**
+   * Calls `listener` after each batch of entries is applied, so that the API layer can send the
+   * batch's responses in one write.
+   */
   onBatchApplied(listener: () => void): void {
     this.runner.applier.onBatchApplied(listener);
   }

@@ -1,10 +1,11 @@
 /**
  * Decides whether this empty host creates the cluster. Pure.
  *
- * Each host stores on disk a bootstrap vote for one candidate's ticket. The candidate bootstraps a
- * single-member cluster once it has --bootstrap-expect votes, including its own. A host withdraws
- * its vote only when it sees the candidate still empty and with a new ticket, which makes the old
- * ticket unusable. Creating two clusters would therefore take twice --bootstrap-expect hosts.
+ * Each host publishes a ticket, which is a random value that it can use only once. Each host stores
+ * on disk a bootstrap vote for one candidate's ticket. The candidate bootstraps a single-member
+ * cluster once it has --bootstrap-expect votes, including its own. A host withdraws its vote only
+ * when it sees the candidate still empty and with a new ticket, which makes the old ticket
+ * unusable. Creating two clusters would therefore take twice --bootstrap-expect hosts.
  *
  * A fleet can grow that large. So no host votes or bootstraps while enough listed hosts are
  * unreachable to have created a cluster by themselves.
@@ -23,7 +24,7 @@ export const BOOTSTRAP_VOTE = object({
   host: string,
   name: string,
   ticket: string,
-  /** The candidate's first peer URL. Absent up to 0.2.0. */
+  /** The candidate's first peer URL. Releases up to 0.2.0 did not store it. */
   peerUrl: string.optional(),
 });
 

@@ -23,7 +23,7 @@ export type CopyState = { readonly unconfirmed: readonly string[] } & (
 
 export type CopyEvent =
   | { kind: "started"; unconfirmed: readonly string[]; copyOf: string | undefined }
-  /** The hosts' reports have been read. This precedes each search. */
+  /** The other hosts' reports have been read. This event comes before each "searched" event. */
   | { kind: "polled"; unconfirmed: readonly string[]; runsMember: boolean }
   | { kind: "searched"; original: Original | undefined }
   /** `holdfast disaster` has run on this host, or the host has entered another cluster. */
@@ -56,12 +56,18 @@ export function nextCopyState(state: CopyState, event: CopyEvent): CopyState {
   }
 }
 
-/** The URL of the original that keeps the host out of service: `originalAt` in its report. */
+/**
+ * If this host is kept out of service as a suspected or proven copy, returns the URL of the
+ * original host. The host reports this URL as `originalAt`.
+ */
 export function heldBy(state: CopyState): string | undefined {
   return state.kind === "suspected" || state.kind === "copy" ? state.url : undefined;
 }
 
-/** The URL at which this host's own member was found. Stored as `copyOf` in agent.json. */
+/**
+ * Returns the other URL at which this host's own member was found, which proves that this host is a
+ * copy. It is stored as `copyOf` in agent.json.
+ */
 export function proofOf(state: CopyState): string | undefined {
   return state.kind === "copy" || state.kind === "was-copy" ? state.url : undefined;
 }

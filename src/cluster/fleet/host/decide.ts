@@ -33,7 +33,10 @@ export type HostDecision =
       readonly cluster: ClusterRef;
       readonly id: string;
       readonly members: readonly MemberRow[];
-      /** The etcd version that imported members keep. */
+      /**
+       * The minor version of etcd that the cluster stays at, if its members were imported from
+       * etcd.
+       */
       readonly keptMinorVersion?: number;
     };
 
@@ -98,7 +101,10 @@ export function decideHost(
   return kept.length === 0 ? join : { ...join, keptMinorVersion: Math.min(...kept) };
 }
 
-/** Updates the hosts last seen with data. A new report replaces any with the same ID or address. */
+/**
+ * Updates the list of hosts that were last seen with member data. A host that stops responding
+ * stays in the list until a host with the same ID or address responds.
+ */
 export function holdersAfter(
   holders: readonly HostReport[],
   [self, ...others]: readonly [HostReport, ...HostReport[]],
@@ -136,7 +142,11 @@ function findCluster(
   return { kind: "wait", reason };
 }
 
-/** Whether every member's host responds without the cluster's data, and a restore is under way. */
+/**
+ * Whether a standby's cluster is lost and a restored cluster is replacing it. Every former member's
+ * host must respond without the old data, and some host must either have a backup to restore or
+ * already be a leader.
+ */
 function isBeingRestored(
   cluster: ClusterRef,
   memberUrls: readonly string[],

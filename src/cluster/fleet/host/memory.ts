@@ -98,7 +98,10 @@ export class HostMemory {
     await this.save({ cluster, pledge: undefined });
   }
 
-  /** Changes the copy state, and saves it in one write with `changes`. */
+  /**
+   * Applies an event to the state that tracks whether this host is a copy. Saves the result to
+   * agent.json in one write, together with `changes`.
+   */
   async apply(event: CopyEvent, changes: Partial<HostState> = {}): Promise<void> {
     const next = nextCopyState(this.#copy, event);
     await this.save({ ...changes, unconfirmed: next.unconfirmed, copyOf: proofOf(next) });

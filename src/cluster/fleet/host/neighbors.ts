@@ -110,7 +110,7 @@ export class Neighbors {
     return [...this.#learned.keys(), ...named];
   }
 
-  /** The hosts that respond. */
+  /** The latest report of each host that still responds. Expired reports are dropped. */
   reports(): HostReport[] {
     const { clock, validMs } = this.#options;
     for (const [key, { askedMs }] of this.#reports) {

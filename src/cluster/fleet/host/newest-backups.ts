@@ -13,8 +13,8 @@ function isHolder(host: HostReport): host is Holder {
 }
 
 /**
- * Sorts backups by revision and then index, newest first, as 0.5.0 does. Used for backups that have
- * the same writes or no lineage.
+ * Sorts backups by revision and then index, newest first, as release 0.5.0 does. Used for backups
+ * whose lineages show the same writes, and for backups that have no lineage to compare.
  */
 function byState(a: HostBackups, b: HostBackups): number {
   return b.revision - a.revision || b.index - a.index;
@@ -120,7 +120,7 @@ export function chooseRestorer(
   };
 }
 
-/** Whether `successor` may be restored in place of `other`. */
+/** Whether the backup `successor` may be restored in place of the backup `other`. */
 function succeeds(successor: HostBackups, other: HostBackups): boolean {
   const isSame = successor.incarnation === other.incarnation;
   // Both hosts see the same backup directory. Their reports can differ only because they listed it
@@ -136,7 +136,10 @@ function succeeds(successor: HostBackups, other: HostBackups): boolean {
   return isEmpty || successor.earlier.includes(other.incarnation);
 }
 
-/** Whether `one` shares an ancestor with `than`, and has writes that `than` lacks. */
+/**
+ * Whether the backup `one` has writes that the backup `than` lacks. False if they come from
+ * unrelated clusters.
+ */
 export function hasLaterWrites(one: HostBackups, than: HostBackups): boolean {
   const isSame = one.incarnation === than.incarnation;
   const isLater = one.earlier.includes(than.incarnation);

@@ -51,7 +51,8 @@ const HOST_STATE = object({
    */
   replacedBy: CLUSTER_REF.optional(),
   /**
-   * Whether the default host ID is the machine ID itself. Absent up to 0.2.0, where it always was.
+   * Whether this host uses its machine ID, unchanged, as its default host ID. Releases up to 0.2.0
+   * always did so, and did not store this field.
    */
   usesMachineId: boolean.optional(),
 });
@@ -150,7 +151,7 @@ export class HostStorage {
     return readWalWrites(this.#disk, this.#place.paths.wal);
   }
 
-  /** Moves aside the WAL that a lost data directory has left. Throws DataDirectoryError. */
+  /** Moves aside a WAL whose data directory was lost. Throws DataDirectoryError. */
   async setWalAside(wallMs: number, permit: Permit): Promise<void> {
     await this.refuseLateMount();
     const data = await this.readWalWrites();

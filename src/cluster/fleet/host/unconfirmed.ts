@@ -45,8 +45,8 @@ export function stillUnconfirmed(
 }
 
 /**
- * Whether the host may be a copy, and so must search its unconfirmed URLs for the original before
- * it takes part in its cluster.
+ * Whether this host's disk may be a copy of another host's disk. If so, the host must search its
+ * unconfirmed URLs for the original host before it takes part in its cluster.
  */
 export function mayBeCopy(self: HostReport, others: readonly HostReport[]): boolean {
   const isRunning = ({ cluster, member }: HostReport): boolean =>

@@ -1,4 +1,7 @@
-/** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
+/**
+ * Turns an operator's command into a change of the fleet record. The planner then changes the
+ * membership to match the record. Pure.
+ */
 import { quorumSize } from "#quorum";
 import { namesOf } from "#recovery";
 import { array, boolean, count, type Infer, literal, object, string, union } from "#schema";

@@ -1,6 +1,7 @@
 /**
- * What every step of the leader must satisfy, whichever rule chose it. The planner guarantees this
- * for any view, so a failure is a bug in the planner, and never the fault of a host's report.
+ * Safety checks on each step that the fleet's leader is about to take. The planner must satisfy
+ * them for any input. A failed check is therefore a bug in the planner, and never the fault of a
+ * host's report.
  */
 import { assert } from "#base";
 import { quorumSize } from "#quorum";

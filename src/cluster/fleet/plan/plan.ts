@@ -1,6 +1,7 @@
 /**
- * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
- * so a new leader needs no hand-over. The first rule that applies decides.
+ * Plans the leader's next step toward the wanted number of voters. The planner is a list of rules,
+ * and the first rule that applies decides. It is a pure function of the present state, so a new
+ * leader needs no hand-over.
  */
 import { ctlLine, plural } from "#base";
 import { othersNeeded, quorumSize } from "#quorum";
@@ -57,7 +58,10 @@ interface Voters {
   readonly staying: readonly FleetMemberView[];
 }
 
-/** `initialSize` is this host's --size, or 0. It applies only until the fleet record has a size. */
+/**
+ * Returns the fleet's next step, or the reason why there is none. `initialSize` is this host's
+ * --size, or 0. It applies only until the fleet record has a size.
+ */
 export function plan(view: FleetView, initialSize: number): FleetPlan {
   const all = votersOf(view);
   const dead = all.filter((voter) => isDead(voter, view));
@@ -192,7 +196,8 @@ function updateAddress(view: FleetView): FleetPlan | undefined {
 
 /**
  * Blocks the replacement of a dead voter while hosts are at different steps of a TLS transition.
- * The voter has probably just skipped a step. It is still replaced if it is drained or has no data.
+ * The voter is probably unreachable only because it skipped a step. It is still replaced if it is
+ * drained or has lost its data.
  */
 function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan | undefined {
   if (new Set(hosts.map(({ secretUse }) => secretUse)).size < 2) return undefined;
@@ -280,7 +285,7 @@ function switchOver(view: FleetView, voters: Voters): FleetPlan | undefined {
   // invitation would be overwritten when the next host is invited.
   const outsiders = view.outsiders.filter(({ id }) => id !== view.record.failedHost);
   const next = addReplica({ ...view, outsiders }) ?? awaitReplicas(view);
-  // Wait for the old site's replicas only if that site is reachable.
+  // Wait for the replicas to serve only if the site that the voters are leaving is reachable.
   return (
     next ?? (outside.some(({ isActive }) => isActive) ? awaitServingReplicas(view) : undefined)
   );
@@ -313,7 +318,10 @@ function finishLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
   return step(text, { kind: "remove", id: dead.id }, { standbys: withHostOf(dead, view) });
 }
 
-/** Blocks unless each of `hosts` is connected to all running voters that stay. */
+/**
+ * Blocks the plan unless each of `hosts` is connected to every running voter that will remain in
+ * the cluster.
+ */
 function requireLinks(
   hosts: readonly (HostReport | undefined)[],
   voters: Voters,
@@ -347,8 +355,8 @@ function shrink(view: FleetView, voters: Voters): FleetPlan | undefined {
   // Keep the voter while a missing connection prevents a standby from replacing it.
   const unlinked = staying.length < record.size && requireLinks(view.standbys, voters);
   if (unlinked) return unlinked;
-  // Wait for a lagging voter outside the fullest zone: a distant voter may lag briefly. If it were
-  // removed, the fleet would have to move a voter back to its zone.
+  // Do not remove a lagging voter unless its zone has the most voters. A distant voter may lag only
+  // briefly, and removing it would force the fleet to move another voter back to its zone.
   if (!voter.isDrained && voter.isActive && !isInFullestZone(voter, staying)) {
     return blocked("catching-up", `${voter.name} is catching up`);
   }

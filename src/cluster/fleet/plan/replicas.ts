@@ -1,4 +1,7 @@
-/** Voter zones, and the replicas on the hosts outside them. Pure. */
+/**
+ * The planner's rules for voter zones, and for the non-voting replicas that run on hosts outside
+ * those zones. Pure.
+ */
 import { ctlLine } from "#base";
 import { REPLICAS_MAX } from "#quorum";
 import { namesOf, sharesUrl } from "#recovery";

@@ -1,4 +1,7 @@
-/** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
+/**
+ * Plans a `fleet restart`. Hosts restart one at a time: first the standbys, then the followers, and
+ * the leader last. Pure.
+ */
 import { quorumSize, restartRank } from "#quorum";
 import { namesOf } from "#recovery";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
@@ -15,7 +18,10 @@ import {
   votersOf,
 } from "./view.ts";
 
-/** The plan while a host restarts, which blocks all other steps. Undefined if none does. */
+/**
+ * Waits for the host that is restarting, and blocks all other steps meanwhile. Returns undefined if
+ * no host is restarting.
+ */
 export function awaitRestart(view: FleetView): FleetPlan | undefined {
   const { restart } = view.record;
   if (restart?.current === undefined) return undefined;

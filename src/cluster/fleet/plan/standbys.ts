@@ -1,5 +1,6 @@
 /**
- * Lists the hosts without a member in the fleet record, so that a missing standby is noticed. Pure.
+ * Keeps a list of the standby hosts in the fleet record, so that a missing standby is noticed.
+ * Pure.
  */
 import { compareKeys } from "#base";
 import { sharesUrl } from "#recovery";

@@ -86,8 +86,9 @@ export function viewOf(observation: FleetObservation): FleetView {
     .filter((host) => isSameCluster(host.cluster, cluster))
     .sort((a, b) => compareKeys(a.id, b.id) || compareKeys(a.peerUrls.join(), b.peerUrls.join()));
   const rows = observation.members.map((row) => memberView(row, hosts, observation));
-  // During a switchover, treat unreachable learners as replicas, so that a network partition does
-  // not make the fleet remove the new site's copies of the data.
+  // While the voters move to another site, treat unreachable learners as replicas, which the fleet
+  // keeps when they are down. Otherwise a network partition would make the fleet remove the new
+  // site's copies of the data.
   const isSwitching = rows.some(({ isLearner, isOutside }) => !isLearner && isOutside);
   const members = rows.map((row) => {
     const isKept = isSwitching && !row.isNew && !row.isActive;

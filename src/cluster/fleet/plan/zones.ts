@@ -20,7 +20,11 @@ export function isInFullestZone(
   return voters.every((other) => countIn(other.zone, voters) <= countIn(zone, voters));
 }
 
-/** Picks a standby in the zone with the fewest staying voters; on a tie, a leaving voter's zone. */
+/**
+ * Picks the standby to add, from the zone that will have the fewest voters left. On a tie, it
+ * prefers a zone that a voter is leaving. `failedHost`, whose learner failed most recently, is the
+ * last choice.
+ */
 export function bestStandby(
   standbys: readonly HostReport[],
   voters: {
@@ -38,7 +42,10 @@ export function bestStandby(
   )[0];
 }
 
-/** Picks the learner to promote: a healthy one, in the zone with the fewest staying voters. */
+/**
+ * Picks the learner to promote. Prefers a learner that is fit to vote and healthy, and then the
+ * zone with the fewest `staying` voters, which are the voters that remain in the cluster.
+ */
 export function bestLearner(
   learners: readonly FleetMemberView[],
   staying: readonly FleetMemberView[],

@@ -1,4 +1,7 @@
-/** Applies committed entries to the state machine, then triggers what follows from them locally. */
+/**
+ * Applies committed entries to the state machine, and triggers their local side effects, such as
+ * watch events and compaction.
+ */
 import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "#apply";
 import { type Sliced, SlicedTask } from "#base";
 import { EtcdError, errors } from "#errors";

@@ -60,7 +60,10 @@ export interface Ports {
   readonly memory: (MemoryLimit & { tick(): void }) | undefined;
 }
 
-/** Serves forwarded lease requests. The methods return false unless this is the primary lessor. */
+/**
+ * Serves lease requests that other members have forwarded. `renewHere` and `timesHere` return false
+ * unless this member is the primary lessor, which is the leader that expires leases.
+ */
 export interface LeasePort {
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean;
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean;

@@ -1,4 +1,7 @@
-/** What a member's components are built from. */
+/**
+ * The inputs for building a member: the state recovered from disk, and its owner's options and
+ * callbacks.
+ */
 import type { Backend } from "#backend";
 import type { DataDirectory, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
@@ -39,7 +42,7 @@ export interface RecoveredMember {
   readonly currentAtMs: number | undefined;
 }
 
-/** What the member's owner provides, and is notified of. */
+/** Options and callbacks from the member's owner, which is the code that opens and closes it. */
 export interface MemberOwner {
   readonly name: string;
   /** How the member is deployed, so that its findings can suggest suitable commands. */

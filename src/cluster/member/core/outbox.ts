@@ -1,4 +1,7 @@
-/** Decides which Raft messages leave this member, and adds its state digest (integrity/). */
+/**
+ * Filters this member's outgoing Raft messages. Also attaches the member's state digest, which
+ * integrity/ uses to detect divergence.
+ */
 import { type Message, withEntryDigest } from "#wire";
 import { FeatureFence } from "./cluster/feature-fence.ts";
 import { ENTRY_WITH_DIGEST_BYTES_MAX } from "./common/limits.ts";

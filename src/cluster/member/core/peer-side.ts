@@ -25,7 +25,10 @@ import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./common/types.ts";
 import { promised } from "./common/waiter.ts";
 
-/** Limits on the lineage spans in the HTTP header of a peer request, and of a peer report. */
+/**
+ * This member sends peers its lineage, which lists its writes as spans of the log. These constants
+ * limit the number of spans in a request's HTTP header and in a peer report.
+ */
 const REQUEST_SPANS_MAX = 4;
 const REPORT_SPANS_MAX = 32;
 

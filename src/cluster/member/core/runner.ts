@@ -1,4 +1,7 @@
-/** Runs a core with its features: passes events to them, and starts and closes all in order. */
+/**
+ * Runs a member's core components and its features. It passes events between them, and starts and
+ * closes them in the right order.
+ */
 import { assert, withinBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import { type Timer, waitAtMost } from "#io";
@@ -19,7 +22,10 @@ import type { StateReplacement } from "./store/state-ref.ts";
 export class Runner {
   readonly applier: EntryApplier;
   readonly loop: ReadyLoop;
-  /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
+  /**
+   * Resolves to true once this member's name and client URLs have been published through Raft, or
+   * to false if the member stops first.
+   */
   readonly published: Promise<boolean>;
   readonly #core: Core;
   readonly #features: readonly Feature[];
@@ -179,7 +185,8 @@ export class Runner {
     cluster.tick(nowMs, deadlineMs);
     core.forwarder.tick(nowMs);
     core.blockedLeader.tick(nowMs);
-    // Tick this before `repair`, which must not clear NOSPACE while the memory budget is exceeded.
+    // Update the memory limit's state before ticking `repair`, which must not clear NOSPACE while
+    // the memory budget is exceeded.
     this.#ports.memory?.tick();
     core.repair.tick(nowMs, this.loop);
     for (const feature of this.#features) feature.tick?.(nowMs);
@@ -195,8 +202,8 @@ export class Runner {
     // Report a leader-only proposal that timed out in the queue as TooManyRequests. This tells
     // leader-leases.ts that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
-    // The proposal is still queued, so it cannot commit. This code tells etcd clients that a retry
-    // is safe.
+    // The proposal is still queued, so it cannot commit. DeadlineExceeded tells etcd clients that a
+    // retry is safe.
     if (term === 0) return errors.DeadlineExceeded;
     return this.#core.cluster.leadership.timeoutError(atMs);
   }
@@ -229,7 +236,8 @@ export class Runner {
 
   async #stopRaft(waitMs: number): Promise<void> {
     const { lifecycle, cluster, repair, timers } = this.#core;
-    // Nothing that a rolled-back member has proposed can complete.
+    // Wait for pending requests, unless the member has failed or its disk was rolled back. Its
+    // proposals can then never complete.
     if (!lifecycle.hasFailed && repair.rollbackEvidence === undefined) {
       await waitAtMost(timers, waitMs, this.loop.idle());
     }

@@ -43,13 +43,19 @@ export async function abandonLog(options: Opening, known: KnownPeers, cause: Err
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();
 }
 
-/** Reads the boot epoch, or else uses the Unix time, which exceeds any epoch that peers know. */
+/**
+ * Reads the boot epoch file. If that yields no epoch, uses the Unix time in seconds, which is
+ * higher than any epoch that peers have seen from this member.
+ */
 async function bootEpochOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
   const epoch = Math.floor(clock.wallMs() / 1_000);
   return (await readBootEpoch(disk, path)) ?? { epoch, nonce: 0, base: 0 };
 }
 
-/** The loss that an earlier start recorded, if any. */
+/**
+ * Returns the description of a data loss that an earlier start recorded in the boot epoch file, if
+ * any.
+ */
 export async function knownLoss(disk: Disk, paths: DataDirectory): Promise<string | undefined> {
   return (await readBootEpoch(disk, paths.bootEpoch))?.lost;
 }

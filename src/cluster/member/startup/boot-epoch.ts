@@ -1,4 +1,7 @@
-/** Begins the boot epoch by which peers detect a rollback of this member's disk. */
+/**
+ * Starts a new boot epoch, which is a counter on disk that grows at each start of the member. Peers
+ * remember it, so they notice if this member's disk is rolled back.
+ */
 import { parentOf } from "#base";
 import {
   EMPTY_DATA_DIRECTORY,
@@ -75,7 +78,11 @@ async function orphanedWrites(
   return writes?.spans.length === 0 ? undefined : writes;
 }
 
-/** Opens this member's rollback-detection file in a directory that other members may share. */
+/**
+ * Reads this member's witness file, which records its Raft progress outside the data directory to
+ * detect a disk rollback. The file is named after the member, because members may share the
+ * directory.
+ */
 async function openWitness(opening: Opening): Promise<BootState["witness"]> {
   const { disk, name, witnessDirectory, logger } = opening;
   if (witnessDirectory === undefined) return undefined;
@@ -89,8 +96,9 @@ async function openWitness(opening: Opening): Promise<BootState["witness"]> {
 }
 
 /**
- * Returns a boot epoch with a new base, above any epoch that peers have seen. The new base makes
- * peers drop their older watermarks for this member.
+ * Returns a boot epoch above any that peers have seen, and makes it the new `base`. A new base
+ * makes peers forget the votes and log positions that they recorded for this member, so they do not
+ * report a rollback.
  */
 function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
   const later = Math.max(epoch, Math.floor(wallMs / 1_000));

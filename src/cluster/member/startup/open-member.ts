@@ -29,7 +29,10 @@ import { queryPeersUntil } from "./query-peers.ts";
 export type Repeat =
   /** The store and the WAL were moved aside. The event log is reused to keep its event counts. */
   | { readonly kind: "wal-replaced"; readonly eventLog: EventLog }
-  /** The next attempt moves the data aside, and joins. */
+  /**
+   * A decision to rejoin has been written to disk. The next attempt moves the old data aside and
+   * joins the cluster.
+   */
   | { readonly kind: "rejoin-recorded" }
   /** The member has stored its cluster's etcd version, and must be configured for it. */
   | { readonly kind: "version-adopted" };

@@ -42,7 +42,10 @@ export interface OpenMemberOptions
   readonly acceptsRollback: boolean;
 }
 
-/** A start's options, with the data directory that it has opened. */
+/**
+ * The state of a startup once the data directory is open: the member's options, plus the
+ * directory's paths and records.
+ */
 export interface Opening extends OpenMemberOptions {
   readonly paths: DataDirectory;
   readonly rejoin: Rejoin | undefined;
@@ -62,7 +65,7 @@ export interface Loss {
   readonly base: WalSnapshot | undefined;
 }
 
-/** An `Opening` whose store is open too. */
+/** The state of a startup once both the data directory and the store are open. */
 export interface Recovery extends Opening, OpenedStore, Pick<MemberOwner, "openStore"> {
   readonly inbox: SnapshotInbox;
   readonly maintenancePacer: MaintenancePacer;

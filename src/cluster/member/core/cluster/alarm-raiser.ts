@@ -96,7 +96,10 @@ export class AlarmRaiser {
     return state.current.alarmSet.list().find(isOwn);
   }
 
-  /** Clears the NOSPACE raised for a full disk. Call it until it returns true (alarm gone). */
+  /**
+   * Proposes to clear the NOSPACE alarm that was raised for a full disk. Call it until it returns
+   * true, which means that the alarm is gone or that only an operator may clear it.
+   */
   diskRecovered(): boolean {
     const { id } = this.#options;
     if (this.#needsOperator) return true;
@@ -147,7 +150,9 @@ export class AlarmRaiser {
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });
   }
 
-  /** All voters have the same state again: clears the CORRUPT alarm for all members. */
+  /**
+   * Clears the cluster-wide CORRUPT alarm. Called when all voters have the same state digest again.
+   */
   allAgree(): void {
     if (this.#isRaising(AlarmType.CORRUPT, 0n)) return;
     this.#options.logger.info("all voters have the same state digest; clearing the CORRUPT alarm");

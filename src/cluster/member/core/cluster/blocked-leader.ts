@@ -6,7 +6,10 @@
 import type { Logger } from "#io";
 import type { PeerNetwork } from "#peer-api";
 
-/** The minimum time between transfers, because the next leader may be unreachable too. */
+/**
+ * The minimum number of election timeouts between leadership transfers. A pause is needed because
+ * the next leader may be unreachable too.
+ */
 const PAUSE_ELECTION_TIMEOUTS = 10;
 
 export interface BlockedLeaderOptions {

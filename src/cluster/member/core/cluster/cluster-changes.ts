@@ -208,8 +208,8 @@ export class ClusterChanges {
   }
 
   /**
-   * Applies a membership change to Raft only. The store already contains the change's effects,
-   * because it was received from a peer.
+   * Applies a membership change to Raft, but not to the store. The store was copied from a peer
+   * that had already applied this entry.
    */
   #applyToRaftOnly(entry: Entry): void {
     const change = decodeChange(entry);

@@ -63,7 +63,10 @@ export class ClusterService implements MemberCluster {
   #ownConfirmation: Promise<boolean> | undefined;
   #isRemovalReported = false;
   #isStopped = false;
-  /** Whether the peer URLs received on joining are newer than the URLs in the replayed log. */
+  /**
+   * True while a new member replays log entries from before it was added. The peer URLs that it
+   * received on joining are newer than the URLs in those entries.
+   */
   #hasNewerUrls = false;
 
   constructor(options: ClusterServiceOptions) {
@@ -124,7 +127,10 @@ export class ClusterService implements MemberCluster {
     return this.#transfers.isPending || this.#isStopped;
   }
 
-  /** Connects to the members in the member table, and to `knownPeers` from outside the store. */
+  /**
+   * Connects to the members in the store's member table, and to `knownPeers`. A member that has
+   * just joined connects only to `knownPeers`, because its table is out of date.
+   */
   connect(knownPeers: readonly PeerMember[]): void {
     const { id, state, network } = this.#options;
     const stored = state.current.machine.members();
@@ -282,7 +288,7 @@ export class ClusterService implements MemberCluster {
 
   /* Changes from Raft and the log */
 
-  /** The leader or this member's role changed. */
+  /** Called when the leader or this member's role has changed. */
   leaderChanged(): void {
     const { id, raft, clock, logger } = this.#options;
     const before = this.leadership.leader;

@@ -84,7 +84,10 @@ function lowestOf(versions: readonly (string | undefined)[]): Minor | undefined 
   return lowest;
 }
 
-/** "3.7.0" -> "3.6.0"; undefined if the version is invalid or its minor is 0. */
+/**
+ * Returns the previous minor version, such as "3.6.0" for "3.7.0". Undefined if the version is
+ * invalid or its minor number is 0.
+ */
 function minorBefore(version: string): string | undefined {
   const parsed = parseMinor(version);
   if (parsed === undefined || parsed.minor === 0) return undefined;
@@ -143,7 +146,10 @@ export class ClusterVersionMonitor {
   #retry: Timer | undefined = undefined;
   #isPolling = false;
   #wasWoken = false;
-  /** Whether the first decision has already been delayed. */
+  /**
+   * Whether the leader has already waited once for late members before choosing the first cluster
+   * version.
+   */
   #hasWaited = false;
   #isClosed = false;
 

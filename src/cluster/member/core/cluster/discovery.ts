@@ -9,7 +9,10 @@ export interface Discovery {
   readonly queryPeers: PeerQuery;
 }
 
-/** Queries `urls` and the configured peers, then, if no leader responded, the members they list. */
+/**
+ * Queries the peers at `urls` and the configured peers. If none of them is the leader, also queries
+ * the members that they list.
+ */
 export async function discover(
   { peerUrls, hints, queryPeers }: Discovery,
   urls: readonly string[] = [],

@@ -36,14 +36,23 @@ const JITTER_MS = 30;
  * they do not split the vote.
  */
 const STAGGER_ROUND_TRIPS = 2;
-/** The first retry waits for the longer of these two delays. Each further retry doubles it. */
+/**
+ * If an early campaign elects no leader, the first retry waits for the longer of these two delays.
+ * Each further retry doubles the wait.
+ */
 const RETRY_MS = 100;
 const RETRY_ROUND_TRIPS = 3;
 /** Limit on consecutive early campaigns, after which the normal election timeout applies. */
 const TRIES_MAX = 4;
-/** Ticks of the first election timeout that remain after fast-forwarding. */
+/**
+ * At startup, a member skips most of its first election timeout, to elect a leader sooner. This
+ * many ticks of the timeout remain.
+ */
 const TICKS_LEFT = 2;
-/** Ticks after startup during which the first timeout may still be fast-forwarded. */
+/**
+ * A member shortens its first election timeout only if a quorum connects within this many ticks
+ * after startup.
+ */
 const START_TICKS = 50;
 
 export class Elections {

@@ -28,9 +28,10 @@ export interface ReleaseFacts {
 }
 
 /**
- * Whether the member can apply the feature's entries; undefined if nothing is known about it. An
- * up-to-date announcement from the member decides. Otherwise the announcement and the replicated
- * record must both say yes: either may be stale, and a wrong yes would make the member diverge.
+ * Whether a member can apply the log entries of `feature`. Undefined if nothing is known about the
+ * member. If the release that the member announced is up to date, it decides. Otherwise both the
+ * announcement and the replicated feature record must list the feature, where they exist. Either
+ * may be stale, and wrongly assuming support would make the member diverge.
  */
 export function decideSupport(facts: ReleaseFacts, feature: string): boolean | undefined {
   const { announced, isCurrent, recorded } = facts;

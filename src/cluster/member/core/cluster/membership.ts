@@ -15,7 +15,7 @@ import { type ConfChange, ConfChangeType, decodeConfChange } from "#wire";
 import type { MembershipEffect } from "../common/change-observer.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 
-/** Default limit on learners, unless the change carries another (CL-03). */
+/** The default limit on learners. A membership change may specify a different limit (CL-03). */
 const LEARNERS_MAX = 1;
 /** ID 0, and the IDs that Raft reserves for a member's local storage threads. */
 const RESERVED_IDS: ReadonlySet<bigint> = new Set([NONE, APPEND_THREAD, APPLY_THREAD]);

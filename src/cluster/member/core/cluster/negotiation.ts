@@ -26,7 +26,10 @@ import {
   type ReleaseFacts,
 } from "./feature-record.ts";
 
-/** How often the leader compares the record with the announcements. */
+/**
+ * How often the leader checks that the feature record matches the releases that the members have
+ * announced.
+ */
 const UPDATE_PERIOD_MS = 500;
 const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 

@@ -1,6 +1,7 @@
 /**
- * Checks made before a membership change is proposed, so that it cannot cost the quorum (pure):
- * --strict-reconfig-check (CL-02, CL-05), and whether a learner has caught up (CL-08).
+ * Checks that run before a membership change is proposed, so that the change cannot cause a loss of
+ * quorum. They implement --strict-reconfig-check (CL-02, CL-05), and check that a learner has
+ * caught up (CL-08). Pure.
  */
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";

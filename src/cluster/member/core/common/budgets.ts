@@ -3,7 +3,10 @@
 const MIB = 1024 * 1024;
 /** The smallest limit that leaves space for the runtime and for every buffer's minimum. */
 export const MEMORY_LIMIT_BYTES_MIN = 256 * MIB;
-/** Set aside for the runtime, its threads and an ordinary load, before the state gets its share. */
+/**
+ * Memory reserved for Node.js, its threads and an ordinary load. It is subtracted from the limit
+ * before the `state` budget is computed.
+ */
 const RUNTIME_BYTES = 192 * MIB;
 
 /**

@@ -1,4 +1,7 @@
-/** What a member tells the audit log. The methods run inside the apply loop, and must not throw. */
+/**
+ * The interface through which a member reports changes to the audit log. Its methods run inside the
+ * apply loop, and must not throw.
+ */
 import type { ApplyOutcome, MemberRecord } from "#apply";
 import type { PeerInfo } from "#io";
 import type { RevisionChanges } from "#mvcc";
@@ -15,7 +18,7 @@ export interface AppliedEntry {
   readonly txnPath: readonly boolean[];
 }
 
-/** The effect of an applied change, used to update the peer connections. */
+/** The effect of an applied membership change, used to update the peer connections. */
 export type MembershipEffect =
   | { readonly kind: "added" | "promoted" | "updated"; readonly member: MemberRecord }
   | { readonly kind: "removed"; readonly id: bigint };
@@ -23,9 +26,15 @@ export type MembershipEffect =
 export interface ChangeObserver {
   /** Called when this member proposes a request. `peer` is the client, or undefined if internal. */
   proposed(sequence: number, peer: PeerInfo | undefined): void;
-  /** Called for the entries of all members, also when they are replayed after a crash. */
+  /**
+   * Called for each applied entry, whichever member proposed it. This includes entries that are
+   * replayed after a crash.
+   */
   applied(entry: AppliedEntry): void;
   membershipChanged(effect: MembershipEffect): void;
-  /** A peer's snapshot replaced the store, so the entries that it covers are not reported. */
+  /**
+   * Called when a peer's snapshot has replaced the store. `applied` is not called for the entries
+   * that the snapshot covers.
+   */
   storeReplaced(): void;
 }

@@ -5,7 +5,10 @@ import type { MemberSettings } from "./settings.ts";
 export interface MemberEnvironment {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** Such as "3.7.1". Reported to peers, and used to decide the cluster version. */
+  /**
+   * The etcd version that this member reports to peers, such as "3.7.1". It is used to decide the
+   * cluster version.
+   */
   readonly serverVersion: string;
   readonly settings: MemberSettings;
   readonly disk: Disk;

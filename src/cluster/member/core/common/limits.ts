@@ -5,7 +5,10 @@
  * requests`.
  */
 export const PROPOSALS_MAX = 20_000;
-/** Bytes of proposals that wait for a batch. Exceeding it has the same effect as PROPOSALS_MAX. */
+/**
+ * Limit on the bytes of proposals that wait for a batch. Above it, the client with the most queued
+ * gets `too many requests`.
+ */
 export const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
 /**
  * Limit on unanswered proposals inside Raft. Above it, only proposals from clients with little load
@@ -16,9 +19,9 @@ export const SUBMITTED_MAX = 12_000;
 /** The limit of one batch of proposals. The rest waits for the next batch. */
 export const BATCH_ENTRIES_MAX = 4_096;
 export const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-/** Entries applied before the event loop runs again: about 2 ms. */
+/** The most entries that are applied before yielding to the event loop. They take about 2 ms. */
 export const APPLY_SLICE_ENTRIES = 256;
-/** Expired leases are looked for this often (LE-08: etcd 500 ms). */
+/** How often the leader looks for expired leases (LE-08). etcd uses 500 ms. */
 export const LEASE_SCAN_INTERVAL_MS = 200;
 /** Most lease revocations that one expiry scan proposes. The rest wait for the next scan. */
 export const LEASES_EXPIRED_MAX = 1_000;
@@ -34,11 +37,17 @@ export const WATCH_STEPS_MAX = 16;
  * interval is shorter.
  */
 export const TICK_INTERVAL_MS = 100;
-/** The round trips to the peers are summarized this often, and when leader or members change. */
+/**
+ * How often the summary of round-trip times to the peers is recomputed. It is also recomputed when
+ * the leader or the membership changes.
+ */
 export const ROUND_TRIPS_UPDATE_MS = 1_000;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
-/** Bytes applied but not yet committed to the store. If exceeded: proposing and applying pause. */
+/**
+ * Limit on bytes that are applied but not yet committed to the store. Above it, proposing and
+ * applying pause.
+ */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
 /**
  * Bytes of forwarded proposals waiting for a batch. Above this limit, proposals are dropped from
@@ -51,7 +60,10 @@ export const LOCAL_ROUND_TRIP_MS_MAX = 5;
 export const LOST_AFTER_ROUND_TRIPS = 8;
 /** An unanswered ReadIndex request is resent after at least this long, as in etcd. */
 export const READ_RETRY_MS = 500;
-/** ReadIndex rounds in flight: one per millisecond of the round trip, up to this many. */
+/**
+ * The most ReadIndex rounds in flight. Below this limit, a member allows one round for each
+ * millisecond of network round-trip time.
+ */
 export const READ_ROUNDS_MAX = 64;
 /**
  * Limit on reads waiting for a ReadIndex round. When it is reached, READS_SHED reads from the
@@ -64,22 +76,35 @@ export const READS_SHED = 5_000;
  * unapplied entries. With more, the member is catching up, and probes wait like other reads.
  */
 export const PROBE_LAG_ENTRIES_MAX = 5_000;
-/** Bytes of committed entries handed to the machine and not yet applied. */
+/**
+ * Limit on the bytes of committed entries that Raft has handed over, but that are not applied yet.
+ */
 export const APPLYING_BYTES_MAX = 8 * 1024 * 1024;
-/** Bytes of a leader's log that are not committed yet. If exceeded: proposals wait. */
+/** Limit on the uncommitted bytes in a leader's log. Above it, new proposals wait. */
 export const UNCOMMITTED_BYTES_MAX = 256 * 1024 * 1024;
-/** Bytes of appends that a follower has not acknowledged. If exceeded: the leader sends no more. */
+/**
+ * Limit on the bytes of appends that a follower has not acknowledged. Above it, the leader stops
+ * sending entries to that follower.
+ */
 export const INFLIGHT_BYTES_MAX = 64 * 1024 * 1024;
-/** Appends in flight to a distant follower, per millisecond of its round trip. */
+/**
+ * How many appends may be in flight to a distant follower, for each millisecond of round-trip time.
+ */
 export const INFLIGHT_APPENDS_PER_MS = 10;
 /** Limit on appends in flight to one follower. They must fit into the queue of a peer stream. */
 export const INFLIGHT_APPENDS_MAX = 3_072;
-/** Bytes queued for the WAL. If exceeded: a follower drops appends, as if lost in transit. */
+/**
+ * Limit on the bytes queued for the WAL. Above it, a follower drops incoming appends, as if the
+ * network had lost them.
+ */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
 /** Limits on pending membership changes and leadership transfers. Further ones are refused. */
 export const CHANGES_WAITING_MAX = 1_000;
 export const TRANSFERS_WAITING_MAX = 1_000;
-/** Unanswered requests that only the leader can serve. If exceeded: `too many requests`. */
+/**
+ * Limit on unanswered requests that only the leader can serve. Further requests fail with `too many
+ * requests`.
+ */
 export const FORWARDED_REQUESTS_MAX = 50_000;
 /** A request that no leader answered is retried after this long (LE-04). */
 export const FORWARD_RETRY_MS = 50;
@@ -98,7 +123,7 @@ export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
 export const QUARANTINE_REPEAT_MS = 10_000;
 /** How long a store received for a repair waits for the local log to reach its applied index. */
 export const RESYNC_WAIT_MS = 10_000;
-/** The leader waits for its followers' digests at least this long, and for this many heartbeats. */
+/** The leader waits for its followers' state digests for the longer of these two times. */
 export const DIGEST_WAIT_MS_MIN = 2_000;
 export const DIGEST_WAIT_HEARTBEATS = 4;
 /**
@@ -110,5 +135,8 @@ export const CONTACT_HEARTBEATS = 3;
 export const WATERMARKS_SAVE_MS = 1_000;
 /** How often a rolled-back member retries its request for a new ID, and then for promotion. */
 export const REPLACE_RETRY_MS = 500;
-/** A member that cannot be replaced logs the reason again after this long. */
+/**
+ * How often a lasting problem is logged again, such as the reason why a rolled-back member cannot
+ * be replaced.
+ */
 export const BLOCKED_REPEAT_MS = 10_000;

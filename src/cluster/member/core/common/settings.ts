@@ -16,7 +16,10 @@ export interface AuthSettings {
   readonly simpleTokenTtlMs: number;
 }
 
-/** What the operator may set; every field has etcd's default in server/. */
+/**
+ * A member's settings. Their defaults are set in server/, and match etcd's where etcd has the
+ * setting.
+ */
 export interface MemberSettings {
   readonly quotaBytes: number;
   /** Whether the storage backend compresses values. Default: false. */
@@ -36,9 +39,15 @@ export interface MemberSettings {
   readonly logMemoryBytes?: number;
   /** The delay before the first scrub of the store and WAL; the scrubber's default when missing. */
   readonly verifyAfterMs?: number;
-  /** V8's heap limit. It bounds leases, and keys per response; no limit when missing. */
+  /**
+   * V8's heap limit, from which the limits on leases and on keys per response are derived. If it is
+   * unset, those limits do not apply.
+   */
   readonly heapLimitBytes?: number;
-  /** Lowers the limits of queues and buffers; missing without a memory limit. */
+  /**
+   * Budgets that shrink the member's queues and buffers to fit its memory limit. Unset if there is
+   * no memory limit.
+   */
   readonly memory?: MemoryBudgets | undefined;
   /** How many keys a large request deletes or reads per event-loop iteration. */
   readonly applySliceUnits?: number;

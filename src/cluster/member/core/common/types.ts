@@ -1,4 +1,4 @@
-/** The parts of the core's API that its components implement or share. */
+/** The interfaces and types that the member's core components implement or share. */
 import type { FeatureName, MemberRecord, ReadTxnOutcome } from "#apply";
 import type { SlicedTask, Wait } from "#base";
 import type { EtcdError } from "#errors";
@@ -51,10 +51,16 @@ export interface MemberKv {
    * Prepares the data for `range`. Await the result so that `range` does not block the event loop.
    */
   prepareRange(request: RangeRequest): Wait;
-  /** Serves a request for a single key or a count (`isShortRange`). Others use `openRange`. */
+  /**
+   * Serves a request for a single key or a count (`isShortRange`). Use `openRange` for any other
+   * range.
+   */
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
-  /** A transaction that only reads (TX-12). A large one returns a task to finish or cancel. */
+  /**
+   * Runs a read-only transaction (TX-12). For a large transaction it returns a task, which the
+   * caller must finish or cancel.
+   */
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
   openWatchStream(sink: WatchSink): WatchStream;
 }

@@ -16,7 +16,7 @@ import type { Logger, Timer, Timers } from "#io";
 import type { WalSnapshot } from "#wal";
 import type { ConfState } from "#wire";
 
-/** The part of wal/ that is used. */
+/** The WAL operations that are needed to release and purge old segments. */
 export interface ReleasableWal {
   readonly segments: readonly { readonly firstIndex: number }[];
   cut(): Promise<number>;
@@ -59,7 +59,8 @@ export interface SentSnapshot {
  */
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 /**
- * The log is no longer kept for a snapshot's receiver whose lag has not shrunk in this many checks.
+ * After a follower receives a snapshot, the log is kept so that it can catch up. This ends once the
+ * follower's lag has failed to shrink in this many consecutive checks.
  */
 const STALLED_CHECKS_MAX = 4;
 /** How many WAL segments stay available to replicas if `walsMax` is 0 (never purge). */
@@ -149,7 +150,8 @@ export class LogReleaser {
   }
 
   /**
-   * Keeps the log while the receiver installs the snapshot, and then as long as its lag shrinks.
+   * Keeps the log from being compacted while a follower installs the snapshot that it was sent, and
+   * afterward for as long as the follower's lag shrinks.
    */
   #holdFor({ to, index, sizeBytes }: SentSnapshot): void {
     const { timers, matchOf, settings } = this.#options;

@@ -15,8 +15,8 @@ export interface OwnWritesOptions {
    */
   readonly log: Pick<RawNode["raft"]["log"], "committed" | "lastIndex" | "slice">;
   /**
-   * The writes of a store that was moved aside with a corrupt WAL. They are still reported as this
-   * member's writes, so that they cannot be discarded unnoticed.
+   * Set if this member's store was moved aside because its WAL was corrupt. The member still
+   * reports that store's writes as its own, so that they cannot be discarded unnoticed.
    */
   readonly heldWrites: Lineage | undefined;
 }

@@ -1,14 +1,15 @@
 /**
- * The durable log as Raft reads it: the newest entries from memory, the rest from the WAL, and the
- * term of each.
+ * The durable log as Raft reads it. The newest entries and all terms are in memory, and older
+ * entries are read from the WAL.
  *
  * With asynchronous storage writes, call `append` and `installSnapshot` in Ready order, after the
  * Ready was taken and before the responses of its STORAGE_APPEND are delivered. Until then the node
- * reads these entries from its unstable log, so nobody mistakes them for durable. Calling them when
- * the write starts keeps a single copy of the batch.
+ * reads these entries from its unstable log, so nobody mistakes them for durable. Calling these
+ * methods when the write starts keeps a single copy of the batch.
  *
  * Applied entries may be evicted: they are committed and durable, so the WAL has them and nothing
- * will overwrite them. Unapplied entries are never evicted and never `pending`.
+ * will overwrite them. Unapplied entries are never evicted, so reading them never returns
+ * `pending`.
  */
 import { assert, toError, withinBudget } from "#base";
 import type { Storage } from "#raft";
@@ -31,7 +32,10 @@ export interface StoredLog {
   readonly confState: ConfState;
   /** Last index that the store has applied. */
   readonly applied: number;
-  /** The terms of [firstIndex - 1, lastIndex]. The storage takes ownership. */
+  /**
+   * The term of each entry from firstIndex - 1 to lastIndex. RaftStorage takes over this object and
+   * modifies it.
+   */
   readonly terms: TermRuns;
   /** The contiguous tail of the log, starting at or before applied + 1. */
   readonly entries: readonly Entry[];
@@ -60,7 +64,10 @@ export interface RaftStorageOptions {
   readonly onLoadFailed: (error: Error) => void;
   /** Bytes of entries kept in memory, applied ones included. */
   readonly cacheBytesMax?: number | undefined;
-  /** Limit on the bytes in memory, which unapplied entries can reach. See `isFull`. */
+  /**
+   * Limit on the bytes of entries in memory. Unapplied entries cannot be evicted, so they may
+   * exceed `cacheBytesMax` and reach this limit. See `isFull`.
+   */
   readonly memoryBytesMax?: number | undefined;
   /** Memory budgets, which can lower `cacheBytesMax` and `memoryBytesMax`. */
   readonly memory?: Pick<MemoryBudgets, "cache" | "log"> | undefined;
@@ -96,7 +103,10 @@ const PAGES_MAX = 8;
  * heartbeat.
  */
 const WANTED_MAX = 8;
-/** How many released entries' terms are remembered: more than the retained WAL files can hold. */
+/**
+ * How many entries' terms are remembered after the entries have been compacted from the log. The
+ * WAL files may still contain such entries, but fewer than this.
+ */
 const RELEASED_TERMS_MAX = 10_000_000;
 const DROPPED: Entry = Object.freeze({
   type: EntryType.NORMAL,
@@ -140,7 +150,10 @@ export class RaftStorage implements Storage {
   #applied: number;
   /** Pages read from disk, most recently used last. */
   #pages: Page[] = [];
-  /** Start indexes of the requested pages; the first is being read. */
+  /**
+   * The start index of each page that is queued for reading from the WAL. The first page is being
+   * read now.
+   */
   #wanted: number[] = [];
   #isLoading = false;
   /** Incremented by a snapshot install, which invalidates the read in flight. */

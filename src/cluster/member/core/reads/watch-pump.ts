@@ -28,7 +28,7 @@ export interface WatchPumpOptions {
   readonly timers: Pick<Timers, "after">;
   readonly scheduler: Scheduler;
   readonly entropy: Entropy;
-  /** Reading events from the store failed. */
+  /** Called when watch events cannot be read from the store. */
   readonly onBroken: (error: Error) => void;
 }
 
@@ -86,7 +86,10 @@ export class WatchPump {
     return stream;
   }
 
-  /** Delivers what was just applied, unless a backlog of events is waiting for its turn. */
+  /**
+   * Delivers the watch events of the entries just applied. Does nothing if delivery already has a
+   * backlog while the main thread is contended. The scheduler then delivers the events later.
+   */
   step(): void {
     if (!this.#isBehind || !this.#options.scheduler.isContended) this.#deliver();
   }

@@ -8,16 +8,22 @@ import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 
-/** A leader transfers leadership if its WAL stalls behind the commit index for this long. */
+/**
+ * A leader transfers leadership if its WAL lags behind the commit index and makes no progress for
+ * this many election timeouts.
+ */
 const BEHIND_ELECTION_TIMEOUTS = 1;
 /**
- * A leader also transfers leadership if requests have waited this long for its disk, even though
- * the other members' disks may be just as slow.
+ * A leader also transfers leadership if requests have waited for its disk for this many election
+ * timeouts, even though the other members' disks may be just as slow.
  */
 const BLOCKING_ELECTION_TIMEOUTS = 2;
 /** Delay before a leadership transfer is retried, if the same disk write is still pending. */
 const RETRY_ELECTION_TIMEOUTS = 2;
-/** Minimum time between transfers, since the members may share one slow disk. */
+/**
+ * Minimum time between leadership transfers. If the members share one slow disk, they would
+ * otherwise keep passing leadership around.
+ */
 const TRANSFER_INTERVAL_MS = 60_000;
 /**
  * How long to keep clearing NOSPACE after disk space has recovered, counting only time with a

@@ -10,7 +10,10 @@ import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
-/** A peer is reported until it has been silent for this many election timeouts. */
+/**
+ * A forked peer stays in the health findings until it has been silent for this many election
+ * timeouts.
+ */
 const SILENT_TIMEOUTS = 5;
 /** Limit on remembered peers. Peers beyond the limit are not reported. */
 const PEERS_MAX = 32;

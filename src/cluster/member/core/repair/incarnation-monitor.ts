@@ -36,9 +36,15 @@ import type { RaftStatus } from "../replication/raft-status.ts";
 import type { MemberEnvironment } from "../common/environment.ts";
 
 const QUERY_PERIOD_MS = 1_000;
-/** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
+/**
+ * The monitor remembers the URLs of peers that call from other cluster incarnations, so that it can
+ * query them. Above this many peers, the oldest is forgotten.
+ */
 const CALLERS_MAX = 32;
-/** Unapplied entries larger than this in total are assumed to include a write. */
+/**
+ * To decide whether this member is empty, the monitor searches at most this many bytes of unapplied
+ * entries for writes. A larger backlog is assumed to contain a write.
+ */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 
 export interface IncarnationMonitorOptions extends MemberEnvironment {
@@ -278,8 +284,8 @@ export class IncarnationMonitor {
       const urls = reports.flatMap((one) => ownRow(one)?.peerUrls ?? []);
       return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
     };
-    // Two clusters that started empty with different cluster tokens conflict only if each has the
-    // other's members in its member list.
+    // A peer is unrelated if both clusters started empty and have different cluster tokens. The
+    // exception is when the peer and this member are each in the other's member list.
     const isStranger = (one: PeerReport): boolean =>
       !isRelated(this.#options, one) &&
       one.origin === "empty" &&
@@ -298,7 +304,8 @@ export class IncarnationMonitor {
       isEmpty: !machine.holdsData,
       parent: this.#options.parent(),
     };
-    // Peers with another cluster token are unrelated, unless they were restored from this cluster.
+    // A peer competes with this cluster if it has the same cluster ID or token, or if it was
+    // restored from a backup and is waiting for this member to join.
     const isRival = (one: PeerReport): boolean =>
       isRelated(this.#options, one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);

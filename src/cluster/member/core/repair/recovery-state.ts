@@ -37,9 +37,14 @@ export type RecoveryState =
    * told that it was removed.
    */
   | { readonly name: "unknown-to-leader"; readonly loss: Loss }
-  /** Final: the owner reopens the member under its new id. */
+  /**
+   * The member has received a new ID, and its owner reopens it under that ID. This state is final.
+   */
   | { readonly name: "replaced"; readonly loss: Loss }
-  /** Final: another process runs under this member's ID. No data was lost, so none is recorded. */
+  /**
+   * Another process runs under this member's ID. This state is final. It has no `loss`, because no
+   * data was lost.
+   */
   | { readonly name: "duplicate" };
 
 type Name = RecoveryState["name"];
@@ -67,7 +72,7 @@ export function transition(from: RecoveryState, to: RecoveryState): RecoveryStat
   return to;
 }
 
-/** The state that follows once `loss` is on disk. */
+/** Returns the state to enter once the record of the data loss has been written to disk. */
 export function afterRecording(loss: Loss): RecoveryState {
   return { name: loss.reason === "diverged" ? "awaiting-operator" : "requesting", loss };
 }

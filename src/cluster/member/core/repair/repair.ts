@@ -1,6 +1,6 @@
 /**
- * Whether this member and its peers can be trusted: finds disk rollback, other incarnations and
- * faults in the member's files, and recovers. It decides whether the member may vote and serve.
+ * Detects and recovers from disk rollback, peers of another cluster incarnation, and faults in this
+ * member's files. It decides whether the member may vote and serve clients.
  */
 import { formatId } from "#datadir";
 import {
@@ -166,12 +166,15 @@ export class Repair {
     return this.forks.sends(message);
   }
 
-  /** A peer says that this member was removed. Calls `removed` if that is true. */
+  /**
+   * Called when a peer says that this member was removed. Verifies the claim, and calls `removed`
+   * if it is true.
+   */
   checkRemoval(removed: () => void): void {
     this.#incarnations.checkRemoval(removed);
   }
 
-  /** A peer has found another process at this member's peer URL. */
+  /** Called when a peer has found another process at this member's peer URL. */
   duplicated(): void {
     this.#rollback.duplicated();
   }

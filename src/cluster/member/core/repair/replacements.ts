@@ -132,7 +132,10 @@ export class Replacements {
     if (others.length < quorumSize(voters.length)) throw errors.Unhealthy;
   }
 
-  /** Adds the successor as a learner. It is promoted later if the lost member was a voter. */
+  /**
+   * Adds the lost member's replacement as a learner. It is promoted later if the lost member was a
+   * voter.
+   */
   async #add({ peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
     const isThere = (member: ClusterMember): boolean =>
       member.peerUrls.some((url) => peerUrls.includes(url));

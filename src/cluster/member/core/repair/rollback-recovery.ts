@@ -47,7 +47,10 @@ import type { RaftStatus } from "../replication/raft-status.ts";
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
 
-/** What startup read from the disk, and the boot epoch that it chose. */
+/**
+ * The inputs to disk rollback detection that were read at startup. They include the boot epoch,
+ * which identifies this start of the member.
+ */
 export interface BootState {
   readonly paths: DataDirectory;
   readonly stored: StoredBootEpoch;
@@ -57,7 +60,10 @@ export interface BootState {
   readonly acceptsLoss?: boolean;
   /** The writes in the WAL, if the WAL survived the loss of its data directory. */
   readonly walWrites?: Lineage | undefined;
-  /** The witness file on another volume, and the watermarks that it held. */
+  /**
+   * The path and contents of the witness file. It records this member's Raft progress on another
+   * volume, so that a rollback of the data disk can be detected.
+   */
   readonly witness:
     | { readonly path: string; readonly watermarks: readonly Watermark[] }
     | undefined;
@@ -176,7 +182,10 @@ export class RollbackRecovery {
     return this.#rejoin.awaitsPromotion;
   }
 
-  /** Why the replacement makes no progress; undefined while it may still succeed by itself. */
+  /**
+   * Why this member's requests to be replaced keep failing. Undefined until they have been refused
+   * for BLOCKED_TIMEOUTS election timeouts.
+   */
   get blockage(): Blockage | undefined {
     const refused = this.#state.name === "requesting" ? this.#state.refused : undefined;
     const waitMs = BLOCKED_TIMEOUTS * this.#options.settings.electionTimeoutMs;

@@ -153,7 +153,10 @@ export class StateRepair {
     return this.#options.confStates.current.voters.every((id) => id === this.#options.id);
   }
 
-  /** Corruption was found: repairs the store from a peer, or else raises the CORRUPT alarm. */
+  /**
+   * Handles corruption found in the store. Starts a repair from a peer if possible, and otherwise
+   * raises the CORRUPT alarm.
+   */
   report(error: Error): void {
     if (!this.tryRepair(error)) this.#options.alarms.damaged(error);
   }
@@ -163,7 +166,10 @@ export class StateRepair {
     if (!this.tryRepair(error)) this.#options.lifecycle.fail(error);
   }
 
-  /** Starts a repair and returns true if `error` is store corruption and a peer has the data. */
+  /**
+   * Starts a repair and returns true if `error` is store corruption and the cluster has another
+   * voter to copy the store from.
+   */
   tryRepair(error: Error): boolean {
     if (!isDamage(error) || this.isAlone) return false;
     this.damaged(error);
@@ -211,7 +217,8 @@ export class StateRepair {
     const { voters } = confStates.current;
     if (this.#isRepaired) return alarms.healed();
     if (raft.isLeader) this.#transferLeadership(voters.filter((other) => other !== id));
-    // Repeat the CORRUPT alarm: this member applies nothing, so it would not notice a disarm.
+    // Keep raising the CORRUPT alarm. A quarantined member applies no entries, so it would not
+    // notice if an operator disarmed the alarm.
     if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
     this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
     alarms.repeat(id);

@@ -1,6 +1,7 @@
 /**
- * Persists the rollback detector's watermarks: those of the peers in the data directory, and this
- * member's own in a witness file on another volume.
+ * Saves the watermarks that reveal a disk rollback: the highest term, vote and log index that a
+ * member is known to have reached. The peers' watermarks are kept in the data directory. This
+ * member's own watermark is kept in a witness file on another volume.
  */
 import { errorText } from "#base";
 import { writeWatermarks } from "#datadir";

@@ -72,7 +72,11 @@ export class CommitNotifier {
     return this.#heldFrom !== Number.POSITIVE_INFINITY;
   }
 
-  /** The commit index advanced to `commit`. The value on disk is `durableCommit`. */
+  /**
+   * Called when the commit index advances to `commit`, while the value on disk is `durableCommit`.
+   * If the newly committed entries may include a configuration change, the new index is withheld
+   * from followers until it is on disk.
+   */
   committed(commit: number, durableCommit: number): void {
     // Treat any entry up to `pendingConfIndex` as a possible configuration change. A new leader
     // sets that index to the end of its log without scanning the entries.
@@ -86,7 +90,10 @@ export class CommitNotifier {
     if (message.commit >= this.#heldFrom) message.commit = this.#heldFrom - 1;
   }
 
-  /** The commit index is durable up to `commit`. */
+  /**
+   * Called when the commit index `commit` has been synced to disk. Announces it to the followers if
+   * it was being withheld.
+   */
   durable(commit: number): void {
     if (commit < this.#heldFrom) return;
     const { node } = this.#options;

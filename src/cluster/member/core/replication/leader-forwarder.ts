@@ -98,7 +98,11 @@ export class LeaderForwarder {
     }
   }
 
-  /** Ends overdue requests, so that a client can renew its lease through another member in time. */
+  /**
+   * Fails repeatable requests, such as lease renewals, that the leader has not answered by their
+   * deadline. The client can then still try another member in time. Past the deadline, `retry`
+   * reports a timeout instead of resending.
+   */
   tick(nowMs: number): void {
     for (const sent of this.#repeatable) {
       if (sent.deadlineMs <= nowMs && this.#repeatable.delete(sent)) sent.retry();

@@ -36,7 +36,10 @@ export class PendingConfChanges {
     this.#own = this.#own.filter((other) => other.change !== change);
   }
 
-  /** Queues a follower's MsgProp. Over the limit it is dropped, as if lost in transit. */
+  /**
+   * Queues a configuration change that a follower has forwarded. If the queue is full, the change
+   * is dropped, as if the network had lost it.
+   */
   addForwarded(entries: Entry[], nowMs: number): void {
     if (this.#forwarded.length < CHANGES_WAITING_MAX)
       this.#forwarded.push({ entries, atMs: nowMs });

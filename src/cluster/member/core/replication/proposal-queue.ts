@@ -19,7 +19,10 @@ export interface Queued {
   readonly requester?: Requester | undefined;
 }
 
-/** How much a batch may hold, as a sum of `costOf`. */
+/**
+ * How much a batch may hold, as a sum of `costOf`. Clients with little load may fill it up to the
+ * higher limit, `capacityForLight`.
+ */
 export interface Capacity {
   readonly capacity: number;
   readonly capacityForLight: number;
@@ -40,7 +43,10 @@ export class ProposalQueue<T extends Queued> {
     return this.#first.length + this.#arrived.length + this.#fair.size;
   }
 
-  /** The sum of `costOf` over the proposals that can be refused. */
+  /**
+   * The total `costOf` the queued client proposals, which may be refused under overload. Excludes
+   * internal proposals and batches put back with `unshift`.
+   */
   get cost(): number {
     return this.#arrivedCost + this.#fair.weight;
   }

@@ -72,7 +72,10 @@ export class ProposalWindow {
     return (this.#peers.isAlone() ? WINDOW_MIN / 2 : WINDOW_MIN) + this.#growth;
   }
 
-  /** What the next batch may hold: half the window at most, so that two batches overlap. */
+  /**
+   * How many bytes the next batch may hold. It gets at most half the window, so that two batches
+   * can be in flight at once.
+   */
   get capacity(): number {
     return Math.min(this.size - this.#inFlight, this.size / 2);
   }
@@ -87,7 +90,10 @@ export class ProposalWindow {
     this.#batches.push({ cost, isApplied, atMs: this.#clock.monotonicMs() });
   }
 
-  /** Releases the batches that have been applied. */
+  /**
+   * Frees the window space of batches that have been applied, or that have taken so long that they
+   * are presumed lost.
+   */
   update(): void {
     if (this.#batches.length === 0) return;
     const nowMs = this.#clock.monotonicMs();

@@ -170,9 +170,9 @@ export class Proposals {
   }
 
   /**
-   * The next batch, or undefined if there is none. If Raft drops it, call `requeue`. A proposal
-   * whose caller has gone is refused, since the caller may have written a newer value through
-   * another member.
+   * Removes and returns the next batch, or undefined if there is none. If Raft drops the batch,
+   * call `requeue`. A proposal is refused if its client has stopped waiting, because that client
+   * may since have written a newer value through another member.
    */
   take(
     { isLeader, term }: Pick<RaftStatus, "isLeader" | "term">,
@@ -232,7 +232,10 @@ export class Proposals {
     }
   }
 
-  /** Call it before applying each committed entry. A new term requeues the lost proposals. */
+  /**
+   * Call this before applying each committed entry. If the entry starts a new term, the proposals
+   * known to have been lost in earlier terms are queued again.
+   */
   reached({ index, term }: Pick<Entry, "index" | "term">): void {
     // A gap in the indexes means that entries arrived in a snapshot. Any open proposal may be among
     // those entries, so none is safe to propose again.
@@ -263,8 +266,8 @@ export class Proposals {
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
     if (proposal.data !== data && !isEntryOf(proposal.data, data)) {
-      // The entry may still be this proposal, rewritten by `entryForEtcd`, so never propose it
-      // again.
+      // The data differs, but the entry may still be this proposal, rewritten for an etcd member by
+      // `entryForEtcd`. Never propose it again, or it could be applied twice.
       proposal.isBound = false;
       return undefined;
     }
@@ -280,7 +283,10 @@ export class Proposals {
     return proposal === undefined || hasCallerGone(proposal, nowMs);
   }
 
-  /** Fills `#header`. Returns whether the request ID can be one of this member's. */
+  /**
+   * Decodes the request header of `data` into `#header`. Returns whether its request ID has this
+   * member's prefix.
+   */
   #readOwnHeader(data: Buffer): boolean {
     const header = this.#header;
     return readRaftRequestHeader(data, header) && header.memberPrefix === this.#memberPrefix;
@@ -303,8 +309,8 @@ export class Proposals {
   }
 
   /**
-   * Fails the chosen clients' proposals that cannot take effect, because they are still queued or
-   * were proven lost.
+   * Fails the queued proposals of the clients that `isChosen` selects. These proposals cannot take
+   * effect later, because they were never submitted to Raft or are known to have been lost.
    */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
     for (const proposal of this.#open.select(({ term }) => term === 0)) {

@@ -44,7 +44,10 @@ export interface ProposerOptions {
 }
 
 export interface MemoryLimit {
-  /** The error for a write of this size while memory is short. */
+  /**
+   * Returns the error with which to refuse a write of `bytes` for lack of memory, or undefined if
+   * the write may proceed.
+   */
   refusalOf(bytes: number): EtcdError | undefined;
   readonly isStateFull: boolean;
 }

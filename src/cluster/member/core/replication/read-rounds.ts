@@ -47,7 +47,10 @@ interface Confirmed {
 export interface ReadRoundsOptions {
   readonly id: bigint;
   readonly epoch: bigint;
-  /** Requests a read index. Returns false if that is not possible now. */
+  /**
+   * Asks Raft for a read index. Returns false if that is not possible now, as when there is no
+   * leader.
+   */
   readonly ask: (context: Buffer) => boolean;
   readonly send: (message: Message) => void;
   readonly applied: () => number;
@@ -121,7 +124,7 @@ export class ReadRounds {
     this.#refuse(shed, errors.TooManyRequests);
   }
 
-  /** Fails the chosen clients' reads. */
+  /** Fails the waiting reads of the clients that `isChosen` selects. */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void {
     const reads = this.#all().filter(({ requester }) => requester && isChosen(requester));
     if (reads.length > 0) this.#refuse(new Set(reads), error);

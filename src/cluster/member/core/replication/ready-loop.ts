@@ -49,7 +49,7 @@ export interface ReadyEvents {
 
 export interface Outbox {
   send(message: Message): void;
-  /** Raft wants this MsgSnap sent, with a snapshot of the store. */
+  /** Sends Raft's MsgSnap together with a snapshot of the store. */
   sendSnapshot(message: Message): void;
   flush(): void;
   /** Attaches the leader's current state digest to one entry of `batch`. */
@@ -97,7 +97,10 @@ export class ReadyLoop {
    * those entries are committed.
    */
   #isSnapshotRecorded = false;
-  /** The last term whose leader announced support for term-bound proposals (BOUND_PROP). */
+  /**
+   * The last term whose leader announced support for BOUND_PROP. Such a proposal may be appended
+   * only in one specified term, which makes it safe to retry after a leader change.
+   */
   #bindingTerm = 0;
   #isStopped = false;
   #idleWaiters: (() => void)[] = [];
@@ -366,7 +369,8 @@ export class ReadyLoop {
 
   #broken(error: unknown): void {
     if (this.#isStopped) return;
-    // Notify the member first: a waiter that `stop` rejects may retry at once.
+    // Mark the member as failed before `stop` rejects the pending requests, because a rejected
+    // caller may retry at once.
     this.#options.events.broken(toError(error));
     this.stop();
   }

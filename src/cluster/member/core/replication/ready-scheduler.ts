@@ -16,7 +16,10 @@ export interface ReadyListener {
 }
 
 export class ReadyScheduler {
-  /** The Ready loop, which is built before the first wake-up. */
+  /**
+   * The Ready loop's callbacks. The loop sets this field when it is constructed, before the first
+   * wake-up.
+   */
   listener: ReadyListener | undefined;
   isStopped = false;
   readonly #timers: Timers;

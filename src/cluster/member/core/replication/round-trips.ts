@@ -54,7 +54,10 @@ export class Distance {
     if (this.#nowMs() >= this.#dueMs) this.update();
   }
 
-  /** Updates `roundTrips`, and widens the windows of appends to distant followers. */
+  /**
+   * Recomputes `roundTrips`. Also allows more appends in flight to distant followers, so that their
+   * latency does not limit throughput.
+   */
   update(): RoundTrips {
     const { tracker } = this.#raft;
     this.roundTrips = roundTripsOf(this.#raft, this.#network);

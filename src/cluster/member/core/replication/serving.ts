@@ -36,11 +36,17 @@ export interface MemberServing {
   readonly state: ServingState;
   /** How long the member has been stalled or slow, in election timeouts; 0 if it is neither. */
   readonly age: number;
-  /** Heartbeats without progress that count as a stall. Grows with the round-trip time. */
+  /**
+   * The number of heartbeat intervals without progress after which the member is considered
+   * stalled. It grows with the round-trip time.
+   */
   readonly thresholdTicks: number;
   /** Calls `run` at each heartbeat, and at once when the member recovers or stops. */
   onCheck(run: (isHeartbeat: boolean) => void): void;
-  /** Refuses the chosen clients' waiting reads, and those writes that can never take effect. */
+  /**
+   * Fails the waiting reads of the clients that `isChosen` selects. Also fails their writes that
+   * are still queued, since those writes cannot take effect later.
+   */
   withdraw(isChosen: (requester: Requester) => boolean, error: EtcdError): void;
 }
 
@@ -84,7 +90,10 @@ class Results {
   #count = 0;
   #wasAwaited = false;
 
-  /** Whether a result has been awaited since the previous call, and none has come. */
+  /**
+   * Whether the member was waiting for progress both at the previous call and now, while the
+   * progress counter `count` has not changed.
+   */
   isMissing(count: number, isAwaited: boolean): boolean {
     const isMissing = isAwaited && this.#wasAwaited && count === this.#count;
     this.#count = count;
@@ -104,7 +113,10 @@ export class Serving implements MemberServing {
   readonly #writes = new Results();
   /** On the leader: the followers that have responded. Cleared each time they make up a quorum. */
   readonly #answered = new Set<bigint>();
-  /** Whether a result has been late, with no linearizable read completing in time since. */
+  /**
+   * Set when this follower has waited longer than the stall threshold. Cleared when a probe read
+   * completes in time, or when a new leader is elected.
+   */
   #isLate = false;
   #slowTicks = 0;
   #isProbing = false;

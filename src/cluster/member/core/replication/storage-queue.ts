@@ -7,7 +7,7 @@ import { assert } from "#base";
 import { type StorageMessage, withoutCoveredAcks } from "#raft";
 import type { Entry, HardState, Message, Snapshot } from "#wire";
 
-/** The part of wal/ that the queue uses. */
+/** The WAL operations that the storage queue needs. */
 export interface DurableLog {
   /** Bytes that are queued and not yet being written. */
   readonly waitingBytes: number;

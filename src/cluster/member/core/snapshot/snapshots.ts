@@ -1,9 +1,9 @@
 /**
- * Sends a snapshot of the store to a follower that is too far behind or corrupt, and installs one
- * that is received (Ongaro's thesis 5.1; RA-05, PE-04).
+ * Sends a snapshot of the store to a follower that is too far behind or corrupt, and installs
+ * snapshots that this member receives (Ongaro's thesis 5.1; RA-05, PE-04).
  *
- * A received snapshot is turned into a store beside the current one before Raft hears of it. When
- * Raft accepts it, only a WAL record and two renames remain.
+ * A received snapshot is first imported into a second store, next to the current store, and only
+ * then passed to Raft. If Raft accepts it, installing it takes just a WAL record and two renames.
  */
 import { correctAfterEtcd } from "#apply";
 import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
@@ -115,7 +115,10 @@ export class Snapshots {
   readonly #replaced = new Set<LocalStore>();
   /** Outgoing snapshots that are being opened. */
   readonly #preparing = new Set<Promise<void>>();
-  /** Members whose last transfer failed. They get the bbolt format on the next attempt. */
+  /**
+   * The members that get their next snapshot in bbolt format, because their last transfer failed.
+   * If transfers keep failing, they alternate between the bbolt and native formats.
+   */
   readonly #bboltNext = new Set<bigint>();
   #isClosed = false;
 
@@ -210,7 +213,10 @@ export class Snapshots {
     }
   }
 
-  /** Opens a snapshot for `to`: the native store file and key index if supported, else bbolt. */
+  /**
+   * Opens a snapshot to send to member `to`. It consists of the native store file and key index if
+   * the member supports them, and is otherwise a bbolt file.
+   */
   async #openSource(to: bigint): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
     const { state, network, disk, paths, timers } = this.#options;
     const { backend, checkpointer } = state.current;
@@ -223,7 +229,7 @@ export class Snapshots {
     return (network.isHoldfast(to) ? openBboltSnapshot : openSnapshotForEtcd)({ backend, timers });
   }
 
-  /** The transfer ended, successfully or not. */
+  /** Called when the snapshot transfer to member `to` has ended, successfully or not. */
   sent(to: bigint, isFailure: boolean): void {
     if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
     else this.#bboltNext.delete(to);

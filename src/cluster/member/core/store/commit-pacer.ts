@@ -20,7 +20,9 @@ export interface CommitPacerOptions {
   readonly clock: Clock;
   /** Changes up to `point` are on stable storage. */
   readonly onDurable: (point: AppliedPoint) => void;
-  /** Called when a commit fails. The store is then unusable, and the member must stop. */
+  /**
+   * Called when a commit fails. The store is then unusable, so the member must replace it or stop.
+   */
   readonly onFatal: (error: Error) => void;
 }
 

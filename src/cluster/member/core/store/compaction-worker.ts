@@ -16,12 +16,13 @@ import type { MaintenancePacer, PacedTask } from "#scheduler";
 const PAGES_SHARE = 1 / 40;
 const COMMIT_RECORDS = { min: 1_000, max: 10_000 };
 /**
- * The bytes charged to the maintenance pacer per step. Its lowest rate allows 64 steps a second.
+ * Compaction shares a rate limiter with other maintenance, which counts in bytes. Each compaction
+ * step is charged this many bytes, so the lowest rate allows 64 steps a second.
  */
 const STEP_BYTES = 256 * 1024;
 /**
- * The pause after a step that only waited for readers. READERS_STEPS_MAX in mvcc/ limits such
- * steps.
+ * The pause after a compaction step that made no progress because reads were still using the old
+ * revisions. READERS_STEPS_MAX in mvcc/ limits the number of such steps.
  */
 const WAIT_MS = 10;
 
@@ -35,7 +36,7 @@ export interface CompactionWorkerOptions {
   readonly stepRecords: number;
   /** The shortest pause between two steps. */
   readonly restMs: number;
-  /** A step failed, for instance on a record with a bad checksum. */
+  /** Called when a compaction step fails, for instance on a record with a bad checksum. */
   readonly onFatal: (error: Error) => void;
   /** A compaction has deleted all its obsolete revisions. */
   readonly onFinished: () => void;

@@ -1,6 +1,7 @@
 /**
- * Keeps the key index checkpoint fresh, so that the next start need not read every record. Checks
- * every few seconds, and writes one when a restart would have much to read.
+ * Keeps the on-disk checkpoint of the key index fresh, so that the next start need not read every
+ * record. It checks every few seconds, and writes a new checkpoint when a restart would have much
+ * to read.
  */
 import { errorText } from "#base";
 import type { CheckpointingStore } from "#mvcc";

@@ -44,8 +44,9 @@ const REBUILT_AT_KEY = Buffer.from("rebuilt-at");
 export const HEAP_BYTES_PER_OBJECT = 768;
 
 /**
- * Leases may always use LEASE_SHARE of the state's memory budget. They may use more while the whole
- * state is below STATE_SHARE_FOR_LEASES of the budget. `health` warns before that point.
+ * Limits on the memory for leases, as fractions of the budget that they share with the key index
+ * and v2 keys. Leases may always use LEASE_SHARE of it. They may use more while total use is below
+ * STATE_SHARE_FOR_LEASES. `holdfast health` warns before that point.
  */
 const LEASE_SHARE = 0.25;
 const STATE_SHARE_FOR_LEASES = 0.85;
@@ -237,7 +238,10 @@ export class LocalStore {
     return Number(this.backend.get("local", REBUILT_AT_KEY)?.toString() ?? 0);
   }
 
-  /** The value becomes durable together with the first replayed entries. */
+  /**
+   * Stores the index without committing it. It reaches the disk in the same commit as the first
+   * entries that are replayed from the WAL.
+   */
   set rebuiltAtIndex(index: number) {
     this.backend.put("local", REBUILT_AT_KEY, Buffer.from(String(index)));
   }
@@ -267,7 +271,8 @@ export class LocalStore {
   }
 
   /**
-   * Like `stateBytes`, counting `removableShare` of the deleted keys that await another compaction.
+   * Like `stateBytes`, but the caller chooses which fraction to count of the deleted keys that the
+   * next compaction would remove.
    */
   stateBytesWith(removableShare: number): number {
     const { store, lessor, machine } = this;
@@ -325,7 +330,10 @@ export class LocalStore {
     return hashStore(this.backend, this.#options.timers);
   }
 
-  /** Computes HashKV. Client calls, which pass no `rest` throttle, may wait for a compaction. */
+  /**
+   * Computes HashKV. A background caller passes `rest`, which is awaited between steps to throttle
+   * the work. A client's call has no `rest`, and may first wait for a running compaction.
+   */
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
       // Compaction waits for running hashes, so a stream of them could starve it. Let one hash
@@ -397,7 +405,7 @@ export class LocalStore {
     this.compactionWorker.close();
     while (this.#atomic.entryEnd !== undefined) await this.#atomic.entryEnd;
     await this.checkpointer.stop();
-    // A failure is reported to the caller of `defragment`.
+    // Ignore a failed defragmentation here, because the caller of `defragment` gets the error.
     await this.#defragmenting?.catch(() => undefined);
     await this.pacer.stop();
   }

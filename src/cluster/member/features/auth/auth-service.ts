@@ -49,7 +49,11 @@ export interface MemberAuth {
   adopt(token: string, owner: TokenOwner): void;
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
-  /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
+  /**
+   * Does the asynchronous work that `callerOf` depends on. It verifies a new JWT's signature, or
+   * waits until the entry that issued a simple token is applied. Returns undefined if there is
+   * nothing to wait for.
+   */
   prepare(token: string, requester?: Requester): Promise<void> | undefined;
   /**
    * Checks the password and resolves to a new token. A queued password check is skipped if
@@ -224,7 +228,9 @@ export class AuthService implements MemberAuth {
     }
   }
 
-  /** A simple token that only this member knows. */
+  /**
+   * Issues a simple token without going through Raft, so the token is valid only on this member.
+   */
   #localToken(prefix: string, name: string): string {
     const { state, driver } = this.#options;
     const token = simpleTokenOf(prefix, state.current.machine.appliedIndex);

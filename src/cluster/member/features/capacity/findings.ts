@@ -1,11 +1,15 @@
-/** Which limit a member has reached or is near. Pure. */
+/**
+ * Builds the health findings about limits that a member has reached or is near: its quota, disk and
+ * memory. Pure.
+ */
 import { humanBytes, MEMORY_WARNED_SHARE, NEARLY_USED_SHARE, secondsText } from "#base";
 import type { DiskSpaceFound } from "#io";
 import { diagnose, type Finding, type CompactionFacts, type Place, type SyncDelay } from "#runbook";
 
 /**
- * Warn when free disk space falls to this multiple of the reserve. NOSPACE is raised at the reserve
- * itself, so the operator has time to act.
+ * A disk is reported as nearly full when its free space is less than the store's size plus this
+ * many times the reserved space. NOSPACE is raised only when just the reserved space is left, so
+ * the operator has time to act.
  */
 const DISK_RESERVES = 2;
 

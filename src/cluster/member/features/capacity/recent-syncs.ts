@@ -6,7 +6,10 @@ import type { Histogram } from "#base";
 
 const SLICE_MS = 10_000;
 const SLICES = 3;
-/** The threshold for a slow sync: the first histogram bucket bound above the alert's 0.1 s. */
+/**
+ * The threshold for a slow WAL sync. It is the first histogram bucket bound above 0.1 s, at which
+ * the Prometheus alert for slow syncs fires.
+ */
 const SLOW_SECONDS = 0.128;
 /**
  * A disk is reported as slow only after this many slow syncs, since any disk has an occasional slow

@@ -1,4 +1,7 @@
-/** Automatic compaction. The store itself deletes what any compaction has made obsolete. */
+/**
+ * Proposes automatic compactions on the leader. It only chooses the revision; the store's
+ * compaction worker deletes the old revisions.
+ */
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor, proposeAutoCompaction } from "./auto-compactor.ts";

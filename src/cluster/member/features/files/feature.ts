@@ -12,7 +12,10 @@ import type { Core } from "../../core/core.ts";
 import type { Feature, Ports } from "../../core/feature.ts";
 import { type OpenPath, PresenceCheck } from "./presence-check.ts";
 
-/** The first write check is delayed, because startup has just shown that the disk is writable. */
+/**
+ * The delay before the first check that the disk is writable. No earlier check is needed, because
+ * startup has just written to the disk.
+ */
 const FIRST_WRITE_CHECK_MS = 5_000;
 /** How long shutdown waits for a running check. */
 const CLOSE_MS = 500;
@@ -22,8 +25,8 @@ export interface MemberFiles {
   readonly isLost: boolean;
   readonly isUnwritable: boolean;
   /**
-   * Findings about the member's files. They contain paths, so they are kept out of the faults,
-   * which anyone may read.
+   * Health findings about the member's files. They contain file paths, so they are kept separate
+   * from the findings that unauthenticated clients may read.
    */
   findings(): Finding[];
 }

@@ -15,7 +15,7 @@ export interface LogPosition {
 }
 
 export interface FleetAccess {
-  /** The etcd minor version that this member keeps from an import, if any. */
+  /** The minor version of etcd that this member stays at, if its data was imported from etcd. */
   readonly keptMinorVersion: number | undefined;
   /** The writes that the member holds. Remains readable after the member has closed. */
   readonly writes: OwnWrites;

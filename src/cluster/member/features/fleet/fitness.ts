@@ -1,4 +1,7 @@
-/** What a member tells its fleet about its fitness to be a voter. */
+/**
+ * Detects problems that make a member a poor voter, such as a hung, slow or unwritable disk. The
+ * fleet agent includes them in its report.
+ */
 import { storePassMsMax } from "#base";
 import type { Core } from "../../core/core.ts";
 import { isReady } from "../../core/replication/serving.ts";

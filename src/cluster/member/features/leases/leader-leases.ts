@@ -1,6 +1,7 @@
 /**
- * The leader's duties for leases: revoke what expired, replicate remaining times, answer renewals.
- * Everything that changes a lease goes through the log; this only proposes.
+ * The leader's duties for leases: it revokes expired leases, replicates their remaining TTLs, and
+ * answers renewals. Revocations and TTL checkpoints are only proposed here, and take effect when
+ * their log entries are applied.
  */
 import type { Machine } from "#apply";
 import { ANONYMOUS, type AuthReader, type Caller, ROOT } from "#auth";

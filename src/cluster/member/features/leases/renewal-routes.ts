@@ -13,10 +13,15 @@ import type { Waiter } from "../../core/common/types.ts";
  * Heartbeats to wait for a response, by HTTP or by Raft message, before the route counts as down.
  */
 const SILENCE_TIMEOUT_TICKS = 3;
-/** Heartbeats after which an unanswered message is repeated. */
+/**
+ * A renewal that was sent as a Raft message is resent after this many heartbeats without a
+ * response.
+ */
 const REPEAT_TICKS = 10;
 /**
- * Renewals are batched for this long, since each message to a member that cannot dial needs a POST.
+ * Renewals and their responses are batched for this long before they are sent as one Raft message.
+ * Batching matters because each message to a member that cannot dial out takes a separate HTTP
+ * POST.
  */
 const GATHER_MS = 10;
 /**

@@ -13,7 +13,10 @@ export interface StallDetectorOptions {
   readonly readIndex: (waiter: Waiter<void>) => void;
 }
 
-/** Heartbeat intervals without a tick after which another member may lead, as in etcd. */
+/**
+ * If a leader's process misses its ticks for this many heartbeat intervals, it assumes that another
+ * member may have become leader, as etcd does.
+ */
 const STALL_HEARTBEATS = 3;
 
 export interface LateTick {

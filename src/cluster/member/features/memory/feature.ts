@@ -1,5 +1,6 @@
 /**
- * Enforces the memory limit. `capacity` reports the findings, and the server exports the metrics.
+ * Enforces the member's memory limit. Memory findings come from the `capacity` feature, and the
+ * server exports the memory metrics.
  */
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";

@@ -1,13 +1,14 @@
 /**
- * Keeps a member under its memory limit when the budgets alone do not: they count neither garbage
- * nor the sum over all connections. Nothing here affects what is applied, so members with
- * different limits keep the same state.
+ * Keeps a member under its memory limit. The budgets of its queues and buffers are not enough for
+ * that, because they count neither garbage nor the sum over all connections. Nothing here affects
+ * what is applied, so members with different limits keep the same state.
  *
- * - If measured use is high, the guard reclaims garbage. If that does not help, the member refuses
- *   client requests that need more memory, and closes the connections that hold the most.
- * - If the state is over its budget, the guard raises NOSPACE, since writes through other members
- *   grow the state too. Only the state's size decides this, so that heavy load on one member cannot
- *   stop the cluster's writes.
+ * If measured use is high, the guard reclaims garbage. If that does not help, the member refuses
+ * client requests that need more memory, and closes the connections that hold the most.
+ *
+ * If the replicated state is over its budget, the guard raises NOSPACE, since writes through other
+ * members grow the state too. Only the state's size decides this, so that heavy load on one member
+ * cannot stop the cluster's writes.
  */
 import { MEMORY_WARNED_SHARE } from "#base";
 import { Code, EtcdError } from "#errors";
@@ -49,7 +50,9 @@ const WARNED_RETRY_MS = 30_000;
 const GROWN_SHARE = 1 / 16;
 const LOG_INTERVAL_MS = 10_000;
 
-/** A member's memory under a limit. */
+/**
+ * Tracks the memory use of a member that has a memory limit, and refuses work when memory is short.
+ */
 export interface MemberMemory {
   readonly budgets: MemoryBudgets;
   /** The process's memory use at the last measurement. */

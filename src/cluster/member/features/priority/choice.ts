@@ -9,7 +9,11 @@ const SETTLE_TIMEOUTS = 3;
  * interval between leadership transfers caused by a slow disk.
  */
 const RESIGNED_TIMEOUTS = 60;
-/** Each failure after the first multiplies the wait by this factor, up to the maximum. */
+/**
+ * A member that keeps failing as leader must stay healthy for longer before it gets leadership
+ * again. Each failure after the first multiplies that wait by this factor, up to
+ * BACKOFF_TIMEOUTS_MAX.
+ */
 const BACKOFF_FACTOR = 4;
 const BACKOFF_TIMEOUTS_MAX = 300;
 /** A member's failures are forgotten after this long without another. */

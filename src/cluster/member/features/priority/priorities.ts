@@ -60,7 +60,10 @@ export interface MemberPriorities {
   /** The priority of member `id`, according to this member's applied state. */
   of(id: bigint): number;
   list(): MemberPriority[];
-  /** Overrides a member's --leader-priority; undefined removes the override. Implies `release`. */
+  /**
+   * Overrides a member's --leader-priority, or removes the override if `priority` is undefined.
+   * Also has the effect of calling `release`.
+   */
   set(id: bigint, priority: number | undefined, call?: Presence): Promise<void>;
   /** Whether an operator chose the current leader, so that priorities do not move leadership. */
   readonly isHeld: boolean;

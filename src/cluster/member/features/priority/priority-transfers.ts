@@ -1,6 +1,7 @@
 /**
  * On the leader, tracks which voters are healthy and caught up, and transfers leadership when
- * choice.ts says so. Every member counts the failures of the others, since any may lead next.
+ * choice.ts says so. Followers also count how often each member has failed as leader, because any
+ * follower may lead next and will need those counts.
  */
 import { formatId } from "#datadir";
 import type { Consistency } from "#integrity";
@@ -82,7 +83,10 @@ export class PriorityTransfers {
     this.#options = options;
   }
 
-  /** The leader or this member's role changed. */
+  /**
+   * Called when the leader or this member's role has changed. Records a failure of the previous
+   * leader if leadership went to a member with a lower priority.
+   */
   leaderChanged(): void {
     const { raft, priorities, network } = this.#options;
     this.#forgetFollowers();
@@ -101,14 +105,18 @@ export class PriorityTransfers {
     this.#resigned = { id: previous, connectedSinceMs: network.connectedSinceMs(previous) };
   }
 
-  /** A follower answered this leader. */
+  /**
+   * Records a follower's response to this leader: when it arrived, the follower's applied index,
+   * and the members that the follower cannot reach.
+   */
   answered({ from, digest, disconnected }: Message): void {
     if (this.#followers.size === 0) return;
     const follower = this.#followers.get(from);
     if (follower === undefined) return;
     follower.answeredAtMs = this.#options.driver.nowMs;
     follower.disconnected = disconnected ?? NOBODY;
-    // Keep the highest index seen, because append responses report a rounded-down index.
+    // Keep the highest applied index seen. The state digest in an append response has a
+    // rounded-down index, which may be lower than an index reported earlier.
     follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
   }
 
@@ -136,7 +144,8 @@ export class PriorityTransfers {
     this.#forgetFailures();
     this.#sampleCommit();
     const candidates = cluster.voters.flatMap((one) => (one === id ? [] : this.#observe(one)));
-    // Until it has applied an entry of its own term, this leader may have an outdated record.
+    // Until this leader has applied an entry of its own term, its copy of the priorities may be
+    // outdated.
     const isCurrent = state.current.backend.applied.term === raft.term;
     if (!isCurrent || priorities.isHeld || cluster.isTransferring) return;
     const target = chooseLeader(priorities.of(id), candidates);
@@ -236,7 +245,10 @@ export class PriorityTransfers {
     return this.#commits.find(({ atMs }) => atMs >= nowMs - agoMs)?.index ?? committed;
   }
 
-  /** Updates what is known of a voter, and returns it if it is a candidate. */
+  /**
+   * Updates the tracked health of voter `id`. Returns a list with that voter if it may become
+   * leader, and otherwise an empty list.
+   */
   #observe(id: bigint): Candidate[] {
     const { driver, network } = this.#options;
     const { nowMs } = driver;

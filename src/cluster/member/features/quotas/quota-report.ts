@@ -65,8 +65,8 @@ export function quotaMetrics(quotas: MemberQuotas): MetricSource[] {
 }
 
 /**
- * Findings about quotas. Those about prefixes apply to the whole cluster, and those about request
- * rates only to this member.
+ * Builds the health findings about quotas. Findings about prefixes apply to the whole cluster.
+ * Findings about request rates apply only to this member, whose name is `name`.
  */
 export function quotaFindings(all: readonly QuotaStatus[], name: string): Finding[] {
   const factsOf = (status: QuotaStatus, usage: string) => {

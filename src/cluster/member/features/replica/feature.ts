@@ -1,4 +1,7 @@
-/** What a replica does besides being a learner, and what the leader does for replicas. */
+/**
+ * Support for replicas, which are permanent learners that serve clients. A replica measures its lag
+ * and decides when it may serve. The leader enforces the space quota on behalf of its replicas.
+ */
 import { STORED_FEATURES } from "#apply";
 import { gauge } from "#prometheus";
 import { NONE } from "#raft";
@@ -7,7 +10,10 @@ import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { Lag } from "./lag.ts";
 
-/** After a start, a replica waits this many election timeouts for a leader. */
+/**
+ * After a start, a replica waits this many election timeouts for a leader. If it finds none, it
+ * starts serving its local data.
+ */
 const LEADER_WAIT_TIMEOUTS = 3;
 
 export interface MemberReplica {

@@ -6,7 +6,9 @@ import type { Feature } from "../../core/feature.ts";
 import { isReady } from "../../core/replication/serving.ts";
 import { isStall } from "../../core/replication/stall-checker.ts";
 
-/** A member is reported as slow after this many election timeouts. */
+/**
+ * A member gets the `slow-member` finding once it has been slow for this many election timeouts.
+ */
 const SLOW_AGE_MIN = 5;
 
 export interface ServingReport {
