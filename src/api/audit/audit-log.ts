@@ -95,7 +95,7 @@ export class AuditLog {
     return this.#options.sink.rotationError?.message;
   }
 
-  /** Why no lines are being written. */
+  /** The reason why lines cannot be written at present, or undefined if the output works. */
   get #failure(): string | undefined {
     const stall = `its output has been blocked for over ${STALL_MS / 1000} s`;
     return this.#options.sink.error?.message ?? (this.#isStalled ? stall : undefined);

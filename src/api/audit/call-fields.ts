@@ -1,7 +1,9 @@
 /**
- * What a gRPC method declares about its audit lines. Anyone can send a request, so the logged
- * description of a request is limited in size. The services load this file even while the audit log
- * is off.
+ * Types and helpers with which a gRPC method declares which of its calls are audited, and with
+ * which fields.
+ *
+ * Anyone can send a request, so the logged description of a request is limited in size. The gRPC
+ * services load this file even while the audit log is off.
  */
 import type { Key } from "#base";
 import { type AuditLineFields, idText, rangeFields } from "#feature";

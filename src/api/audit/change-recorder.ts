@@ -120,7 +120,9 @@ export class ChangeRecorder implements ChangeObserver {
   }
 }
 
-/** The part of a member's ID that the IDs of its requests start with. */
+/**
+ * Returns the low 16 bits of a member's ID. They start the ID of every request that it proposes.
+ */
 function prefixOf(id: bigint): number {
   return Number(id & 0xffffn);
 }

@@ -7,7 +7,10 @@ import type { AppliedEntry } from "#member";
 import { V2Failure } from "#v2store";
 import type { PutRequest, RequestOp } from "#wire";
 
-/** Limits on the keys that are listed for a range delete or a lease. The rest are only counted. */
+/**
+ * Limits on how many deleted keys one audit line lists, for example after a range delete or a lease
+ * revocation. Further keys are only counted.
+ */
 const DELETED_KEYS_MAX = 1_000;
 const DELETED_BYTES_MAX = 128 * 1024;
 

@@ -1,4 +1,4 @@
-/** The fields that describe a client and a member. */
+/** Builds the audit fields for a client's identity and for a member's peer URLs. */
 import { clip, type AuditLineFields } from "#feature";
 import type { PeerInfo } from "#io";
 

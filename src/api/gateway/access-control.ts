@@ -1,4 +1,4 @@
-/** --cors and --host-whitelist, for everything that is served over HTTP on the client URLs. */
+/** Enforces --cors and --host-whitelist for all HTTP requests on the client URLs. */
 import { type HttpHandler, type HttpRequest, plainResponse } from "#io";
 
 export interface AccessOptions {

@@ -118,7 +118,8 @@ export class JsonGateway {
     const caller = { peer, metadata: metadataOf(request), deadlineMs, hasLeft: request.hasLeft };
     const json = new JsonCall(target, caller, output, this.#options.scheduler);
     const { call } = json;
-    // The common name is still used for scheduling and statistics, which grant no access.
+    // The certificate's common name still identifies the client for scheduling and statistics,
+    // because those grant no access.
     call.identity = identityOfPeer(request.peer);
     if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {
       const expire = (): void => call.fail(Code.DEADLINE_EXCEEDED, "context deadline exceeded");

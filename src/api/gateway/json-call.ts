@@ -1,7 +1,9 @@
 /**
- * One gateway call: JSON requests go to the gRPC handler as protobuf, and its responses come back
- * as JSON. Both directions work in slices and with flow control, so that neither a large response
- * nor a body full of requests holds up the event loop or fills memory.
+ * Runs one call of the JSON gateway. It converts JSON requests to protobuf for the gRPC handler,
+ * and converts the handler's responses back to JSON.
+ *
+ * Both conversions run in small steps and with flow control, so that large input or output does not
+ * block the event loop or fill memory.
  */
 import { Code } from "#errors";
 import { type CallOrigin, LocalCall, type LocalReceiver, type MethodStats } from "#grpc";
@@ -17,7 +19,10 @@ import type { MethodTypes } from "./schema.ts";
 const SLICE_BYTES = 256 * 1024;
 /** A unary response with more JSON text than this is sent as a chunked HTTP response. */
 const UNARY_TEXT_MAX = 256 * 1024;
-/** Stream messages up to this size go in one chunk, since some clients parse each chunk alone. */
+/**
+ * A stream's messages up to this size are sent as one HTTP chunk each, because some clients parse
+ * every chunk as a complete JSON value.
+ */
 const STREAM_TEXT_MAX = 16 * 1024 * 1024;
 /** Requests of a stream that are decoded in one event-loop iteration. */
 const REQUESTS_PER_SLICE = 64;

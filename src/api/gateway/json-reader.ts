@@ -24,7 +24,10 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** The request is not valid JSON, or does not fit its message type. Never quotes a value. */
+/**
+ * Thrown if a request is not valid JSON, or does not match its message type. The error message
+ * never quotes a value, which could be a password.
+ */
 export class InvalidJson extends Error {
   override name = "InvalidJson";
 }
@@ -106,7 +109,10 @@ function countNames(value: unknown): number {
   return count;
 }
 
-/** Marks each key that repeats within its object, so that parsing keeps it. Needs valid JSON. */
+/**
+ * Adds the prefix `REPEATED_NAME` to each key that repeats within its object, so that JSON.parse
+ * does not hide the duplicate. `json` must be valid JSON.
+ */
 function markRepeatedNames(json: string): string {
   const objects: Set<string>[] = [];
   return json.replace(STRING_OR_BRACE, (token: string, quoted?: string, colon?: string) => {

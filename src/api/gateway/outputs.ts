@@ -1,4 +1,4 @@
-/** Where the JSON of a call goes: the body of an HTTP response, or a WebSocket. */
+/** Writes the JSON responses of a gateway call to an HTTP response body or to a WebSocket. */
 import { Code } from "#errors";
 import type { HttpChannel, HttpResponse } from "#io";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";

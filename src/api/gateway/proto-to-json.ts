@@ -1,8 +1,10 @@
 /**
- * Turns a protobuf message into JSON as its bytes arrive, so that a large response is never held
- * whole. Proto field names, 64-bit integers as strings, default values left out: as etcd does.
+ * Converts a protobuf message to JSON as its bytes arrive, so that a large response is never held
+ * in memory whole. As in etcd, the JSON uses the proto field names, has 64-bit integers as strings,
+ * and omits default values.
  *
- * The input comes from our own encoders, which write the elements of a repeated field together.
+ * The elements of a repeated field must be adjacent in the input. Our own encoders, which produce
+ * all of the input, write them that way.
  */
 import { assert, ByteReader } from "#base";
 import type { JsonField, MessageType } from "./schema.ts";

@@ -1,6 +1,9 @@
-/** The shape of the generated schema table. */
+/** Types for the generated table that describes etcd's protobuf schema to the JSON gateway. */
 
-/** `type` is a scalar's name in proto syntax, or the full name of a message or enum. */
+/**
+ * One field of a protobuf message. `type` is a scalar's name in proto syntax, or the full name of a
+ * message or enum.
+ */
 export type FieldRow = readonly [
   number: number,
   name: string,

@@ -1,4 +1,7 @@
-/** Message types indexed for transcoding, built from the generated table on first use. */
+/**
+ * Looks up protobuf message types for conversion to and from JSON. Each type is built from the
+ * generated `SCHEMA_TABLE` on first use.
+ */
 import { assert } from "#base";
 import { SCHEMA_TABLE } from "./schema-table.ts";
 import type { FieldRow } from "./schema-types.ts";

@@ -1,4 +1,7 @@
-/** gRPC statuses as HTTP statuses and JSON bodies. The bodies changed with etcd 3.6. */
+/**
+ * Converts gRPC statuses to HTTP statuses and JSON error bodies. The format of the bodies changed
+ * in etcd 3.6.
+ */
 import type { Code } from "#errors";
 
 /** HTTP statuses, indexed by gRPC code. */

@@ -135,8 +135,8 @@ export class Meter implements CallMeter {
     const prefix = this.#prefixRow();
     client.timeMs += tookMs;
     prefix.timeMs += tookMs;
-    // Cap the wait at the call's duration: an untimed stream has a duration of 0, and the waits of
-    // a call's slices can overlap.
+    // Cap the queueing time at the call's duration. It can be larger, because an untimed stream has
+    // a duration of 0, and because several steps of one call can be queued at once.
     const waitMs = Math.min(this.#waitMs, tookMs);
     client.waitMs += waitMs;
     prefix.waitMs += waitMs;

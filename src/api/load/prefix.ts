@@ -1,4 +1,7 @@
-/** Chooses the prefix under which a key is counted, so that one kind of object makes one row. */
+/**
+ * Chooses the prefix under which a key's load is counted. The aim is that all keys of one kind,
+ * such as Kubernetes pods, share one row in the load report.
+ */
 import type { Key } from "#base";
 
 /** Key prefixes and client names are truncated to this many characters. */

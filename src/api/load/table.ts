@@ -29,7 +29,7 @@ export class LoadCounters implements Counts {
   bytesIn = 0;
   bytesOut = 0;
   events = 0;
-  /** From arrival to response, summed over the requests. Includes `waitMs`. */
+  /** The time from arrival to response, summed over all requests. Includes `waitMs`. */
   timeMs = 0;
   waitMs = 0;
   /** Set only in reports: the watches that are open now. */

@@ -6,7 +6,7 @@ import { type LoadCounters, LoadTable } from "./table.ts";
 
 export const SLOTS = 60;
 export const MINUTE_MS = 60_000;
-/** Rows kept for each past second and minute, and rows in a report. */
+/** The maximum number of rows that are kept for each past second or minute, or put in a report. */
 const ROWS_KEPT = 100;
 const RECENT_ROWS = 256;
 /**
@@ -78,9 +78,11 @@ export class LoadWindows {
   }
 
   /**
-   * Sums the load over a period that is `lengthMs` long and ended `agoMs` before the last tick.
-   * Watch counts are always the current values. A period that reaches back more than a minute is
-   * widened to the whole minutes that it overlaps.
+   * Sums the load over a period that is `lengthMs` long and ended `agoMs` before the last tick. A
+   * period that reaches back more than a minute is widened to the whole minutes that it overlaps.
+   *
+   * Past watch counts are not stored. The result has the current counts if `agoMs` is 0, and none
+   * otherwise.
    */
   sum(lengthMs: number, agoMs: number): Period {
     const toMs = this.#liveStartMs - agoMs;

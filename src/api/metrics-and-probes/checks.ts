@@ -1,4 +1,7 @@
-/** GET /livez and /readyz (HT-04, HT-05): named checks, alone or together, as plain text. */
+/**
+ * Serves GET /livez and /readyz (HT-04, HT-05). Each page runs a set of named checks, or a single
+ * check, and reports the results as plain text.
+ */
 import type { HttpRequest, HttpResponse } from "#io";
 import { type FaultCheck, findingText, relationsOf } from "#runbook";
 import { AlarmType } from "#wire";
@@ -42,7 +45,7 @@ function dataCorruption({ member }: Probe): string | undefined {
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
 
-/** Checks that etcd does not have. Responses list them only when they fail. */
+/** Checks that etcd does not have. A page with several checks lists these only when they fail. */
 const OWN_CHECKS: ReadonlySet<string> = new Set(["time_travel", "incarnation", "data_directory"]);
 
 function diskRollback({ member }: Probe): string | undefined {

@@ -1,4 +1,7 @@
-/** GET /health/details: a member's state and repairs, for `health` and `ctl repair log`. */
+/**
+ * Serves GET /health/details, which describes a member's state and its past repairs. The commands
+ * `health` and `ctl repair log` read it.
+ */
 import { type Finding, parseFindings } from "#runbook";
 import { formatDigest } from "#integrity";
 import type { Member } from "#member";

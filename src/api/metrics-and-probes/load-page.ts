@@ -1,6 +1,6 @@
 /**
- * GET /health/load: this member's load by client or by prefix. It reveals user names and key
- * prefixes.
+ * Serves GET /health/load: this member's load by client or by key prefix. The response is
+ * sensitive, because it contains user names and key prefixes.
  */
 import { type ClientLoad, RETAINED_SECONDS } from "#load";
 import { type HttpResponse, plainResponse } from "#io";

@@ -1,4 +1,4 @@
-/** A member's part of its host's health report. */
+/** Collects a member's status and peer connections for the health report of its host. */
 import type { MemberState } from "#assessment";
 import { waitAtMost } from "#io";
 import { isReady } from "#member";
@@ -6,7 +6,10 @@ import type { PeerMetrics } from "#peer-api";
 import { healthProblem } from "./health.ts";
 import { confirmedRead, type Probe } from "./probe.ts";
 
-/** A report waits this long for its probe, and then falls back to the previous probe's result. */
+/**
+ * How long `read` waits for the member's health probe. After that, it uses the result of the
+ * previous probe.
+ */
 const PROBE_WAIT_MS = 1_000;
 
 export interface MemberStateOptions extends Probe {

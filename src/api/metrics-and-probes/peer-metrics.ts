@@ -8,7 +8,10 @@ type LabelsOf = (row: PeerMetrics) => Labels;
 const to: LabelsOf = ({ id }) => ({ To: id.toString(16) });
 const from: LabelsOf = ({ id }) => ({ From: id.toString(16) });
 
-/** `localId` is used in labels. `read` returns the metrics of each currently known peer. */
+/**
+ * Returns the peer network metrics. `localId` is this member's ID, which appears in labels. `read`
+ * must return the measurements for each currently known peer.
+ */
 export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource[] {
   const both: LabelsOf = ({ id }) => ({ Local: localId.toString(16), Remote: id.toString(16) });
   return [

@@ -23,14 +23,20 @@ export interface Probe {
   readonly timers: Timers;
 }
 
-/** The alarms that affect this member. Alarms scoped to another member do not make it unhealthy. */
+/**
+ * Returns the alarms that affect this member. An alarm that is scoped to another member is left
+ * out, because it does not make this member unhealthy.
+ */
 export function alarmsOf(member: Member): readonly AlarmMember[] {
   return member
     .alarms()
     .filter(({ isScoped, memberId }) => isScoped !== true || memberId === member.id);
 }
 
-/** Whether the member is fenced: its data is intact, but another timeline serves the clients. */
+/**
+ * Whether the member is fenced. A fenced member has intact data, but rejects clients because the
+ * cluster has forked and the other side of the fork serves them.
+ */
 export function isFenced(member: Member): boolean {
   return member.isQuarantined && member.faults().some(({ state }) => state === "fenced");
 }

@@ -1,6 +1,9 @@
 /**
- * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
- * docs/reference/permissions.md, with what it gives to a client without credentials.
+ * Routes the monitoring requests on the client port: the health checks, /version, /metrics and
+ * /debug.
+ *
+ * When you add a route, list it in docs/reference/permissions.md, and say what it shows to a client
+ * without credentials.
  */
 import { CLUSTER_REPORT_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
@@ -48,9 +51,9 @@ export interface MonitoringOptions {
   readonly trustsCertificates?: boolean;
   /** Returns findings, such as unsafe settings, for /health/details. They do not affect health. */
   readonly findings?: (isRoot: boolean) => readonly Finding[];
-  /** Served on /health/cluster. */
+  /** Collects the health reports of all hosts, which /health/cluster serves. */
   readonly clusterReport?: ClusterReportSource;
-  /** Served on /health/load. */
+  /** The load by client and by key prefix, which /health/load serves. */
   readonly load?: ClientLoad;
   /** Serves /debug/pprof and the paths below it. Only requests by root reach this handler. */
   readonly profiles?: HttpHandler | undefined;
@@ -70,7 +73,7 @@ const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
   ["readyz", READY_CHECKS],
 ];
 
-/** The names that etcd gives to the roles. */
+/** etcd's names for the Raft roles, as shown in /debug/vars. */
 const RAFT_STATES = {
   follower: "StateFollower",
   preCandidate: "StatePreCandidate",

@@ -59,7 +59,9 @@ class SliceEncoder {
   /** The ID of each function. It also serves as the ID of the function's only pprof location. */
   readonly #ids = new Map<string, number>();
   readonly #stackIds = new Map<Stack, number>();
-  /** The functions that no earlier slice has described. */
+  /**
+   * The functions that first appear in the current batch of samples, and so must be encoded in it.
+   */
   #added: { readonly id: number; readonly frame: Runtime.CallFrame }[] = [];
 
   header({ types, periodType, period, startMs, durationMs }: SampledProfile): Uint8Array {

@@ -25,11 +25,17 @@ import { encodeField, originOf, SESSION_FIELD } from "./failover/protocol.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { asRoot, type Declaration, type Service } from "./service.ts";
 
-/** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
+/**
+ * The maximum length of a new user or role name. There is a limit because the name is used as a
+ * storage key. A longer name fails with `invalid auth management`.
+ */
 const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
-/** The handlers check the caller against the latest users and roles, after a ReadIndex round. */
+/**
+ * The default policy of the Auth methods. Each handler authorizes the caller itself, after a
+ * ReadIndex round, so that it sees the latest users and roles.
+ */
 const POLICY = {
   ...ROOT_ONLY,
   caller: "handler",

@@ -6,7 +6,10 @@ import { Counter } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 
-/** Limit on distinct versions, since clients can send anything. If exceeded: counted as "other". */
+/**
+ * The most distinct versions that get their own counter, since clients can send any text. Further
+ * versions are counted as "other".
+ */
 const VERSIONS_MAX = 64;
 const OTHER = "other";
 
@@ -16,7 +19,7 @@ export class ClientVersions {
   readonly #unary = new Map<string, Counter>();
   readonly #stream = new Map<string, Counter>();
 
-  /** Counts a call, or returns the error that refuses it. */
+  /** Counts a call under its client's API version. Returns an error if the version is not UTF-8. */
   note(call: ServerCall, isStream: boolean): EtcdError | undefined {
     const version = call.metadata("client-api-version") ?? "unknown";
     const known = isStream ? this.#stream : this.#unary;

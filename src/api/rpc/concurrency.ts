@@ -1,4 +1,7 @@
-/** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
+/**
+ * The v3lockpb.Lock and v3electionpb.Election services. They are built from internal KV, Lease and
+ * Watch calls, which are made with the client's own credentials.
+ */
 import { bytesFromLatin1, type Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { MethodTable, ServerStream } from "#grpc";
@@ -36,7 +39,10 @@ import {
   WaitQueue,
 } from "./wait-queue.ts";
 
-/** Attempts to delete the key of a waiter that gave up, made one election timeout apart. */
+/**
+ * The most attempts to delete the queue key of a client that has stopped waiting for a lock or an
+ * election. The attempts are one election timeout apart.
+ */
 const WITHDRAW_ATTEMPTS_MAX = 60;
 interface Session {
   readonly context: RpcContext;
@@ -47,7 +53,10 @@ interface Session {
 type Handler = (session: Session, request: Buffer) => Promise<void>;
 type Own = Pick<Policy, "isRateLimited" | "duration"> & { readonly kind?: "server_stream" };
 
-/** `methods` is the table of all gRPC methods, through which KV, Lease and Watch are called. */
+/**
+ * Declares the lock and election services. They make their internal KV, Lease and Watch calls
+ * through `methods`, the table of all gRPC methods.
+ */
 export function concurrencyServices(methods: MethodTable): Service[] {
   // These methods need few checks themselves. Their internal KV, Lease and Watch calls each go
   // through authorization, scheduling and the quarantine check.
@@ -124,7 +133,10 @@ interface Contender {
   readonly removed: EtcdError;
 }
 
-/** Waits in a lock or election queue, then responds with `granted`. Leaves the queue on failure. */
+/**
+ * Joins a lock or election queue, waits until the client is first, and sends the response that
+ * `granted` encodes. If the wait fails, the client's key is removed from the queue.
+ */
 async function contend(
   { context, call, client }: Session,
   contender: Contender,
@@ -151,7 +163,8 @@ async function contend(
       if (mayReturn) withdrawLater(context, place.key, txn);
       else if (context.failover.linkFor(call) === undefined)
         await withdraw(context, place.key, txn);
-      // Delete through the peer, since this member's own proposal may not reach the leader.
+      // This member is forwarding calls to a peer, so forward the delete too. A proposal of its own
+      // may not reach the leader.
       else await client.cleanUp(txn).catch(() => withdraw(context, place.key, txn));
       throw error;
     }
@@ -189,8 +202,9 @@ async function withdraw(
 }
 
 /**
- * Deletes the key of a redirected waiter only after this member has recovered, so that the waiter's
- * retry has time to adopt the key on any member.
+ * Deletes the queue key of a client that was redirected to another member while it waited. The
+ * delete is delayed until this member serves again, so that the client's retry has time to reuse
+ * the key and keep its place in the queue.
  */
 function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
   context.failover.afterRecovery(() => void withdraw(context, key, txn));

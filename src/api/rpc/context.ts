@@ -1,6 +1,8 @@
 /**
- * What all services share: the member, a scratch writer, the limits and the reported version.
- * Encoding and `call.respond` happen in one synchronous step, so one writer serves all calls.
+ * The context that all gRPC handlers share, and helpers for responding to calls and failing them.
+ *
+ * One scratch `writer` is enough for all calls, because a handler encodes its response and calls
+ * `call.respond` in one synchronous step.
  */
 import type { Caller } from "#auth";
 import { type ByteWriter, MalformedError, toError } from "#base";
@@ -33,7 +35,7 @@ export function headerOf(member: Member, revision: number): ResponseHeader {
   };
 }
 
-/** The header at the current revision, for messages that use the generated codecs. */
+/** Returns a response header with the current revision, in the form that `encodeMessage` takes. */
 export function coldHeader({ member }: RpcContext) {
   return {
     clusterId: member.clusterId,
@@ -43,7 +45,10 @@ export function coldHeader({ member }: RpcContext) {
   };
 }
 
-/** The caller to propose a change with. It carries the address that the audit log records. */
+/**
+ * Returns the caller to attach to a proposed change. If the audit log is on, the result includes
+ * the client's address, for the change's audit line.
+ */
 export function proposerOf(
   { access, audit }: RpcContext,
   call: ServerCall,

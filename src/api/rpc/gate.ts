@@ -1,7 +1,9 @@
 /**
- * Admits calls before a service sees them. It refuses calls that require a leader while there is
- * none (FR-21), calls that a learner other than a replica may not serve (FR-25), and calls that
- * use the state of a quarantined member (integrity/).
+ * Decides whether a call may reach its gRPC handler, given the member's state.
+ *
+ * While there is no leader, calls that require one are refused (FR-21). A learner refuses most
+ * methods, unless it is a read replica (FR-25). A quarantined member refuses calls that use its
+ * stored data (see integrity/).
  */
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
@@ -23,9 +25,9 @@ const ELECTIONS_WITHOUT_LEADER = 3;
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
 /**
- * After this many election timeouts without a leader, require-leader streams are no longer
- * redirected. Other members may have lost the leader at the same moment. Their grace period would
- * then be about to end, and they would fail the reopened stream permanently.
+ * After this many election timeouts without a leader, streams that require a leader are no longer
+ * redirected. Other members may have lost the leader at the same moment. They admit such streams
+ * only for `GRACE_ELECTION_TIMEOUTS`, and then refuse them with an error that clients do not retry.
  */
 const REOPEN_ELECTION_TIMEOUTS = 1.5;
 const NO_REQUEST: Buffer = Buffer.alloc(0);
@@ -45,7 +47,10 @@ export class Gate {
   #isClosed = false;
   readonly #unsubscribe: () => void;
   #noLeaderTimer: Timer | undefined = undefined;
-  /** When the leader was lost. A member that has never had a leader has no grace period. */
+  /**
+   * When the leader was lost. A member that has never had a leader is treated as having lost it
+   * long ago, so it refuses streams that require a leader from the start.
+   */
   #leaderLostMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: GateOptions) {

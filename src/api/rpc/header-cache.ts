@@ -1,4 +1,4 @@
-/** The header field of a watch response, encoded once for all watchers of a revision. */
+/** Caches the encoded header of watch responses, so that all watchers of a revision share it. */
 import { ByteWriter } from "#base";
 import type { Member } from "#member";
 import { encodeHeaderField } from "#wire";

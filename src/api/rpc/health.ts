@@ -1,4 +1,7 @@
-/** grpc.health.v1 (HE-01): the service "" is the whole server. */
+/**
+ * The standard gRPC health service, grpc.health.v1 (HE-01). It knows only the empty service name,
+ * which stands for the whole server.
+ */
 import { denials } from "#audit/call-fields";
 import { Code } from "#errors";
 import type { ServerStream } from "#grpc";
@@ -22,7 +25,10 @@ const POLICY = {
   gateway: [],
 } as const;
 
-/** A check waits for half of its deadline, but at most this long, for a stall to end. */
+/**
+ * While the member is stalled, a health check waits for it to recover. The check waits for half of
+ * the time until its deadline, but at most this long.
+ */
 const CHECK_WAIT_MS_MAX = 15_000;
 /** The most health checks that may wait for a stall to end. Further checks are answered at once. */
 const WAITING_CHECKS_MAX = 1_000;

@@ -1,6 +1,6 @@
 /**
- * Lease.LeaseKeepAlive. Renewing twice is harmless, so during an outage a pending renewal is also
- * forwarded to a peer.
+ * Serves Lease.LeaseKeepAlive streams. If this member stalls, its pending renewals are sent again
+ * through a peer. That is safe because renewing a lease twice is harmless.
  */
 import { Code, type EtcdError } from "#errors";
 import type { ClientCall, ServerStream } from "#grpc";
@@ -19,8 +19,9 @@ import { retriesNoConnection } from "./failover/retries.ts";
 import { holdOpen } from "./open-calls.ts";
 
 /**
- * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
- * when it is read, and a follower forwards only a few hundred per second.
+ * The most unanswered renewals on one stream. At this limit, reading from the stream pauses. A
+ * longer queue would time out: a renewal's timeout starts when it is read, and a follower forwards
+ * only a few hundred renewals per second to the leader.
  */
 const PENDING_MAX = 32;
 

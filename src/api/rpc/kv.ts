@@ -1,6 +1,7 @@
 /**
- * etcdserverpb.KV: decode, validate, propose or read, encode. A write allocates only one small
- * object to await its result. Range and RangeStream are in range.ts.
+ * The etcdserverpb.KV service. Each handler decodes and validates its request, proposes a write or
+ * reads the store, and encodes the response. A write allocates only one small object to await its
+ * result. Range and RangeStream are in range.ts.
  */
 import { type EtcdError, errors } from "#errors";
 import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
@@ -222,8 +223,8 @@ function* finishTxn(
 ): Read {
   try {
     let outcome: ReadTxnOutcome | undefined;
-    // Pause between steps. A pause after a full slice reports how much the result has grown; a
-    // pause for the disk reports no growth.
+    // Yield between the steps of the transaction. If it is waiting for the disk, yield that wait.
+    // Otherwise it has read a full slice, so report how much its result has grown.
     do yield task.wait ?? { growthBytes: TXN_SLICE_BYTES };
     while ((outcome = task.step()) === undefined);
     answerTxn(context, call, outcome);

@@ -1,4 +1,4 @@
-/** holdfastpb.Leadership: leader priorities. */
+/** The holdfastpb.Leadership service, which manages each member's priority for becoming leader. */
 import { always, denials, type AuditLineFields, targetField } from "#audit/call-fields";
 import type { Presence } from "#scheduler";
 import {

@@ -1,4 +1,4 @@
-/** etcdserverpb.Lease. */
+/** The etcdserverpb.Lease service, which grants, renews, inspects and revokes leases. */
 import { denials, idText } from "#audit/call-fields";
 import { bytesFromLatin1, LEASE_TTL_SECONDS_MAX } from "#base";
 import { type EtcdError, errors } from "#errors";

@@ -1,4 +1,7 @@
-/** Tells a call's meter what only the services know: its keys, and the events that it sends. */
+/**
+ * Helpers for load metering. They find the key under which a transaction is counted, and the number
+ * of events in a watch response.
+ */
 import type { ServerCall } from "#grpc";
 import type { RequestOp, TxnRequest } from "#wire";
 

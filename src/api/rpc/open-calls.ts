@@ -1,4 +1,4 @@
-/** Charges open streams, watches and waiting calls to their client's share of memory. */
+/** Counts the memory of open streams, watches and waiting calls against each client's limit. */
 import { TOO_MANY_OPEN } from "#errors";
 import { LocalCall, type ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
@@ -14,8 +14,9 @@ const LOCAL_CALL_BYTES = 4_096;
 const UNLIMITED: Holding = { take: () => true, give() {}, close() {} };
 
 /**
- * Counts a call that stays open, and the `requestBytes` that it keeps, until it ends. Fails the
- * call and returns undefined if its client has used up its share.
+ * Counts a long-lived call against its client's memory limit until the call ends. `requestBytes` is
+ * how much of its request the call keeps in memory. If the client is over its limit, fails the call
+ * and returns undefined.
  */
 export function holdOpen(
   { clientMemory }: Pick<RpcOptions, "clientMemory">,

@@ -77,8 +77,9 @@ export const ROOT_ONLY = {
 } as const;
 
 /**
- * The policy of a bidirectional stream. It is neither limited nor scheduled, since etcd's clients
- * do not reopen a stream after a refusal. `caller` is checked for each message.
+ * The policy of a bidirectional stream. Such streams are exempt from rate limits and fair queueing,
+ * because etcd's clients do not reopen a stream that was refused. The handler authorizes the caller
+ * as messages arrive.
  */
 export const ENDLESS_STREAM = {
   kind: "stream",

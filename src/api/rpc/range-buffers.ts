@@ -1,6 +1,6 @@
 /**
- * The buffers that hold encoded range responses until they are sent. They are reused: with a new
- * allocation each time, major GCs take a third of a list's CPU time.
+ * A pool of the buffers that hold encoded range responses until they are sent. Without reuse, major
+ * garbage collections take a third of the CPU time of a large range read.
  */
 import { assert, ByteWriter } from "#base";
 import type { ServerCall } from "#grpc";

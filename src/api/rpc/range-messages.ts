@@ -30,9 +30,12 @@ const RECORDS_PER_SLICE = 512;
  * about half as long as encoding it.
  */
 const MEASURED_BYTES_PER_SLICE = 2 * RANGE_BUFFER_BYTES;
-/** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
+/**
+ * The most that one response encodes ahead of sending. It is enough for a page of a Kubernetes list
+ * request.
+ */
 const HELD_MAX: Amount = { records: Number.POSITIVE_INFINITY, bytes: 4 * 1024 * 1024 };
-/** Records in a stream's first message. */
+/** The maximum number of records in the first message of a RangeStream. */
 const FIRST_MESSAGE_RECORDS = 10;
 
 export interface OpenRange {

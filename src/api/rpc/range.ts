@@ -1,7 +1,9 @@
 /**
- * KV.Range and KV.RangeStream. One key or a count is answered in one step. Any other range is one
- * read, which turns.ts drives: open a cursor, select its records if the request sorts or filters
- * them, and send them (range-messages.ts).
+ * Serves KV.Range and KV.RangeStream. A request for one key or for a count is answered in one step.
+ *
+ * Any other range is read by a generator, which turns.ts runs in short slices. The generator opens
+ * a cursor, sorts or filters the records if the request asks for that, and sends them (see
+ * range-messages.ts).
  */
 import {
   dropsValues,
@@ -38,7 +40,10 @@ import {
 import { READ_SLICE_BYTES, type Read, serveRead } from "./turns.ts";
 import { checkRange } from "./validate.ts";
 
-/** Records selected in one slice: about 0.5 ms, so that such ranges do not starve other calls. */
+/**
+ * How many records a sorted or filtered range processes before it lets other calls run. This takes
+ * about 0.5 ms.
+ */
 const SELECTED_PER_SLICE = 128;
 const GROWTH = { growthBytes: READ_SLICE_BYTES };
 

@@ -1,4 +1,4 @@
-/** A gRPC service: for each method its kind, its handler and its whole policy. */
+/** Types for declaring a gRPC service, with the kind, handler and policy of each method. */
 import type { Caller } from "#auth";
 import type { ServerStream } from "#grpc";
 import { promised } from "#member";
@@ -20,7 +20,7 @@ export type Handler = (context: RpcContext, call: ServerStream, request: Buffer)
 type StreamHandler = (context: RpcContext, call: ServerStream) => void;
 
 export interface Service {
-  /** As in proto/, with the package: "etcdserverpb.KV". */
+  /** The service's name as in proto/, including its package: "etcdserverpb.KV". */
   readonly name: string;
   readonly methods: Readonly<Record<string, Declaration>>;
 }

@@ -1,4 +1,4 @@
-/** The status and metadata of a call's response, where they depend only on the member. */
+/** Helpers that fail a gRPC call, choose its error from the member's state, and add headers. */
 import { Code, EtcdError, errors } from "#errors";
 import { INCARNATION_FIELD, type ServerCall } from "#grpc";
 import type { Member } from "#member";

@@ -1,11 +1,11 @@
 /**
- * Runs the work of calls through the fair scheduler, in which clients take turns, and drives every
- * read of keys.
+ * Runs the work of gRPC calls, including all reads of keys, through the fair scheduler, in which
+ * clients take turns.
  *
- * A read is a generator that works in slices, and yields the reason for each pause. Before its
- * first slice it is made linearizable and authorized. Before each slice it is stopped if the call
- * is over or the member is quarantined. However it stops, its `finally` blocks run, and an
- * exception fails only its call.
+ * A long read is a generator that works in slices, and yields the reason for each pause. Before the
+ * first slice, the read waits for a ReadIndex round (unless it is serializable) and is authorized.
+ * Before each later slice, it is stopped if the call is over or the member is quarantined. However
+ * it stops, its `finally` blocks run, and an exception fails only its call.
  */
 import type { Wait } from "#base";
 import { type EtcdError, errors } from "#errors";
@@ -19,13 +19,16 @@ import { failCall, quarantineErrorOf } from "./status.ts";
 /** The default estimate of the memory that one slice of a read allocates. */
 export const READ_SLICE_BYTES = 256 * 1024;
 
-/** Why a read pauses. In each case its next slice then waits for the client's turn. */
+/** The reason why a read pauses. After any pause, the read continues in its client's next turn. */
 export type Pause =
-  /** The slice is full (undefined), or the next one needs the disk. */
+  /** Undefined if the read has done a full slice of work, or a promise if it waits for the disk. */
   | Wait
   /** The client must first read what it was sent. */
   | "drain"
-  /** The slice is full, and each slice adds `growthBytes` to a result that is held in memory. */
+  /**
+   * The read has done a full slice of work, and each slice adds `growthBytes` to a result that is
+   * held in memory.
+   */
   | { readonly growthBytes: number };
 
 export type Read<T = void> = Generator<Pause, T, void>;
@@ -115,7 +118,7 @@ export function runInTurn(
   new CallJob(context, call, step).submit(requestBytes);
 }
 
-/** A step that waits for its turn, and may wait for a ReadIndex round before that. */
+/** One step of a call, queued in the fair scheduler. It may first wait for a ReadIndex round. */
 class CallJob implements Job, Waiter<void> {
   readonly #context: RpcContext;
   readonly #call: ServerCall;

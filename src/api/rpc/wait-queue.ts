@@ -1,6 +1,7 @@
 /**
- * The queue behind locks and elections, laid out as etcd's clients lay it out, so that the two
- * exclude each other: one key `<name>/<lease in hex>` for each contender, oldest first.
+ * The queue of contenders for a lock or an election. Each contender has one key,
+ * `<name>/<lease in hex>`, and the oldest key wins. etcd's client libraries use the same keys, so
+ * a lock that is taken here also excludes their users.
  *
  * A call and its retries use the same lease and so share one key, and any of them can be delayed on
  * a paused member. Two rules keep a delayed call from deleting a key that another call relies on:

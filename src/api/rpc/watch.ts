@@ -1,6 +1,7 @@
 /**
- * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when. This
- * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
+ * The etcdserverpb.Watch service. Each gRPC stream is attached to the member's watch hub, which
+ * decides which events to send and when. This file encodes the WatchResponse messages, and tells
+ * the hub when the connection can accept more.
  */
 import { denials } from "#audit/call-fields";
 import { Code, EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
@@ -26,7 +27,10 @@ import { isDenied, type WatchedKeys, type Watcher, WatchPermissions } from "./wa
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
-/** How often a stream that a peer forwarded here reports its cursors, in election timeouts. */
+/**
+ * A stream that a peer forwarded here regularly tells that peer how far its watches have advanced.
+ * This is the interval, in election timeouts.
+ */
 const CURSOR_ELECTION_TIMEOUTS = 0.5;
 /** A placeholder without permissions, used until the serving member reports the watch's user. */
 const NOBODY: Watcher = { username: "", authRevision: 0 };

@@ -1,4 +1,7 @@
-/** Batches finished calls for the exporter's thread, and accounts for the spans that are lost. */
+/**
+ * Queues traced calls and passes them in batches to the thread that exports their spans. It also
+ * counts the spans that are dropped.
+ */
 import type { Clock, Logger, Timer, Timers } from "#io";
 import { type RecordedCall, spanCountOf } from "./call-recorder.ts";
 import type { SampledParent } from "./sampling.ts";
@@ -6,15 +9,18 @@ import type { SampledParent } from "./sampling.ts";
 /** The most spans that may be queued for the collector. Spans of further calls are dropped. */
 export const QUEUED_SPANS_MAX = 4_096;
 /**
- * Spans per batch, which is copied to the thread in one step. A call's spans are never split, so a
- * batch can be slightly larger.
+ * The number of spans in a batch for the exporter thread. A batch is copied to that thread in one
+ * step. A call's spans are never split, so a batch can be slightly larger.
  */
 const BATCH_SPANS = 256;
 /** How long a span waits for a batch to fill, as in etcd. */
 const BATCH_DELAY_MS = 5_000;
 const WARNING_PERIOD_MS = 60_000;
 const TOO_SLOW = "the collector takes spans more slowly than they are made";
-/** The smallest change that is treated as a step of the wall clock, whose resolution is 1 ms. */
+/**
+ * If the offset between the wall clock and the monotonic clock changes by this much, the wall clock
+ * was adjusted. A smaller change may be rounding, since its resolution is 1 ms.
+ */
 const CLOCK_STEP_MS_MIN = 2;
 
 export interface TracedCall extends RecordedCall {

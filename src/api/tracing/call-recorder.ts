@@ -1,4 +1,4 @@
-/** Notes the times of one sampled call. Its spans are built from them when it ends. */
+/** Records when each stage of a traced call starts and ends. Spans are built from these times. */
 import type { CallStage, CallTrace, Clock } from "#io";
 import type { LogTimes } from "./log-times.ts";
 

@@ -1,10 +1,14 @@
 /**
- * When recent log entries were written and committed. A follower learns the index of its client's
- * entry only when it applies it, so a trace looks these times up afterwards.
+ * Records when recent Raft log entries were written and committed, for use in traces. A follower
+ * learns which entry holds a client's write only when it applies that entry, so the trace must look
+ * these times up afterwards.
  */
 import type { Clock, LogProgress } from "#io";
 
-/** The number of writes, and of commits, that are kept. An older entry gets no `disk` span. */
+/**
+ * How many recent log writes, and how many commits, are remembered. The trace of an entry that was
+ * written before those has no `disk` span.
+ */
 export const BATCHES_MAX = 1_024;
 
 export interface LogWrite {

@@ -44,7 +44,7 @@ export class Tracing {
   readonly #thread: SupervisedThread<ExporterMethods, ExporterNotice>;
   #settingError: string | undefined;
 
-  /** Connects to the collector only when there are spans to send. */
+  /** Starts the exporter thread, which connects to the collector only when it has spans to send. */
   constructor(settings: TracingSettings, environment: TracingEnvironment) {
     const { clock, timers, logger, threads, isDirect } = environment;
     this.#environment = environment;

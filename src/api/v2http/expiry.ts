@@ -4,7 +4,8 @@ import type { V2Options } from "./types.ts";
 import { V2Writer } from "./writer.ts";
 
 /**
- * Used while the v2 API is off. It serves no requests, but expires v2 keys if this member leads.
+ * Replaces the v2 API while that API is off. It serves no requests, but still expires v2 keys while
+ * this member is the leader.
  */
 export function openV2Expiry(options: V2Options): V2Api {
   const writer = new V2Writer(options, false);

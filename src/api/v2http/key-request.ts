@@ -4,9 +4,14 @@ import type { HttpRequest } from "#io";
 import { V2Code, V2Failure } from "#v2store";
 
 export const KEYS_PATH = "/v2/keys";
-/** Limits key depth, since each level stores its whole path. If exceeded: "Invalid field". */
+/**
+ * The most path segments in a key. Deep keys are costly, because every directory above a key stores
+ * its whole path. A deeper key fails with "Invalid field".
+ */
 const KEY_DEPTH_MAX = 128;
-/** The parameter limit, for query and body separately. If exceeded: "Invalid POST form". */
+/**
+ * The most parameters in a request's query, and in its body. More fail with "Invalid POST form".
+ */
 const PARAMETERS_MAX = 1_000;
 /** The latest expiry time. Log entries store times as int64 nanoseconds, which overflow in 2262. */
 const EXPIRY_MS_MAX = 9_223_372_036_854;

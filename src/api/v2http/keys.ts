@@ -1,4 +1,4 @@
-/** /v2/keys: reads, writes and waits. */
+/** Serves /v2/keys: reads and writes of v2 keys, and `?wait=true` requests that watch them. */
 import type { Caller } from "#auth";
 import { latin1FromText, SlicedTask } from "#base";
 import { EtcdError, errors, TOO_MANY_OPEN } from "#errors";
@@ -32,7 +32,7 @@ const ATTEMPTS_MAX = 3;
 const WAIT_BYTES = 6_144;
 
 type Result = HttpResponse | V2Failure | EtcdError;
-/** Runs a slice of work in the client's next turn. */
+/** Queues `run` in the fair scheduler, which calls it in the client's next turn. */
 type Later = (run: () => void) => void;
 
 export class KeysApi {
@@ -317,7 +317,7 @@ export class KeysApi {
   }
 }
 
-/** Runs `task` to its end, one step per turn. */
+/** Runs `task` to its end. Each step is queued with `later`, so other clients run in between. */
 async function finish<T extends object>(task: SlicedTask<T>, later: Later): Promise<T> {
   // Run the step inside the scheduler's turn, so that it is timed. An exception rejects the
   // promise.
@@ -328,7 +328,10 @@ async function finish<T extends object>(task: SlicedTask<T>, later: Later): Prom
   }
 }
 
-/** Sends one chunk per turn, and only as fast as the client reads. */
+/**
+ * Streams a response body only as fast as the client reads it. Each chunk after the first is queued
+ * with `later`, so other clients run in between.
+ */
 function sendChunks(
   channel: HttpChannel,
   first: string,

@@ -1,4 +1,4 @@
-/** /v2/members and /v2/machines. */
+/** Serves /v2/members and /v2/machines, with which v2 clients list and change the membership. */
 import { EtcdError, errors } from "#errors";
 import type { HttpRequest, HttpResponse } from "#io";
 import {

@@ -11,7 +11,7 @@ export function meteredKeyOf({ key, recursive }: { key: Key; recursive: boolean 
   return recursive && key !== "/" ? `${key}/` : key;
 }
 
-/** Charges the response, and ends the call when its last byte is written. */
+/** Counts the response's bytes in `meter`, and ends the metering when the last byte is written. */
 export function meteredResponse(response: HttpResponse, meter: CallMeter): HttpResponse {
   const { stream, body, status } = response;
   if (stream !== undefined) {

@@ -98,7 +98,7 @@ export class MemberStats {
   }
 }
 
-/** As Go prints a duration: "1h2m3.5s". */
+/** Formats a duration in Go's style, such as "1h2m3.5s". */
 function durationText(ms: number): string {
   const whole = Math.max(0, Math.floor(ms));
   const minutes = Math.floor(whole / 60_000);

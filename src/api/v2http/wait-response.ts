@@ -1,4 +1,7 @@
-/** The body of a `?wait=true` response: one event, or with `stream=true` one on each line. */
+/**
+ * Writes the body of the response to a v2 `?wait=true` request. The body is a single event or, with
+ * `stream=true`, a series of events with one on each line.
+ */
 import type { HttpChannel } from "#io";
 import { eventJson } from "./render.ts";
 import type { TimedEvent } from "./watch-hub.ts";

@@ -23,7 +23,7 @@ export interface Watcher {
   readonly nextIndex: number;
   /** Returns false if the watcher wants no more events. */
   deliver(event: TimedEvent): boolean;
-  /** No more events will come. */
+  /** Called when the watcher will get no more events. */
   end(): void;
 }
 
@@ -36,7 +36,10 @@ export class V2WatchHub {
   readonly #byKey = new Map<Key, Set<Watcher>>();
   watcherCount = 0;
 
-  /** `index` is the store's current index. `budgetBytes` lowers the limit of the history. */
+  /**
+   * `index` is the v2 store's current index. `budgetBytes`, if given, can lower the memory limit
+   * for recent events.
+   */
   constructor(index: number, budgetBytes?: number) {
     this.#historyBytesMax = withinBudget(HISTORY_BYTES, budgetBytes);
     this.#index = index;

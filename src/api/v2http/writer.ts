@@ -12,7 +12,10 @@ import type { V2Options } from "./types.ts";
 
 /** How often the leader looks for expired keys, as in etcd. */
 const SYNC_PERIOD_MS = 500;
-/** The whole tree is kept in memory. Above this size, only deletions are accepted. */
+/**
+ * The size limit of the v2 store, which is kept entirely in memory. At this size, only deletions
+ * are accepted.
+ */
 const STORE_BYTES_MAX = 512 * 1024 * 1024;
 
 /** The v2 store is full, and accepts only deletions. Sent as v2 error 300. */
@@ -80,8 +83,9 @@ export class V2Writer {
   }
 
   /**
-   * Proposes a SYNC entry, which expires keys by the leader's clock. The first SYNC entry activates
-   * v2.
+   * Proposes a SYNC log entry if one is needed. The leader proposes one when a key is due to
+   * expire: the entry carries the leader's time, so all members expire the same keys. A member that
+   * serves the v2 API also proposes one to activate the v2 store, if it is not active yet.
    */
   #sync(): void {
     const { member, clock, logger } = this.#options;

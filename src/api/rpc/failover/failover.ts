@@ -98,8 +98,8 @@ export class Failover {
   }
 
   /**
-   * Routes an admitted call again if this member should no longer serve it, and returns true if so.
-   * The call must not have had any effect yet.
+   * Checks a call that is already queued on this member. If the member should no longer serve the
+   * call, routes it again and returns true. The call must not have had any effect yet.
    */
   takesBack(call: ServerCall): boolean {
     if (this.#routeOfAdmitted(call) === "serve") return false;
@@ -137,7 +137,7 @@ export class Failover {
     call.atEnd(() => this.#streams.delete(call));
   }
 
-  /** The link over which the stream's work can be forwarded now. */
+  /** Returns the link to a peer to which `call` can be forwarded now, if there is one. */
   linkFor(call: ServerCall): PeerLink | undefined {
     return this.#reachOf(call) === "peer" ? this.#search.link : undefined;
   }
@@ -164,7 +164,10 @@ export class Failover {
     } else if (this.#outage.redirectStream(call, isHarmless)) this.redirected += 1;
   }
 
-  /** Runs `task` one election timeout after the member recovers, so clients can retry first. */
+  /**
+   * Runs `task` one election timeout after the member serves again, so that redirected clients can
+   * retry first. If the member shuts down before it recovers, `task` runs at shutdown.
+   */
   afterRecovery(task: () => void): void {
     this.#afterRecovery.push(task);
   }
@@ -341,8 +344,9 @@ export class Failover {
   }
 
   /**
-   * Whether to redirect the call by failing it immediately, without `Redirects`. That is done if
-   * waiting would gain nothing, or if the call has no deadline by which to recognize its retry.
+   * Whether to redirect the call by failing it immediately, instead of letting `Redirects` choose
+   * the moment. That is done if waiting would gain nothing, or if the call has no deadline.
+   * `Redirects` needs the deadline to recognize the client's retry.
    */
   #refusesAtOnce(call: ServerCall): boolean {
     const { state } = this.#options.member.serving;

@@ -1,6 +1,9 @@
 /**
- * Forwards plain HTTP requests, for the v2 API, as calls of a method that only members can reach.
- * The first response message has the status and the headers, and the others have the body.
+ * Forwards HTTP requests of the v2 API to another member. Each request is wrapped in a call of a
+ * gRPC method that only members can reach.
+ *
+ * The first response message has the HTTP status, the headers and the body. If the body is
+ * streamed, it follows in further messages instead.
  */
 import { toError } from "#base";
 import { Code, EtcdError, errors } from "#errors";
@@ -17,12 +20,12 @@ export const HTTP_PATH = "/holdfastpb.Forwarding/Http";
 
 /** A forwarded request starts with this line of JSON, followed by the body. */
 const REQUEST_HEAD = object({ method: string, target: string, path: string, contentType: string });
-/** Without `body`, the response is streamed. */
+/** The first message of a response. If `body` is absent, the body follows in further messages. */
 const RESPONSE_HEAD = object({ status: count, headers: record(string), body: string.optional() });
 
 /**
- * Encodes text as a message. The leading zero byte tells the response relay that there is no
- * protobuf header to rewrite.
+ * Encodes text as a gRPC response message. The forwarding member normally rewrites the protobuf
+ * header at the start of a response. The leading zero byte shows that this message has none.
  */
 const encodeText = (text: string): Buffer => Buffer.from(`\0${text}`);
 

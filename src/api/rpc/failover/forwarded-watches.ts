@@ -1,7 +1,7 @@
 /**
- * The watches of one client stream while another member serves them. Each watch's next revision
- * (its cursor) is tracked, so that the watches can move again at any time without missing or
- * repeating an event.
+ * Relays the watches of one client stream to another member, which serves them. Each watch's next
+ * revision (its cursor) is tracked here, so that the watches can move to a different member at any
+ * time without missing or repeating an event.
  */
 import { assert } from "#base";
 import type { ClientCall } from "#grpc";

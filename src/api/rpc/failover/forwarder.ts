@@ -1,5 +1,5 @@
 /**
- * Makes a client's call on another member, in that client's name.
+ * Forwards a client's call to another member, with that client's identity and credentials.
  *
  * Invariant: a forwarded write is retried only if the other member has confirmed that the write had
  * no effect.
@@ -72,7 +72,7 @@ export class Forwarder {
     this.#revision = Math.max(this.#revision, revision);
   };
 
-  /** Opens a call of the same method, with the client's credentials and deadline. */
+  /** Opens a call to the peer, with the method, credentials and deadline of the client's `call`. */
   open(link: PeerLink, call: ServerCall): ClientCall {
     const { member, clock, trustsCertificates } = this.#options;
     const { address, isTls, certificateCommonName } = call.peer;

@@ -9,8 +9,8 @@ import { PEER_STATUS, type PeerStatus, STATUS_PATH } from "./protocol.ts";
 /** How much of a response can arrive after its client has stopped reading. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
 /**
- * The size of the first status request. It exceeds a jumbo frame, so that a link that drops large
- * packets gets no status and is never used.
+ * The size to which the first status request to the peer is padded. It exceeds a jumbo frame. If
+ * the network drops large packets, the request is never answered, and the link is never used.
  */
 const FIRST_PROBE_BYTES = 10_000;
 const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREAM_WINDOW_BYTES } };
@@ -23,7 +23,7 @@ export class PeerLink {
    */
   phase: "dialing" | "open" | "unsupported" | "ended" = "dialing";
   status: PeerStatus | undefined;
-  /** Heartbeats since the last status or change of phase. */
+  /** The number of heartbeats since the peer last sent its status, or since `phase` changed. */
   silentTicks = 0;
   /** How long it took to connect, in heartbeat intervals. */
   dialTicks = 0;

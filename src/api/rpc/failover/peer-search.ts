@@ -1,7 +1,8 @@
 /**
- * Finds a member to forward to, by connecting to all voters. A healthy member has no such
- * connection. Time is counted in heartbeats, so that a pause of this process is not mistaken for a
- * silent peer.
+ * Finds a peer that can serve this member's clients, by connecting to all voters and asking for
+ * their status. The connections are opened only when this member needs to forward calls.
+ *
+ * Time is counted in heartbeats, so that a pause of this process is not mistaken for a silent peer.
  */
 import { ClientGroup } from "#grpc";
 import { isReady, isStall } from "#member";
@@ -13,8 +14,8 @@ import type { Reach } from "./route.ts";
 /** Durations, in election timeouts. */
 const TIMES = {
   /**
-   * How long calls wait for a peer to be found. The wait is longer during a repair, when the
-   * alternative is to fail them at once.
+   * How long calls wait for a peer to be found. If this member is being repaired rather than
+   * stalled, they wait longer, because without a peer they would fail at once.
    */
   search: { stall: 0.4, repair: 2 },
   /** A member that has sent no status for this long gets no more calls. */

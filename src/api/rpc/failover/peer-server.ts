@@ -1,6 +1,6 @@
 /**
- * Serves the calls that other members forward. Each runs through the method table as a call
- * of its real client, so permissions, quotas and the audit log apply as usual.
+ * Serves the calls that other members forward. Each goes to the usual gRPC handler under the
+ * identity of the original client, so permissions, quotas and the audit log apply as usual.
  */
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { Code, errors } from "#errors";
@@ -29,13 +29,15 @@ const DELAY_ELECTION_TIMEOUTS_MAX = 2;
 /** A member that answers no ping within this many election timeouts loses its connection. */
 const KEEPALIVE_ELECTION_TIMEOUTS = 5;
 /**
- * How often, in calls of `check`, to reset the streams whose unread responses block other clients.
+ * Once in this many calls of `check`, streams whose responses are not being read are reset. They
+ * would otherwise block the other clients that share the forwarding peer's connection.
  */
 const UNREAD_CHECKS = 5;
 
 interface Forwarding extends CallingPeer {
   /**
-   * Progress of the check that this member can serve reads and has the forwarding peer's writes.
+   * Before this member accepts the peer's calls, it must confirm that it can serve linearizable
+   * reads and has all of the peer's writes. This is the state of that check: "given" means passed.
    */
   proof: "due" | "pending" | "given";
 }

@@ -1,12 +1,16 @@
 /**
- * What members add to gRPC when they forward calls. All of it is JSON, and is read only on
- * connections that came through the peer port. Later releases may add fields.
+ * Defines the metadata and control messages that members exchange when they forward gRPC calls. All
+ * of them are JSON, and are read only on connections to the peer port. Later releases may add
+ * fields.
  */
 import { LocalCall } from "#grpc";
 import type { PeerInfo } from "#io";
 import { boolean, count, type Infer, number, object, parseAs, type Schema, string } from "#schema";
 
-/** A stream on which each message is answered with a `PeerStatus`, padded to the same length. */
+/**
+ * The gRPC stream on which a member polls its peer. The peer answers each message with a
+ * `PeerStatus`, padded to the length of that message.
+ */
 export const STATUS_PATH = "/holdfastpb.Forwarding/Status";
 /** The request metadata that holds an `Origin`. */
 export const ORIGIN_FIELD = "holdfast-origin";

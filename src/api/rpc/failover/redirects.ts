@@ -18,8 +18,9 @@ import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
 import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
 
 /**
- * How long the next handshake is delayed after a GOAWAY. It exceeds `DEADLINE_SKEW_MS`, so that a
- * new call on the next connection is not mistaken for a retry.
+ * After a GOAWAY, the handshake of the client's next connection is delayed this long. Retries are
+ * recognized by having the same deadline within `DEADLINE_SKEW_MS`. The delay is longer than that,
+ * so that a new call on the next connection is not mistaken for a retry.
  */
 const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
 /**
@@ -28,14 +29,17 @@ const HANDSHAKE_DELAY_MS = DEADLINE_SKEW_MS + 50;
  */
 export const SETTLE_MS = 30;
 /**
- * Bounds on how long a client that came back is exempt from redirects. Within the bounds, the
- * exemption is as long as the outage has been so far.
+ * A redirected client that returns to this member is not redirected again for a while. That time is
+ * as long as the outage has lasted so far, within these bounds.
  */
 const STAY_MS = { min: 500, max: 30_000 } as const;
-/** A client that does not retry gets GOAWAY at most this often, so a load balancer can move it. */
+/**
+ * A client that would not retry a refused call still gets a GOAWAY, at most this often. It then
+ * reconnects, which lets a load balancer send it to another member.
+ */
 const GOAWAY_PERIOD_MS = 5_000;
 
-/** What is known of one connection. */
+/** The redirect state of one client connection. */
 interface Client {
   readonly firstCallMs: number;
   goAwayMs: number;

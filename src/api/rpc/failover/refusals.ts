@@ -1,6 +1,7 @@
 /**
- * Recognizes the retry of a refused call. Retries are not marked, but have the same host, method,
- * bytes and deadline. A false match is harmless: the client is just not redirected.
+ * Recognizes when a client retries a call that this member refused in order to redirect it. gRPC
+ * does not mark retries, but they have the same client, method, request bytes and deadline. A false
+ * match is harmless: the client is just not redirected.
  */
 import { crc32c } from "#base";
 import type { ServerCall } from "#grpc";

@@ -9,7 +9,10 @@ import { originOf } from "./protocol.ts";
  */
 const RETRIED_BYTES_MAX = 250 * 1024;
 
-/** A reset with REFUSED_STREAM, or a GOAWAY whose last stream ID is below the call's. */
+/**
+ * The two ways to refuse a call in HTTP/2: reset its stream with REFUSED_STREAM, or send a GOAWAY
+ * whose last stream ID is below the call's stream ID.
+ */
 export type StreamRefusal = "reset" | "goaway";
 
 /** The first major and minor version of each gRPC library that retries transparently by default. */

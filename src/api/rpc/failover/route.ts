@@ -4,7 +4,7 @@ import type { Scope } from "../policy.ts";
 
 /** The result of the search for a peer by a member that cannot serve its clients. */
 export type Reach =
-  /** A member that serves, and accepts forwarded calls. */
+  /** A peer was found that is serving and accepts forwarded calls. */
   | "peer"
   | "searching"
   /** A quorum is reachable, but no member serves, as during an election. Redirecting is useless. */

@@ -15,11 +15,15 @@ import { type ForwardedSink, ForwardedWatches } from "./forwarded-watches.ts";
 import type { PeerLink } from "./peer-link.ts";
 import { retriesNoConnection } from "./retries.ts";
 
-/** A slow member keeps its watches for this many election timeouts, since moving them is costly. */
+/**
+ * A slow member waits this many election timeouts before it moves its watches to a peer, because
+ * moving them is costly.
+ */
 const SLOW_AGE_MAX = 1;
 /**
- * After a stall of this many election timeouts, a stream that cannot move to the peer is ended. Its
- * client would not otherwise notice the stall, because its other calls are forwarded.
+ * A watch stream cannot move to a peer that has compacted its next revision. Such a stream is ended
+ * once this member has been stalled for this many election timeouts. Its client would not otherwise
+ * notice the stall, because the client's other calls are forwarded and succeed.
  */
 const SILENT_AGE_MAX = 30;
 

@@ -11,7 +11,7 @@ const INTERVAL_MS_MIN = 2_000;
 const INTERVAL_MS_MAX = 300_000;
 /** The pause after a successful check is this many times its duration. */
 const PAUSE_FACTOR = 50;
-/** A result stays valid for this long after the next check was due. */
+/** A result of "no backups" is no longer trusted once the next check is overdue by this long. */
 const GRACE_MS = 10_000;
 /** After a failed restore, this host stops offering its backups to the fleet for this long. */
 const WITHDRAWN_MS = 60_000;

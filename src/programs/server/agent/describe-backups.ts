@@ -20,9 +20,9 @@ import { hostDisk } from "#host";
 import { abridged } from "#lineage";
 import { checksumIn } from "#snapshot";
 
-/** The maximum number of earlier incarnations in a report. */
+/** The most earlier incarnations of the cluster that a summary of backups lists. */
 const EARLIER_MAX = 32;
-/** The maximum number of lineage spans in a report. */
+/** The most spans of the backups' lineage that a summary includes. */
 const SPANS_MAX = 64;
 
 /** Summarizes a location's backups; undefined if there are none. Rejects if it cannot be read. */
@@ -30,7 +30,8 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
   const listing = await listBackups(location.store);
   if (!(await hasBackups(location, listing))) return undefined;
   const all = await readBackupTimelines(location, listing);
-  // If no timeline supersedes all others, the report includes the reason why a restore is refused.
+  // If the backups hold several timelines and none supersedes all others, describe the last one.
+  // `locatePlan` below then adds the reason why a restore would be refused.
   const last = chooseTimeline(all).chosen ?? all.at(-1);
   const originals = (last?.markers ?? []).filter(({ relation }) => relation === "copies");
   const others = all.filter((one) => !one.lacksSnapshot).map((one) => one.incarnation);

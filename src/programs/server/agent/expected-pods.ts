@@ -1,4 +1,7 @@
-/** The pods that the Helm chart expects, from a file that Kubernetes updates without a restart. */
+/**
+ * Reports pods that the Helm chart expects but that the fleet has never seen. The pod names are
+ * read from a mounted file, which Kubernetes updates without restarting the pod.
+ */
 import { readFile } from "node:fs/promises";
 import { errorText, ignoring } from "#base";
 import { FileCheck } from "#host";

@@ -1,4 +1,7 @@
-/** The gRPC service that an agent adds to its member. Its messages are JSON. */
+/**
+ * The gRPC service through which clients send fleet commands to a host's agent. It is served on the
+ * member's client port, and its messages are JSON.
+ */
 import { always, clip } from "#audit/call-fields";
 import { type Agent, serveCommand } from "#fleet";
 import { ROOT_ONLY, type Service } from "#rpc";

@@ -1,4 +1,7 @@
-/** The host id: --host-id, else one that is derived from the machine ID, else the host name. */
+/**
+ * Chooses the id by which the fleet knows this host. It is --host-id if that is set, else a hash of
+ * /etc/machine-id, else the host name.
+ */
 import { createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";

@@ -1,4 +1,7 @@
-/** Turns the entries of --join into peer URLs. DNS is queried repeatedly, since hosts change. */
+/**
+ * Turns the entries of --join into peer URLs. DNS is queried repeatedly, because the hosts behind a
+ * name can change.
+ */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { JoinTarget } from "#fleet";

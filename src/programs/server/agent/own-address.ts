@@ -1,6 +1,6 @@
 /**
- * The address that this host advertises by default: a local address that --join lists, else its
- * source address on the route to --join.
+ * Chooses the address that this host advertises by default. It prefers a local address that --join
+ * lists. Otherwise it uses the source address of the route to the hosts in --join.
  */
 import { createSocket } from "node:dgram";
 import { existsSync, readFileSync } from "node:fs";

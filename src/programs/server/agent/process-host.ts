@@ -1,4 +1,7 @@
-/** Runs the agent's member in this process, or holds the client ports while the host stands by. */
+/**
+ * Starts a member in this process when the agent asks for one. While the host is a standby, which
+ * runs no member, it answers health and status requests on the client ports instead.
+ */
 import { openStoreReadOnly } from "#backend";
 import { Relay, reportRoutes } from "#exchange";
 import {
@@ -121,8 +124,8 @@ export class ProcessHost implements MemberHost {
       standbys: () => agent.standbys(),
       agentState: () => agent.healthState(),
     }).catch((error: unknown) => {
-      // If the restore failed and other hosts respond, withdraw this host's backups instead of
-      // failing: another host may have an intact copy.
+      // If the restore failed and other hosts are reachable, do not exit. Stop offering this host's
+      // backups to the fleet instead, because another host may have an intact copy.
       if (!(error instanceof RestoreFailed) || agent.neighborNames.length === 0) throw error;
       logger.error("cannot restore this host's backups", { error: error.message });
       this.#backupProbe.restoreFailed(error.message);
@@ -230,7 +233,7 @@ export class ProcessHost implements MemberHost {
 
   get cannotRestart(): boolean {
     const { secret, tls, diallingTls } = this.#options.peerPorts;
-    // Reread the --auth-token key in the background. The next report uses the result.
+    // Reread the --auth-token key in the background. A later call of this getter sees the result.
     void this.#tokenKey.refresh();
     return [secret, tls, diallingTls, this.#clientTls, this.#tokenKey].some(
       (files) => files?.failure !== undefined,

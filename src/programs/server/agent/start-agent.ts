@@ -1,4 +1,7 @@
-/** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
+/**
+ * Creates and starts the parts of `holdfast agent`. The agent keeps the data directory locked and
+ * the peer ports bound until it exits, whether or not it runs a member.
+ */
 import { accessSync, constants } from "node:fs";
 import { Agent, httpTransport, survivorZones, usedMachineId, voterZonesNotes } from "#fleet";
 import { errorText } from "#base";
@@ -37,8 +40,8 @@ export interface RunningAgent {
 }
 
 /**
- * Starts the agent. With `isAddressDerived`, it restarts when the host's address changes. If the
- * start fails, the process must exit.
+ * Starts the agent. `isAddressDerived` means that no flag sets the advertised address; the agent
+ * then restarts when the host's address changes. If the start fails, the process must exit.
  */
 export async function startAgent(
   config: ServerConfig,
@@ -63,7 +66,7 @@ export async function startAgent(
   // Load this code now: an upgrade may replace its files before it is needed.
   await import("../recovery/disaster-work.ts");
   await prepareV2({ config, logger });
-  // Finish interrupted renames first, or the directory could look empty.
+  // First finish any file moves that a crash interrupted, or the data directory could look empty.
   await finishInterrupted({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
   const peerPorts = await bindPeerPorts(config, parent);
   const serving = Promise.withResolvers<void>();

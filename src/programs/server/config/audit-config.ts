@@ -1,4 +1,4 @@
-/** The audit log's flags, validated and combined. */
+/** Validates the --audit-log flags, and turns them into the audit log's settings. */
 import { resolve } from "node:path";
 import type { LogRotation } from "#host";
 import { ConfigError } from "./config-error.ts";

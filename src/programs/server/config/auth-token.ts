@@ -1,4 +1,4 @@
-/** The value of `--auth-token`: `simple`, or `jwt,sign-method=RS256,priv-key=FILE,...`. */
+/** Parses `--auth-token`, which is `simple` or `jwt,sign-method=RS256,priv-key=FILE,...`. */
 import { JWT_METHODS, type JwtOptions } from "#host";
 import { ConfigError } from "./config-error.ts";
 import { readDurationMs } from "./flag-value.ts";

@@ -1,4 +1,4 @@
-/** The command line and the environment, read as Go's flag package and etcd do. */
+/** Reads flags from the command line and from ETCD_* variables, by the same rules as etcd. */
 import { FlagError, scanGoFlags, VERBS } from "#cli";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, FLAGS, isOwn, isRemoved } from "./flag-table.ts";

@@ -20,9 +20,15 @@ import { FLAG_BY_NAME, type Flag, isOwn } from "./flag-table.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** The minimum for a duration written without a unit in a Holdfast-only key: 100 ms. */
+/**
+ * A duration without a unit is in nanoseconds, so a small number is probably a mistake. For a
+ * configuration key that only Holdfast has, a value below this (100 ms) is an error.
+ */
 const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
-/** In a key that etcd also has, a duration without a unit causes a warning if it is below 1 ms. */
+/**
+ * For a configuration key that etcd also has, a duration without a unit causes only a warning, and
+ * only if it is below this (1 ms).
+ */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
 /** A section of the file. Maps each key to the name of its flag, or to a nested section. */

@@ -1,4 +1,8 @@
-/** The keys of etcd's v3 discovery protocol, and the initial cluster that follows from them. */
+/**
+ * The rules of etcd's v3 discovery protocol, in which new members find each other by registering in
+ * another cluster. This file names the keys, and derives the initial member list from the
+ * registrations.
+ */
 import { posix } from "node:path";
 import { ctlLine } from "#base";
 import { FlagError, parseInitialCluster } from "#cli";
@@ -11,7 +15,7 @@ import { ConfigError } from "./config-error.ts";
  */
 const START_OVER = "restart all members with a new token";
 
-/** A member's key, and its value in the syntax of --initial-cluster. */
+/** What a member writes to the discovery service. `value` has the syntax of --initial-cluster. */
 export interface Registration {
   readonly key: string;
   readonly value: string;

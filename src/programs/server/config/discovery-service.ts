@@ -1,6 +1,6 @@
 /**
- * `--discovery-endpoints`: the initial cluster from the members that register in a separate
- * discovery cluster.
+ * Implements `--discovery-endpoints`. Each new member registers in a separate, existing cluster
+ * (the discovery service), and reads the initial member list from there.
  */
 import { readFile } from "node:fs/promises";
 import { errorText } from "#base";

@@ -1,4 +1,7 @@
-/** Where etcd treats a key of the configuration file differently from the flag of that name. */
+/**
+ * Handles the cases in which etcd treats a key in the configuration file differently from the
+ * command-line flag of the same name.
+ */
 import type { Settings } from "./command-line.ts";
 import { FLAG_BY_NAME, type Flag, isRemoved } from "./flag-table.ts";
 import { CLUSTERING_FLAGS } from "./flags/clustering.ts";

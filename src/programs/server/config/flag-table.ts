@@ -18,7 +18,7 @@ import { AUDIT_FLAGS, LOGGING_FLAGS, MONITORING_FLAGS } from "./flags/monitoring
 import type { FlagSpec, FlagValues } from "./flags/spec.ts";
 import { TLS_FLAGS } from "./flags/tls.ts";
 
-/** The groups by their headings in the help, in order. */
+/** The groups of flags, keyed by their headings in --help and in the order shown there. */
 const SECTIONS = {
   Member: MEMBER_FLAGS,
   Clustering: CLUSTERING_FLAGS,
@@ -50,8 +50,8 @@ type ValueOf<Spec> = Spec extends { readonly choices: readonly (infer Choice)[] 
 export type FlagName = keyof Specs;
 
 /**
- * The flags for which the health check compares the effect between hosts, and not the value: for
- * example a file's content, and not its path.
+ * The health check verifies that all hosts agree on certain flags. For these flags it compares
+ * their effect instead of their value: for example, a file's content instead of its path.
  */
 export type EffectFlagName = {
   [Name in FlagName]: Specs[Name] extends { readonly agreement: "effect" } ? Name : never;

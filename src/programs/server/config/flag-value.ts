@@ -1,4 +1,6 @@
-/** Flag values as Go's flag package reads them. Each reader returns undefined for invalid text. */
+/**
+ * Parses flag values as Go's flag package does. Each function returns undefined for invalid text.
+ */
 import { parseBool, parseDuration, parseGoDuration } from "#cli";
 import { type Flag, isOwn } from "./flag-table.ts";
 import { IGNORED_BY_ETCD } from "./flags/legacy.ts";

@@ -1,4 +1,4 @@
-/** The server's `--initial-cluster`. */
+/** Parses and formats `--initial-cluster`, the list of a new cluster's members. */
 import { FlagError, parseInitialCluster } from "#cli";
 import type { BootstrapMember } from "#recovery";
 import { ConfigError } from "./config-error.ts";

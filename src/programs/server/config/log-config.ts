@@ -1,4 +1,4 @@
-/** The logging flags, validated and combined. */
+/** Validates the logging flags, and turns them into the logger's options. */
 import { errorText } from "#base";
 import { LOG_LEVELS, type LogOptions } from "#host";
 import type { LogLevel } from "#io";

@@ -1,4 +1,4 @@
-/** Resolves --memory-limit and the container's limit into the member's budgets. */
+/** Computes the member's memory budgets from --memory-limit and the container's memory limit. */
 import { parseSize } from "#base";
 import { cgroupMemoryLimit } from "#host";
 import { MEMORY_LIMIT_BYTES_MIN, type MemoryBudgets, memoryBudgetsOf } from "#member";

@@ -1,4 +1,7 @@
-/** What the server's options mean for an import of etcd's data. `utl rehearse` uses this too. */
+/**
+ * Checks whether the server's options allow it to import an etcd data directory. The command
+ * `holdfast utl rehearse`, which tries out such an import, uses the same checks.
+ */
 import type { EtcdState } from "#datadir";
 import { FlagError } from "#cli";
 import { ConfigError } from "./config-error.ts";
@@ -35,7 +38,10 @@ export function givenVersion({ flags, minorVersion }: ServerConfig): number | un
   return flags.compat === "" ? undefined : minorVersion;
 }
 
-/** Why a member with this configuration refuses to import the data, if it does. */
+/**
+ * Returns the reason why a member with this configuration cannot import the etcd data directory
+ * that `state` describes, or undefined if it can.
+ */
 export function configConflict(
   config: ServerConfig,
   state: Pick<EtcdState, "minorVersion" | "hasV2Keys">,

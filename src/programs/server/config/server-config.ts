@@ -1,6 +1,6 @@
 /**
- * Builds the server's configuration: the rules that involve more than one flag. Error messages are
- * etcd's where it has one.
+ * Builds the server's configuration from its flags, and checks the rules that involve more than one
+ * flag. Where etcd makes the same check, the error message is copied from etcd.
  */
 import { ELECTION_MS_MAX } from "#base";
 import { type BackupSettings, windowMaxMs } from "#backup";

@@ -1,4 +1,4 @@
-/** `--discovery-srv`: the initial cluster from a domain's DNS SRV records. */
+/** Implements `--discovery-srv`, which reads the initial member list from DNS SRV records. */
 import dns from "node:dns/promises";
 import { errorText } from "#base";
 import { lookupSrv } from "#host";

@@ -1,4 +1,4 @@
-/** The TLS flags of the client side and the peer side, and the combinations that are invalid. */
+/** Builds the TLS settings of the client and peer ports, and rejects invalid flag combinations. */
 import { isTlsUrl } from "#base";
 import type { TlsOptions } from "#host";
 import { ConfigError } from "./config-error.ts";

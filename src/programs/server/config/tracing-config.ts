@@ -1,4 +1,4 @@
-/** The distributed-tracing flags. */
+/** Validates the --distributed-tracing-* flags, and turns them into tracing settings. */
 import type { TracingSettings } from "#tracing";
 import { ConfigError } from "./config-error.ts";
 import type { Flags } from "./flag-table.ts";

@@ -4,7 +4,10 @@ import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
 import type { Flags } from "./flag-table.ts";
 
-/** URLs to bind, which must have an IP address, localhost or a socket path. Throws ConfigError. */
+/**
+ * Validates and returns the URLs of a --listen-* flag. Each must have an IP address, localhost, an
+ * empty host or a socket path. Throws ConfigError.
+ */
 export function listenUrlsOf(
   flags: Flags,
   name: `listen-${"client" | "client-http" | "metrics" | "peer"}-urls`,
@@ -22,7 +25,7 @@ export function listenUrlsOf(
   return flags[name];
 }
 
-/** URLs to advertise, which must name a host. Throws ConfigError. */
+/** Returns the URLs of an advertise flag. Throws ConfigError if one is invalid or has no host. */
 export function advertiseUrlsOf(
   flags: Flags,
   name: "advertise-client-urls" | "initial-advertise-peer-urls",

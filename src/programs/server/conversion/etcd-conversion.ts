@@ -1,4 +1,7 @@
-/** Converts etcd's data directory, after every check that could refuse it. */
+/**
+ * Converts an etcd data directory to Holdfast's format. All checks that could refuse the conversion
+ * run first, so that a refusal leaves etcd's files unchanged.
+ */
 import { openLmdbBackend } from "#backend";
 import {
   type DataPlace,

@@ -71,7 +71,10 @@ function startCertificates({ config, member: { name }, ports, peerPorts }: Runni
   };
 }
 
-/** Starts the findings and metrics about the process itself: its log, threads and connections. */
+/**
+ * Creates the feature that reports findings and metrics about the process itself: its log output,
+ * threads and connections.
+ */
 function startProcess({ config, logger, threads, member, ports, peers }: Running): Feature {
   const { name } = member;
   const version = announceVersion(member, systemTimers, logger);

@@ -1,4 +1,4 @@
-/** The audit log (--audit-log). */
+/** Opens the output that --audit-log specifies, and attaches the audit log to the member. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";

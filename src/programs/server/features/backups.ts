@@ -1,4 +1,4 @@
-/** Scheduled backups (--backup-location). */
+/** Opens --backup-location, runs the scheduled backups, and reports their problems as findings. */
 import { errorText } from "#base";
 import { pathsOf } from "#datadir";
 import type { Collector } from "#exchange";

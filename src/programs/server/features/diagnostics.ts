@@ -1,4 +1,4 @@
-/** Profiles (--enable-pprof) and traces (--enable-distributed-tracing). */
+/** Sets up profiling (--enable-pprof) and tracing (--enable-distributed-tracing), if enabled. */
 import { errorText } from "#base";
 import { bypassesProxy, systemClock, systemTimers } from "#host";
 import type { HttpHandler } from "#io";

@@ -1,10 +1,13 @@
-/** What a feature of the server declares, and how the features are started and closed together. */
+/**
+ * Defines a feature, which is a part of the server such as backups or the audit log. `Parts`
+ * collects the features' findings and metrics, and closes everything in order at shutdown.
+ */
 import { errorText } from "#base";
 import type { Logger } from "#io";
 import type { MetricSource } from "#prometheus";
 import type { Finding } from "#runbook";
 
-/** The stages of a stop, in order. Within a stage, the part that started last closes first. */
+/** The stages of shutdown, in order. Within a stage, the part that started last closes first. */
 const STAGES = [
   // In this stage, clients are still served. Use it to close anything that keeps their calls open.
   "serving",
@@ -20,7 +23,7 @@ interface Closing {
   readonly run: () => Promise<void> | void;
 }
 
-/** A started feature. Every field is required, and `undefined` says "not needed". */
+/** A started feature. Every field is required, so set those that do not apply to `undefined`. */
 export interface Feature<Service = undefined> {
   /** What the client API and later features may call. */
   readonly service: Service;
@@ -110,7 +113,7 @@ export class Parts {
   }
 }
 
-/** Runs `start`, which adds the parts. If it fails, closes those that it has added. */
+/** Runs `start`, which registers what it opens in `parts`. If `start` fails, closes those parts. */
 export async function compose<T>(
   logger: Pick<Logger, "error">,
   start: (parts: Parts) => Promise<T>,

@@ -1,4 +1,7 @@
-/** What the server gives its features. */
+/**
+ * The dependencies that features, such as backups, get from the server at each phase of startup: at
+ * the beginning, once the ports are bound, and once the member runs.
+ */
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";

@@ -1,4 +1,7 @@
-/** The findings about a member's settings, for its log, `holdfast health` and the console. */
+/**
+ * Detects unsafe or broken settings of a member, such as an exposed peer port. The findings appear
+ * in its log, in `holdfast health` and in the console.
+ */
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 import { ownCertificateFindings } from "../listeners/certificate-findings.ts";
@@ -16,7 +19,10 @@ export function agentFindings(config: ServerConfig): Finding[] {
   return config.peerTls.movesFrom === undefined ? agentExposure(config) : [];
 }
 
-/** Reports a secret file that has become unusable since startup. ClusterSecret already logs it. */
+/**
+ * Returns a finding if --cluster-secret-file has become unusable since startup. It is not logged
+ * here, because ClusterSecret already logs the failure.
+ */
 export function secretFileFindings(name: string, secret: PeerPorts["secret"]): Finding[] {
   const failure = secret?.failure;
   return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];

@@ -1,4 +1,7 @@
-/** The v2 API (--enable-v2). The leader expires v2 keys even if it does not have the flag. */
+/**
+ * Sets up the v2 API (--enable-v2). Without the flag, only the expiry of v2 keys runs. Other
+ * members may serve v2, and whichever member is the leader must expire the keys.
+ */
 import type { Audit } from "#audit";
 import { systemClock, systemTimers } from "#host";
 import type { ClientLoad } from "#load";

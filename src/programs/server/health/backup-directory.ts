@@ -1,5 +1,6 @@
 /**
- * Lists the members that have backups in this host's directory, to detect whether hosts share it.
+ * Lists the members that have backups in this host's backup directory. The health check uses the
+ * list to tell whether the hosts share one directory.
  */
 import { readdir } from "node:fs/promises";
 import type { HostHealth } from "#exchange";

@@ -1,4 +1,7 @@
-/** Fingerprints of the settings that must match on all hosts, as set by each flag's `agreement`. */
+/**
+ * Hashes the settings that must be the same on all hosts, so that the health check can compare
+ * them. Each flag's `agreement` field says what is hashed.
+ */
 import { createHash } from "node:crypto";
 import { QUOTA_BYTES_DEFAULT } from "#base";
 import type { TlsMaterial } from "#host";

@@ -1,6 +1,7 @@
 /**
- * Checks a path that a host does not write to now, but may need later: an output of a standby, or
- * the backup directory of a member that is not the uploader.
+ * Checks that a path is writable although this host does not write to it yet. Examples are the
+ * audit log of a standby, and the backup directory of a member while another member takes the
+ * backups.
  */
 import { resolve } from "node:path";
 import { errorText } from "#base";

@@ -1,4 +1,4 @@
-/** Connects a running member to the exchange of health reports. */
+/** Serves a running member's health report to the other hosts, and polls them for theirs. */
 import { type AgentState, assess, type ClusterReport } from "#assessment";
 import type { Audit } from "#audit";
 import { peerAddressOf, scaledTimeoutMs } from "#base";
@@ -47,7 +47,7 @@ export interface PreparedHealth {
   readonly standbys: () => readonly KnownStandby[];
   readonly agentState?: (() => AgentState) | undefined;
   readonly revocations: SharedRevocations;
-  /** Called when the member has lost its files, and the cluster goes on without it. */
+  /** Called to end the process if the member's data files are gone and another member leads. */
   readonly onFatal: (error: Error) => void;
   readonly logger: Logger;
 }
@@ -125,7 +125,7 @@ export function openExchange(
 class MemberHealth {
   readonly reporter: Reporter;
   readonly collector: Collector;
-  /** The findings of the last background round; undefined before the first. */
+  /** The findings from the last periodic poll of all hosts. Undefined before the first poll. */
   clusterFindings: readonly Finding[] | undefined;
   readonly #options: MemberHealthOptions;
   readonly #tokenKey: TokenKey;

@@ -1,4 +1,7 @@
-/** Whether this member's client port would admit a client that has connected to a standby. */
+/**
+ * A standby relays its clients' health requests to a member. This file checks that the member's own
+ * client port would have admitted such a client.
+ */
 import type { RelayedClient } from "#exchange";
 import { refusalOfChain } from "#host";
 import type { ServerConfig } from "../config/config.ts";

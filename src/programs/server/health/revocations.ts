@@ -51,8 +51,9 @@ const SAVED = array(
 type Learned = Infer<typeof SAVED>[number];
 
 /**
- * Marks the digest of a sender's lists after a local edit. The digest then differs from the
- * sender's, so the lists are fetched again.
+ * A prefix for the digest of another host's saved revocation lists, added when this host removes
+ * entries from them. The digest then differs from the one that the other host reports, so the lists
+ * are fetched again.
  */
 const EDITED = "edited";
 
@@ -86,8 +87,8 @@ function entriesOf(all: readonly Lists[]): Set<string> {
 }
 
 /**
- * Adds to `shared` the entries that are also in `own`, this host's files. Returns the same object
- * if nothing changes.
+ * Records in `learned.shared` which of another host's revocations are also in `own`, the
+ * revocations in this host's files. Returns `learned` itself if nothing changes.
  */
 function withShared(learned: Learned, own: ReadonlySet<string>): Learned {
   const before = new Set(learned.shared);
@@ -97,10 +98,12 @@ function withShared(learned: Learned, own: ReadonlySet<string>): Learned {
 }
 
 /**
- * Updates `shared` after the sender has responded. A revocation that the sender still has, but this
- * host's files (`own`) no longer have, is removed from `shared`. `withoutUndone` then leaves the
- * revocation in force if the sender becomes unreachable. Revocations of peer certificates stay in
- * `shared`, since they may be what makes the sender unreachable.
+ * Updates the saved revocations of a host that has just responded, and so has confirmed them.
+ *
+ * If this host's files (`own`) no longer have one of them, it is removed from `shared`. That keeps
+ * it in force if the other host later becomes unreachable, because `withoutUndone` lifts only
+ * revocations that are in `shared`. Revocations of peer certificates stay in `shared`, since they
+ * may be what makes that host unreachable.
  */
 function asConfirmed(learned: Learned, own: ReadonlySet<string>): Learned {
   const shared = learned.shared?.filter((entry) => own.has(entry) || entry.startsWith("peer "));

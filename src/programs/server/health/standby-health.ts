@@ -19,7 +19,10 @@ import { OwnRevocations } from "./revocations.ts";
 import type { TokenKey } from "./token-key.ts";
 
 const PERIOD_MS = 5_000;
-/** The longest time that the first report, or the start of a member, waits for a hung disk. */
+/**
+ * The longest wait for disk checks, in case the disk hangs. It applies before the first health
+ * report, and when the standby closes in order to start a member.
+ */
 const WAIT_MS = 1_000;
 /**
  * The host is considered cut off after this many checks in a row in which no other host responds.

@@ -1,4 +1,7 @@
-/** Reads the key of --auth-token as the next start of a member would. */
+/**
+ * Rereads the JWT key files of --auth-token, so that a problem with them is reported before it
+ * makes the member's next start fail.
+ */
 import { errorText } from "#base";
 import { FileCheck, openJwtSigner, systemClock } from "#host";
 import type { TokenSigner } from "#io";

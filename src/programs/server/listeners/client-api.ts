@@ -1,4 +1,4 @@
-/** Connects a member's client ports to gRPC, the gateway, and what the features serve over HTTP. */
+/** Serves a member's client ports: gRPC, the JSON gateway, the v2 API and the monitoring routes. */
 import { GrpcServer } from "#grpc";
 import { systemClock, systemTimers } from "#host";
 import { type HttpHandler, type HttpRequest, waitAtMost } from "#io";

@@ -6,8 +6,8 @@
 import type { Connection, HttpHandler } from "#io";
 
 /**
- * The maximum number of connections held during recovery. Further ones are closed, and clients
- * retry.
+ * The most connections that are held open while the member starts. Further ones are closed, and
+ * their clients retry.
  */
 const HELD_MAX = 10_000;
 /** A held connection is paused once it has sent this much. */

@@ -1,4 +1,7 @@
-/** Memory budgets for client connections and calls, and the finding for a refused client. */
+/**
+ * Sets up the memory budgets for client connections and calls, and reports clients that were
+ * refused for exceeding them.
+ */
 import { getHeapStatistics } from "node:v8";
 import { withinBudget } from "#base";
 import { type ConnectionAdmission, systemClock } from "#host";

@@ -1,4 +1,7 @@
-/** Binds the client and metrics ports early in the start. Connections wait in a ClientListener. */
+/**
+ * Binds the client and metrics ports early in startup. A ClientListener holds their connections
+ * until the member can serve them.
+ */
 import { GrpcServer } from "#grpc";
 import {
   HEADERS_TIMEOUT_MS,

@@ -1,5 +1,6 @@
 /**
- * Which peers accept the cluster secret, as seen by outgoing connections during --tls-transition.
+ * Tracks which peers accept the cluster secret during --tls-transition, based on the outcome of
+ * this host's connections to them.
  */
 import { peerAddressOf } from "#base";
 import type { HttpClient, Timer, Timers } from "#io";

@@ -1,4 +1,4 @@
-/** The addresses of clients that still connect without the cluster secret during a transition. */
+/** Tracks the clients that still connect without the cluster secret during --tls-transition. */
 import type { Clock, Logger } from "#io";
 
 /** A client is still reported for this long after its last connection has closed. */

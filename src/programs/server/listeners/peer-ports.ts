@@ -37,8 +37,8 @@ export interface PeerPorts {
    */
   readonly secret: ClusterSecret | undefined;
   /**
-   * During --tls-transition, keyed by `peerAddressOf`: whether the last connection to a peer used
-   * the secret.
+   * For each peer address (see `peerAddressOf`), whether the last connection to it used the cluster
+   * secret. It is filled in only during --tls-transition.
    */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Starts to serve peer requests with `handle`. */

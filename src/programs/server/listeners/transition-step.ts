@@ -1,4 +1,7 @@
-/** Which step of a move to the cluster secret comes next, as far as one member can tell. */
+/**
+ * Tells the operator the next step in moving a running cluster to --cluster-secret-file with
+ * --tls-transition. The advice is based on the connections that this member has seen.
+ */
 import { peerAddressOf } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
@@ -10,7 +13,10 @@ export interface TransitionState {
   readonly config: Pick<ServerConfig, "name" | "clientTls" | "peerTls">;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** For each peer address, whether the last connection used the secret. No entry if it is down. */
+  /**
+   * For each peer address, whether the last connection to it used the cluster secret. A peer that
+   * is down has no entry.
+   */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Whether hosts that are not members, such as a fleet's standbys, also need the secret. */
   readonly hasStandbys: boolean;

@@ -1,4 +1,7 @@
-/** Times applies and compactions: etcd's duration metrics, and the warning for a slow apply. */
+/**
+ * Measures how long it takes to apply log entries and to compact the store. It exports etcd's
+ * metrics for both, and logs a warning when an entry is slow to apply.
+ */
 import { exponentialBounds, Histogram, LogBudget } from "#base";
 import type { Clock, Logger } from "#io";
 import { counter, gauge, type MetricSource } from "#prometheus";

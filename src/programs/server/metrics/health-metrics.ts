@@ -1,4 +1,4 @@
-/** The findings of the whole cluster, as this member last collected them. */
+/** Exports the whole cluster's health findings as metrics, as this member last collected them. */
 import type { MetricSource } from "#prometheus";
 import { type Finding, STATE_NAMES } from "#runbook";
 

@@ -1,4 +1,4 @@
-/** The startup log lines that tools wait for. */
+/** Logs the startup messages by which tools written for etcd detect that a member is ready. */
 import type { Logger, Timer, Timers } from "#io";
 
 export function announce(clientUrls: readonly string[], logger: Logger): void {

@@ -1,4 +1,7 @@
-/** SIGTERM and SIGINT abort a start at once, and shut down a running member gracefully. */
+/**
+ * Handles SIGTERM and SIGINT. During startup they end the process at once. After that, they shut
+ * the member down gracefully.
+ */
 import { endProcess } from "./end-process.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;

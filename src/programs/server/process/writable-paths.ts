@@ -1,4 +1,4 @@
-/** Finds out, without creating anything, whether a member could write to the paths of its flags. */
+/** Checks, without creating anything, that the output paths in a member's flags are writable. */
 import { access, constants, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { errorText, ignoring } from "#base";

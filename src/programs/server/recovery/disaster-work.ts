@@ -1,4 +1,7 @@
-/** The large parts of `holdfast disaster`, which a member loads only when that command runs. */
+/**
+ * Code that a running member needs only to serve `holdfast disaster`. It is in a separate module
+ * because it is large, so that it can be loaded on demand.
+ */
 import { readBackupTimelines, withLocation } from "#backup";
 import type { Logger } from "#io";
 import type { BackupSide } from "#recovery";

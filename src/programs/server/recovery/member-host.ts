@@ -1,4 +1,7 @@
-/** What `holdfast disaster` needs of a member without an agent, across its restarts. */
+/**
+ * Lets `holdfast disaster` inspect, stop and restart a member that runs without a fleet agent. The
+ * object that it returns stays valid when the member restarts within this process.
+ */
 import { systemClock, systemTimers } from "#host";
 import { waitAtMost } from "#io";
 import { promised } from "#member";
@@ -17,8 +20,8 @@ export function memberHost(
     freshHosts: async () => {
       const peerUrls = await monitor().peerUrls();
       await monitor().refresh();
-      // Catch up first, or a follower would mistake its cluster's latest writes for another
-      // timeline.
+      // Wait until this member has applied the latest writes. Otherwise a follower would see writes
+      // on its peers that it lacks, and conclude that the cluster has forked.
       const caughtUp =
         monitor().report().member?.leader &&
         promised<void>((waiter) => monitor().member.readIndex(waiter));
@@ -27,7 +30,8 @@ export function memberHost(
       return [{ ...self, peerUrls }, ...others];
     },
     keep: async (plan) => {
-      // The operator's choice of timeline is stored in the fleet record, even without agents.
+      // Store which side of the fork the operator chose to keep. The choice goes into the
+      // replicated fleet record, even in a cluster that has no fleet agents.
       const { LocalMember } = await import("#fleet");
       await new LocalMember(monitor().member).choose(
         choiceOf(monitor().report(), plan),

@@ -1,7 +1,11 @@
 /**
- * Acts on the decisions of #recovery for a member without an agent. In cases where an agent would
- * stop its member, this monitor fences the member instead, so that it can still report its health.
- * Removal and cloning are not handled here: the member detects those itself.
+ * Handles forks and disaster recovery for a member that runs without a fleet agent. It polls the
+ * other hosts, lets the #recovery module decide whether this member's data may still be served, and
+ * acts on that decision.
+ *
+ * Where an agent would stop its member, this monitor fences it instead: the member rejects clients,
+ * but can still report its health. The member itself detects that it was cloned, and normally also
+ * that it was removed.
  */
 import { AssertionError, errorText, scaledTimeoutMs } from "#base";
 import { asideLabel, formatId, writeRejoin } from "#datadir";
@@ -36,8 +40,8 @@ import type { ReplacedFile } from "./replaced-file.ts";
 /** The poll interval, in election timeouts, while all reachable hosts follow the same leader. */
 const CALM_TIMEOUTS = 10;
 /**
- * How long to wait for a previous cluster to connect to this host. A running cluster dials its
- * members' addresses every 100 ms.
+ * How long a newly restored member waits to see whether its old cluster still connects to it. A
+ * running cluster dials its members' addresses every 100 ms.
  */
 const CALLERS_WAIT_MS = 300;
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
@@ -74,8 +78,8 @@ export class RecoveryMonitor {
   }
 
   /**
-   * Resolves if the member must leave to join another timeline. The result is the function to run
-   * while the member is stopped.
+   * Resolves if the cluster has forked and this member must join the other side. The caller must
+   * then stop the member, and run the resulting function before it restarts the member.
    */
   get leaving(): Promise<() => Promise<void>> {
     return this.#leaving.promise;
@@ -116,9 +120,9 @@ export class RecoveryMonitor {
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;
-    // Treat the `unsettled` clusters as replaced by this cluster. Only agents determine whether a
-    // recovery replaced the old cluster or made a separate copy of it. Assuming a replacement is
-    // safe, because no host polls a copy.
+    // This cluster was recovered from the `unsettled` clusters, but nobody has determined whether
+    // it replaces them or is a separate copy. Only fleet agents do that. Assume that it replaces
+    // them. This is safe for a copy too, because no host of the original cluster polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
     const { unsettled, copiedFrom, formerUrls } = own ?? {};
     const record = { predecessors, unsettled, copiedFrom, formerUrls };
@@ -146,7 +150,9 @@ export class RecoveryMonitor {
     return [this.report(), ...this.#seen.others];
   }
 
-  /** Polls the other hosts and acts on the verdict. Never rejects. */
+  /**
+   * Polls the other hosts, then fences, unfences or rejoins this member as needed. Never rejects.
+   */
   async refresh(): Promise<void> {
     this.#round = this.#round
       .then(() => this.#poll())

@@ -1,7 +1,8 @@
 /**
- * Exchanges `HostFacts` between members without agents, on their peer URLs. Facts are always
- * fetched, never pushed. A host is trusted only if it was reached at the address that its own
- * member list has for it.
+ * Lets members that run without fleet agents fetch each other's `HostFacts`, from which they detect
+ * forks. The facts are served on the peer URLs, and are never pushed.
+ *
+ * A response is used only if the URL that it came from is among the peer URLs that it reports.
  */
 import { randomUUID } from "node:crypto";
 import { errorText, isTlsUrl } from "#base";
@@ -93,9 +94,10 @@ export class PeerFacts {
     const others = new Map<string, HostFacts>();
     const servers: string[] = [];
     const ask = async (url: string): Promise<void> => {
-      // Ask only hosts in `known` to poll this host back, and never hosts in `former`. If the
-      // former cluster no longer dials this host, it has removed this member. This member's new
-      // cluster must then not replace the former cluster.
+      // Ask only hosts in `known` to poll this host in return. A host in `former` belongs to the
+      // cluster from which this member was recovered, and by polling it would learn that its
+      // cluster has been replaced. That must not happen if that cluster no longer dials this host,
+      // because it has then removed this member.
       const isKnown = known.includes(url);
       const from = (isKnown && isUrgent && self.peerUrls[0]) || "-";
       try {
@@ -134,7 +136,7 @@ export class PeerFacts {
     return { known, former: isAt({ peerUrls }, ownUrls) ? beyond(known, peerUrls) : [] };
   }
 
-  /** Whether this very member responds at `url`. Rejects if nothing does. */
+  /** Whether `url` leads to this member itself, and not to a clone. Rejects if nothing responds. */
   async leadsHere(url: string): Promise<boolean> {
     return (await this.#get(url, "-")).headers[RUN] === this.#run;
   }

@@ -1,4 +1,7 @@
-/** Remembers across restarts that an operator has replaced a member's cluster. */
+/**
+ * A file in the data directory that records that `holdfast disaster` has replaced this member's
+ * cluster with a new one. It keeps the member from serving its old data after a restart.
+ */
 import {
   DataDirectoryError,
   isForceLeftOver,

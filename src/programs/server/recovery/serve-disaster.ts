@@ -1,4 +1,7 @@
-/** Lets `holdfast disaster` work through the agent or the member that runs on this host. */
+/**
+ * Serves the local socket through which `holdfast disaster` asks a running agent or member to check
+ * the cluster and to recover it.
+ */
 import { resolve } from "node:path";
 import { errorText } from "#base";
 import { serveAgentSocket } from "#disaster/socket";
@@ -15,7 +18,10 @@ import {
 } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
 
-/** A recovery waits no longer than this for the backup location, which may be lost too. */
+/**
+ * How long `holdfast disaster` waits for the list of backups. The wait is limited because the
+ * disaster may have destroyed the backup location too.
+ */
 const BACKUPS_WAIT_MS = 15_000;
 
 const SERVICE_IS_BACK =

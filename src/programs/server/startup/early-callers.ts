@@ -12,13 +12,17 @@ import type { PeerPorts } from "../listeners/peer-ports.ts";
 const CALLERS_MAX = 32;
 
 /**
- * A header in a starting member's responses, by which a process can tell that it reached itself.
+ * A response header with this process's random ID, sent while the member starts. It lets the
+ * process detect that a peer URL leads back to itself.
  */
 const STARTING = "x-holdfast-starting";
 const PROCESS = randomUUID();
 const ANSWER_BYTES_MAX = 4_096;
 
-/** Records callers until the next `ports.open`. Returns a function that lists their peer URLs. */
+/**
+ * Answers peer requests with 503 and records who sent them, until `ports.open` installs another
+ * handler. Returns a function that lists the senders' peer URLs.
+ */
 export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readonly string[] {
   const callers = new Set<string>();
   ports.open((request, response) => {

@@ -82,7 +82,8 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     const permit: RestoreOptions["permit"] = (restored) =>
       permitToRestore(restored, relatedTo(restored, own), false).permit;
     logger.info("restoring a snapshot", { path: from });
-    // Do not bump the revision: a snapshot file is used to hand over a stopped cluster's data.
+    // Keep the revision, although a restore from backups raises it. A snapshot file is meant for
+    // moving the data of a stopped cluster, so no client has seen a later revision.
     return restoreWith(config, logger, isUnfinished, (options) =>
       restoreSnapshot({
         ...options,

@@ -1,7 +1,7 @@
 /**
- * Keeps a member without an agent running. It starts again in the same process when it gets a new
- * ID: after a disk rollback, a recovery, or an operator's choice of another timeline
- * (docs/internals/integrity.md).
+ * Runs a member that has no fleet agent, and restarts it within the same process whenever it gets a
+ * new member ID. That happens after a disk rollback, after a recovery, or when an operator chooses
+ * the other side of a fork (docs/internals/integrity.md).
  */
 import { assert, errorText, toError } from "#base";
 import { markForced, pathsOf } from "#datadir";
@@ -26,7 +26,10 @@ export class MemberRemoved extends Error {
   }
 }
 
-/** Asks the discovery service or DNS for the members, if the flags of a first start say so. */
+/**
+ * On a first start with --discovery-endpoints or --discovery-srv, looks up the initial members and
+ * returns a configuration that lists them. Otherwise returns `config` unchanged.
+ */
 async function withInitialCluster(config: ServerConfig, logger: Logger): Promise<ServerConfig> {
   if (config.flags["discovery-endpoints"].length === 0 || !needsInitialCluster(config)) {
     return await withDiscoveredCluster(config, logger);
@@ -93,7 +96,8 @@ class RestartingMember {
     // Wait for a restart in progress. Its error, if any, is reported through `failed`.
     await Promise.allSettled([this.#restarting]);
     if (!this.#isStopped) await this.current.close();
-    // Close the socket last, because doing so blocks the process if the disk hangs.
+    // Close the socket for `holdfast disaster` last. It is in the data directory, so closing it
+    // blocks the process if the disk hangs.
     this.#socket?.close();
     this.#socket = undefined;
   }

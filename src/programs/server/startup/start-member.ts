@@ -1,4 +1,7 @@
-/** Starts and stops a member with its directories, ports and features, for every kind of caller. */
+/**
+ * Starts and stops a member together with its directories, ports and features. The server, the
+ * fleet agent and programs that embed a member all use it.
+ */
 import type { AgentState } from "#assessment";
 import { formatId, isForceLeftOver, pathsOf, readPeers, requireSpaceForStore } from "#datadir";
 import type { KnownStandby } from "#exchange";
@@ -159,7 +162,7 @@ async function attempt(
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 
-  // Serve.
+  // The member is open. Start the features, and serve peers and clients.
   const { member } = outcome;
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers };

@@ -1,6 +1,7 @@
 /**
- * How a member without a WAL enters its cluster: it rejoins a running cluster that knows its peer
- * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
+ * Decides how a member without a WAL enters its cluster. It rejoins a running cluster that knows
+ * its peer URLs. Otherwise it bootstraps or joins, as its flags say. Where etcd has the same error,
+ * the message is copied from etcd.
  */
 import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
@@ -27,7 +28,10 @@ import { differenceOf, type Resolve } from "../config/same-urls.ts";
 
 /** The timeout for querying a peer during startup, at the default election timeout. */
 const QUERY_MS_MAX = 500;
-/** The wait for peers to dial in. They redial every 100 ms if their cluster lists this address. */
+/**
+ * How long a starting member waits for an existing cluster to connect to it. If a cluster lists
+ * this address, its members dial it every 100 ms.
+ */
 const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
@@ -83,7 +87,8 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   let reports = await discover(discovery);
   // If no cluster was found, wait for an existing cluster to connect to this address. Without the
   // wait, a member whose flags list no peers would serve an empty store, and a joining member would
-  // fail. A single member on loopback does not wait: incarnation-monitor.ts covers it.
+  // fail. A single member on a loopback address skips the wait; if it does have a cluster,
+  // incarnation-monitor.ts detects that later.
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {

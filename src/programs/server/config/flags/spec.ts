@@ -35,7 +35,10 @@ export interface FlagSpec {
 
   /** For a list: a repeated flag or configuration key adds to it instead of replacing it. */
   readonly accumulates?: true;
-  /** A path that the member creates: a value that looks like a URL or is quoted is rejected. */
+  /**
+   * Marks the value as a path that the member creates. A value that looks like a URL or has quotes
+   * is rejected, so that a typo does not create an oddly named file.
+   */
   readonly createsPath?: true;
   /** Marks the value as a number of days, which may be written with the suffix `d`. */
   readonly countsDays?: true;
