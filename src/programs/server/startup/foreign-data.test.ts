@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -70,7 +70,8 @@ test("refuseForeignMember: a member that has moved, or has outdated flags → it
 test("areFlagsForeign: a copy at other addresses, with a malformed --initial-cluster → true", (t) => {
   const directory = mkdtempSync(`${tmpdir()}/holdfast-foreign-`);
   t.after(() => rmSync(directory, { recursive: true }));
-  mkdirSync(`${directory}/member/snap/db`, { recursive: true });
+  mkdirSync(`${directory}/member/snap`, { recursive: true });
+  writeFileSync(`${directory}/member/snap/db`, "");
   const flags = { "data-dir": directory, "initial-cluster": `a=${NEW_A},b=typo` };
   const { config } = resolveConfig(new Map(Object.entries(flags)));
   const members = [OLD_A, OLD_B].map((url) => ({ peerUrls: [url] }));
