@@ -41,8 +41,9 @@ function isEmpty(value: GoJson): boolean {
 
 /** Encodes a string as Go does. Lone surrogates become U+FFFD. */
 function jsonString(text: string): string {
-  return JSON.stringify(text.toWellFormed()).replace(/[<>&\u2028\u2029\u007f]|\\[bf]/g, (match) => {
-    if (match === "\u007f") return match;
+  return JSON.stringify(text.toWellFormed()).replace(/[<>&\u2028\u2029]|\\[bf\\]/g, (match) => {
+    // An escaped backslash is matched so that a "b" or "f" after it is not read as an escape.
+    if (match === "\\\\") return match;
     const code = match === "\\b" ? 8 : match === "\\f" ? 12 : match.charCodeAt(0);
     return `\\u${code.toString(16).padStart(4, "0")}`;
   });

@@ -27,6 +27,11 @@ test("goJson: escapes HTML and control characters as Go does", () => {
   );
 });
 
+test("goJson: a backslash before b or f stays a backslash", () => {
+  for (const text of ["CORP\\bob", "C:\\files", "\\\b", "\\\\f"])
+    assert.equal(JSON.parse(goJson(text)), text);
+});
+
 test("goText: replaces each invalid UTF-8 byte with U+FFFD", () => {
   assert.equal(goText(Buffer.from([0x61, 0xff, 0xc3, 0xa9, 0xe2, 0x28])), "a\ufffdé\ufffd(");
 });
