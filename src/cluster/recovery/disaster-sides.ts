@@ -106,7 +106,7 @@ function isServingLeader(host: HostFacts): boolean {
   return isLeader(host) && host.member?.isFenced !== true;
 }
 
-/** Whether the host belongs to another cluster, which the cluster of `self` has not replaced. */
+/** Whether the other host's cluster is neither that of `self`, nor its predecessor or original. */
 export function isUnreplaced({ cluster }: HostFacts, self: HostFacts): boolean {
   const { predecessors = [], copiedFrom } = self.member?.record ?? {};
   return ![self.cluster, copiedFrom, ...predecessors].some((one) => isSameCluster(one, cluster));

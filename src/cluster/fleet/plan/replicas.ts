@@ -92,7 +92,10 @@ function awaitAll(awaited: readonly { readonly name: string }[]): FleetPlan | un
   );
 }
 
-/** Explains why --voter-zones is not in effect, or why a free host cannot get a member. */
+/**
+ * Returns a plan that only gives the reason, if --voter-zones is not in effect or if no member can
+ * be added for a host that has none.
+ */
 export function explainZones(view: FleetView): FleetPlan | undefined {
   const { record, hosts, free, outsiders } = view;
   if (record.voterZones === undefined) {
