@@ -272,7 +272,8 @@ function guardedClient(http: HttpClient, agent: Agent): HttpClient {
         : Promise.reject(
             new Error(
               `not connecting to ${request.url}: this host has changed its address, and --join ` +
-                "has not led to that URL since; add it to --join if it belongs to this cluster",
+                "has not led to that URL since; add it to --join if it belongs to this cluster, " +
+                "but never if this host is a copy",
             ),
           ),
     close: () => http.close(),
