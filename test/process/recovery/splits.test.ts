@@ -168,7 +168,8 @@ inBothModes(
     await scene.whole(["/common", "/later"]);
     await restore(h3);
     await h3.server.says("recovered");
-    await scene.assertRefuses(h3);
+    using client = scene.client(h3, 1_000);
+    await assert.rejects(client.kv.put("/refused", "v"));
     scene.start(h1, h2);
     await scene.whole(["/common", "/later"]);
     assert.deepEqual(scene.aside(), ["h3"]);
