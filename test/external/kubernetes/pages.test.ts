@@ -12,6 +12,7 @@ import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.t
 import type { Host } from "../../support/harness/hosts.ts";
 import { commandsUnder } from "../../support/harness/pages.ts";
 import { ROOT } from "../../support/harness/process.ts";
+import { stopsBetween } from "../../support/harness/release.ts";
 import { SMALL, startKubernetes } from "./chart-cluster.ts";
 import { builtImage, releasedImage } from "./images.ts";
 import { importImage, whyNoNode } from "./node.ts";
@@ -19,7 +20,6 @@ import { releasedChart } from "./parent-chart.ts";
 
 /** Release 0.2.0, whose manifest calls its image 0.1.0. */
 const RELEASE = { version: "0.2.0", image: "holdfast:0.1.0" } as const;
-const STEP_IMAGE = "holdfast:0.4.0-released";
 const BACKUP_CLAIM = {
   apiVersion: "v1",
   kind: "PersistentVolumeClaim",
@@ -102,14 +102,17 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     },
   );
 
-  await step("its members go through 0.4.0, since this release refuses them", async () => {
-    await importImage(node, releasedImage(STEP_IMAGE, "0.4.0"));
-    await node.sh(
-      "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
-      releasedManifest().replaceAll(RELEASE.image, STEP_IMAGE),
-    );
-    await settled(node, 3);
-  });
+  for (const stop of stopsBetween(RELEASE.version, "current")) {
+    await step(`its members go through ${stop}, since this release refuses them`, async () => {
+      const image = `holdfast:${stop}-released`;
+      await importImage(node, releasedImage(image, stop));
+      await node.sh(
+        "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
+        releasedManifest().replaceAll(RELEASE.image, image),
+      );
+      await settled(node, 3);
+    });
+  }
 
   await step("the new manifest applies over it, and the chart takes it over", async () => {
     await node.sh("kubectl apply --dry-run=server -f deploy/kubernetes/holdfast.yaml");

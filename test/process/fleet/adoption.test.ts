@@ -8,7 +8,7 @@ import { checkOutRelease, skipWithoutRelease } from "../../support/harness/relea
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return IS_LONG ? skipWithoutRelease("0.4.0") : "part of the long suite";
+  return IS_LONG ? skipWithoutRelease("0.5.0") : "part of the long suite";
 }
 
 function ready(host: Host): Promise<void> {
@@ -69,8 +69,8 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
-test("fleet: upgrades and adopts a cluster running Holdfast 0.4.0", { skip: skipRelease() }, (t) =>
-  adopt(t, checkOutRelease("0.4.0")),
+test("fleet: upgrades and adopts a cluster running Holdfast 0.5.0", { skip: skipRelease() }, (t) =>
+  adopt(t, checkOutRelease("0.5.0")),
 );
 
 test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {

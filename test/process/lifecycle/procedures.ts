@@ -1,5 +1,6 @@
 /** The manual's procedures that change a cluster's members, program and keys, for steps.ts. */
 import { ROOT } from "../../support/harness/process.ts";
+import { stopsBetween } from "../../support/harness/release.ts";
 import { startDns } from "./dns.ts";
 import {
   active,
@@ -7,7 +8,6 @@ import {
   FEATURES,
   has,
   type Program,
-  PROGRAMS,
   type Setup,
   switchFeatures,
 } from "./features.ts";
@@ -130,10 +130,8 @@ export async function changeProgram(
   beforeLastHost?: () => Promise<void>,
 ): Promise<void> {
   // upgrade.md: only a single member may go more than two releases in one step.
-  const ends = [site.program, program];
-  const skew = Math.abs(PROGRAMS.indexOf(site.program) - PROGRAMS.indexOf(program));
-  if (skew > 2 && !ends.includes("etcd") && site.machines.length > 1) {
-    await changeProgram(site, "0.4.0");
+  if (site.program !== "etcd" && program !== "etcd" && site.machines.length > 1) {
+    for (const stop of stopsBetween(site.program, program)) await changeProgram(site, stop);
   }
   const { features, program: old } = site;
   // etcd keeps a replica as a plain learner.

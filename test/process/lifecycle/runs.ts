@@ -60,10 +60,8 @@ export function whatIsMissing(): string | false {
     etcdBinaries().skip ||
     skipWithoutS3 ||
     (missing !== undefined && `${missing} is not installed`) ||
-    skipWithoutRelease("0.2.0") ||
-    skipWithoutRelease("0.3.0") ||
-    skipWithoutRelease("0.4.0") ||
-    skipWithoutRelease("0.5.0")
+    // The history that has the oldest release has the later ones too.
+    skipWithoutRelease("0.2.0")
   );
 }
 

@@ -1,7 +1,7 @@
 /**
  * A rolling upgrade from each earlier release under writes, and the way back for one member. The
  * first member turns value compression on as it is upgraded, while the others are still old.
- * 0.1 and 0.2 go through 0.4, as the manual says.
+ * Older releases go in stages, as the manual says.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -18,10 +18,10 @@ import {
   type Release,
   RELEASES,
   skipWithoutRelease,
+  stopsBetween,
 } from "../../support/harness/release.ts";
 
 const NAMES = ["a", "b", "c"] as const;
-const TOO_OLD: readonly Release[] = ["0.1.0", "0.2.0", "0.3.0"];
 const VALUE = "compressible ".repeat(20);
 
 for (const release of Object.keys(RELEASES) as Release[]) {
@@ -47,9 +47,10 @@ for (const release of Object.keys(RELEASES) as Release[]) {
         t.after(() => member.dispose());
         return member;
       });
-    const [first, current] = [membersOf(checkOutRelease(release)), membersOf()];
-    const old = TOO_OLD.includes(release) ? membersOf(checkOutRelease("0.4.0")) : first;
-    await Promise.all(first.map((member) => member.start()));
+    const earlier = [release, ...stopsBetween(release, "current")].map(checkOutRelease);
+    const stages = [...earlier, undefined].map(membersOf);
+    const [old, current] = stages.slice(-2);
+    await Promise.all(stages[0].map((member) => member.start()));
     const endpoints = old.map(({ clientUrl }) => clientUrl);
     const [url = ""] = endpoints;
     if (hasAuthAndV2) {
@@ -83,8 +84,9 @@ for (const release of Object.keys(RELEASES) as Release[]) {
       const wanted = acknowledged.size + 50;
       await poll("writes go on", () => acknowledged.size >= wanted, 120_000);
     };
-    if (old !== first) for (const at of NAMES.keys()) await replace(at, first, old);
-    for (const at of NAMES.keys()) await replace(at, old, current);
+    for (const [stage, next] of stages.slice(1).entries()) {
+      for (const at of NAMES.keys()) await replace(at, stages[stage], next);
+    }
     await replace(2, current, old);
     await replace(2, old, current);
     isWriting = false;
@@ -96,7 +98,7 @@ for (const release of Object.keys(RELEASES) as Release[]) {
       const stored = new Set(intact.map(({ key }) => String(key)));
       assert.deepEqual([...acknowledged.difference(stored)], []);
     }
-    for (const { server } of [...first, ...old, ...current])
+    for (const { server } of stages.flat())
       assert.doesNotMatch(server.log, /quarantin|CORRUPT|TIME_TRAVEL/);
     if (!hasAuthAndV2) return;
     const headers = { authorization: `Basic ${btoa("root:pw")}` };

@@ -16,6 +16,20 @@ export const RELEASES = {
 } as const;
 export type Release = keyof typeof RELEASES;
 
+/** docs/operating/upgrade.md: a cluster stops at these to stay within the limit on version skew. */
+const STOPS: readonly Release[] = ["0.4.0", "0.6.0"];
+
+/** The releases that a cluster passes through, in order. "current" is the program under test. */
+export function stopsBetween(from: Release | "current", to: Release | "current"): Release[] {
+  const order = [...Object.keys(RELEASES), "current"];
+  const [start, end] = [order.indexOf(from), order.indexOf(to)];
+  if (start > end) return stopsBetween(to, from).reverse();
+  // 0.2.0 reports itself as 0.1.0, so 0.4.0 accepts both.
+  if (end - Math.max(start, 1) <= 2) return [];
+  const stop = STOPS.find((release) => order.indexOf(release) > start)!;
+  return [stop, ...stopsBetween(stop, to)];
+}
+
 /** For a test's `skip` option. */
 export function skipWithoutRelease(release: Release): string | false {
   const commit = RELEASES[release];
