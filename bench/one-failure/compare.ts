@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorText } from "#base";
 import { flagsOf, misused, positive } from "../../test/support/harness/arguments.ts";
+import { commitUnderTest } from "../../test/support/harness/commit.ts";
 import { type Kind, ROOT } from "../../test/support/harness/process.ts";
 import {
   type Attempt,
@@ -61,6 +62,7 @@ if (flags.coverage !== undefined && (flags["without-etcd"] || seconds !== undefi
     USAGE,
   );
 }
+const commit = commitUnderTest();
 const libraries: Partial<Record<Row["library"], Connect>> = {};
 
 function readCoverage(path: string | undefined): string {
@@ -108,7 +110,7 @@ async function compare(row: Row): Promise<Result> {
     if (problems.length > 0) console.log(`  logs: ${logDirectory}`);
     const verdict = verdictOf(attempts.map((one) => one.problems));
     if (verdict !== "repeat" || flags.once)
-      return { row: nameOf(row), hasPassed: verdict === "passed", attempts };
+      return { row: nameOf(row), commit, hasPassed: verdict === "passed", attempts };
   }
 }
 

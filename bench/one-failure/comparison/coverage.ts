@@ -10,6 +10,7 @@ export interface Attempt {
 
 export interface Result {
   readonly row: string;
+  readonly commit: string;
   readonly hasPassed: boolean;
   readonly attempts: readonly Attempt[];
 }

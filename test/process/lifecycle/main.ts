@@ -1,9 +1,27 @@
 /** `npm run lifecycle`: plays an operator on real clusters. Exits with 1 if a check fails. */
-import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { Prng } from "#base";
 import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
-import { coverageReport, featurePairs, mostNovel } from "./coverage.ts";
-import { FEATURES, isPossible, type Program, PROGRAMS, randomSetup } from "./features.ts";
+import { commitUnderTest } from "../../support/harness/commit.ts";
+import {
+  allRows,
+  coverageReport,
+  coveredBy,
+  featurePairs,
+  lineOf,
+  mostNovel,
+  parseCoverage,
+  rowOf,
+} from "./coverage.ts";
+import {
+  FEATURES,
+  isPossible,
+  type Program,
+  PROGRAMS,
+  randomSetup,
+  type Setup,
+} from "./features.ts";
 import {
   commandOf,
   type Event,
@@ -13,14 +31,16 @@ import {
   runPlan,
   whatIsMissing,
 } from "./runs.ts";
-import { formsOf, STEPS } from "./steps.ts";
+import { formsOf, possibleSteps, STEPS } from "./steps.ts";
 
 const STEPS_PER_SEED = 8;
 
 const USAGE = `npm run lifecycle -- [options]
   --seed N         the first seed (default 1)
   --minutes M      go on with further seeds for so long (default: one seed)
-  --coverage FILE  add what is covered to this file, and prefer what it lacks; runs can share it
+  --coverage FILE  add the steps that pass to this file, and prefer what it lacks; runs can share it
+  --all-rows       take only rows that have not passed, until each was tried or --minutes are over;
+                   fails if a row remains
   --reduce N       spend up to N runs on reducing a failing seed (default 20)
   --verbose        print each command
 
@@ -46,6 +66,7 @@ const flags = flagsOf(
     seed: { ...text, default: "1" },
     minutes: text,
     coverage: text,
+    "all-rows": { type: "boolean" },
     reduce: { ...text, default: "20" },
     verbose: { type: "boolean" },
     start: text,
@@ -75,13 +96,39 @@ const missing = whatIsMissing();
 if (missing) misused(`The lifecycle test cannot run: ${missing}`, USAGE);
 
 const underTest = process.env["HOLDFAST_UNDER_TEST"];
+const commit = commitUnderTest();
+const rows = flags["all-rows"] ? allRows() : undefined;
+if (rows && (program || features || members || steps || forced.length > 0))
+  misused("--all-rows chooses the clusters and steps itself", USAGE);
+if (flags.coverage) mkdirSync(dirname(flags.coverage), { recursive: true });
 const covered = new Set<string>();
+/** The rows that have failed here. Repeating them would keep the run from ending. */
+const failedRows = new Set<string>();
 
-function planOf(seed: number): Plan {
-  if (flags.coverage && existsSync(flags.coverage)) {
-    for (const pair of readFileSync(flags.coverage, "utf8").split("\n")) covered.add(pair);
+/** Adds what other runs have recorded, and returns the rows that are still to be tried. */
+function refreshCoverage(): string[] | undefined {
+  const recorded = flags.coverage && readFileSync(flags.coverage, { encoding: "utf8", flag: "a+" });
+  for (const each of parseCoverage(recorded ?? "")) covered.add(each);
+  return rows?.filter((row) => !covered.has(row) && !failedRows.has(row));
+}
+
+/** A random cluster that allows a step of the row, and that step. */
+function startOf(row: string, random: Prng): { setup: Setup; step: string } {
+  for (;;) {
+    const setup = randomSetup(random);
+    const fitting = possibleSteps(setup).filter((step) => rowOf(step) === row);
+    if (fitting.length > 0) return { setup, step: random.pick(fitting) };
   }
+}
+
+function planOf(seed: number, left: readonly string[] | undefined): Plan {
   const random = new Prng(seed);
+  const randomSteps = Array.from({ length: STEPS_PER_SEED }, () => "random");
+  const common = { seed, covered: [...covered], ...(untilMs && { untilMs }) };
+  if (left !== undefined) {
+    const { setup, step } = startOf(random.pick(left), random);
+    return { ...common, setup, steps: randomSteps.with(0, step), rows: left };
+  }
   const chosen = {
     ...(program && { program }),
     ...(members && { members }),
@@ -94,42 +141,46 @@ function planOf(seed: number): Plan {
   if (candidates.length === 0) misused("no cluster can have this start and these features", USAGE);
   // Only features are compared, or a program that has few would never be chosen.
   const alike = candidates.filter((setup) => setup.program === candidates[0]!.program);
-  return {
-    seed,
-    setup: mostNovel(alike, featurePairs, covered),
-    steps: steps ?? Array.from({ length: STEPS_PER_SEED }, () => "random"),
-    covered: [...covered],
-    ...(untilMs && { untilMs }),
-  };
+  return { ...common, setup: mostNovel(alike, featurePairs, covered), steps: steps ?? randomSteps };
 }
 
-function follow({ step, command, note, passed, pairs = [] }: Event): void {
-  const seconds = `${Math.round((Date.now() - startMs) / 1_000)} s`.padStart(8);
-  if (step) console.log(`${seconds}  ${step}`);
-  if (command && flags.verbose) console.log(`${seconds}    ${command}`);
-  if (note && flags.verbose) console.log(`${seconds}      ${note}`);
-  if (passed?.codes.length) console.log(`${seconds}    health named ${passed.codes.join(", ")}`);
-  for (const pair of pairs) {
-    if (flags.coverage && !covered.has(pair)) appendFileSync(flags.coverage, `${pair}\n`);
-    covered.add(pair);
-  }
+/** Prints a run's events, and records each step once its checks have passed. */
+function follower({ setup: first }: Plan): (event: Event) => void {
+  let [setup, taken]: [Setup, string | undefined] = [first, undefined];
+  return ({ step, command, note, passed }) => {
+    const seconds = `${Math.round((Date.now() - startMs) / 1_000)} s`.padStart(8);
+    if (step) console.log(`${seconds}  ${step}`);
+    if (command && flags.verbose) console.log(`${seconds}    ${command}`);
+    if (note && flags.verbose) console.log(`${seconds}      ${note}`);
+    if (passed?.codes.length) console.log(`${seconds}    health named ${passed.codes.join(", ")}`);
+    taken = step ?? taken;
+    if (passed === undefined) return;
+    if (taken !== undefined) {
+      for (const each of coveredBy(setup, taken)) covered.add(each);
+      if (flags.coverage) appendFileSync(flags.coverage, lineOf(commit, setup, taken));
+    }
+    setup = passed.setup;
+  };
 }
 
 const failures: string[] = [];
 let seed = positive("seed", flags.seed, USAGE);
 do {
-  const plan = planOf(seed);
+  const left = refreshCoverage();
+  if (left?.length === 0) break;
+  const plan = planOf(seed, left);
   const { setup } = plan;
   const build = (setup.program === "current" && underTest) || setup.program;
   console.log(
     `Seed ${seed}: ${setup.members} member(s) of ${build}, with ${setup.features.join(" ")}`,
   );
-  const outcome = await runPlan(plan, follow);
+  const outcome = await runPlan(plan, follower(plan));
   const skipped = steps?.find((step) => step !== "random" && !outcome.plan.steps.includes(step));
   if (outcome.failure !== undefined) {
     console.log(
       `Seed ${seed} fails the check "${outcome.failure.check}": ${commandOf(outcome.plan)}`,
     );
+    failedRows.add(rowOf(outcome.plan.steps.at(-1) ?? plan.steps[0]!));
     const reduced = await reduce(outcome, runsMax);
     console.log(`\n${reportOf(reduced)}\n`);
     failures.push(`${outcome.failure.check}: ${commandOf(reduced.plan)}`);
@@ -142,8 +193,10 @@ do {
     failures.push(`${skipped} was not possible`);
   } else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
   seed += 1;
-} while (untilMs && Date.now() < untilMs);
+} while (untilMs ? Date.now() < untilMs : rows);
 
-if (untilMs) console.log(coverageReport(covered));
+refreshCoverage();
+if (untilMs || rows) console.log(coverageReport(covered));
 console.log([`Failed seeds: ${failures.length}`, ...failures].join("\n  "));
-process.exit(failures.length === 0 ? 0 : 1);
+const isComplete = rows?.every((row) => covered.has(row)) ?? true;
+process.exit(failures.length === 0 && isComplete ? 0 : 1);

@@ -6,7 +6,7 @@ import { json } from "node:stream/consumers";
 import { crc32 } from "node:zlib";
 import { Prng } from "#base";
 import { check } from "./checks.ts";
-import { cellsOf, featurePairs, mostNovel, stepPairs } from "./coverage.ts";
+import { cellsOf, coveredBy, mostNovel, rowOf, stepPairs } from "./coverage.ts";
 import { bootstrap, setupOf } from "./procedures.ts";
 import type { Event, Plan } from "./runs.ts";
 import { Violation } from "./shell.ts";
@@ -20,9 +20,14 @@ const covered = new Set(plan.covered);
 const random = new Prng(plan.seed);
 const site = new Site(plan.setup, emit);
 
-function cover(pairs: string[]): void {
-  for (const pair of pairs) covered.add(pair);
-  emit({ pairs });
+/** A step from one of the rows that has not run, or undefined if this cluster allows none. */
+function stepFrom(rows: readonly string[]): string | undefined {
+  const setup = setupOf(site);
+  const wanted = (step: string) => rows.includes(rowOf(step)) && !covered.has(rowOf(step));
+  const byRow = [...Map.groupBy(possibleSteps(setup).filter(wanted), rowOf).values()];
+  if (byRow.length > 0) return random.pick(random.pick(byRow));
+  if (!possibleSteps({ ...setup, program: "current" }).some(wanted)) return undefined;
+  return setup.program === "etcd" ? "migrate" : "upgrade";
 }
 
 function randomStep(): string {
@@ -45,21 +50,20 @@ function randomStep(): string {
 
 async function play(step: string): Promise<void> {
   emit({ step });
-  cover([...stepPairs(site, step), ...cellsOf(step)]);
+  for (const each of coveredBy(site, step)) covered.add(each);
   // A step's choices do not depend on the steps before it, so that those can be left out.
   const codes = await check(site, await take(site, step, new Prng(plan.seed + crc32(step))));
-  cover(featurePairs(site));
   emit({ passed: { setup: setupOf(site), codes } });
 }
 
 try {
-  cover(featurePairs(site));
   await bootstrap(site, plan.setup.members);
   await check(site);
   emit({ passed: { setup: setupOf(site), codes: [] } });
-  for (const step of plan.steps) {
-    if (step === "random" && Date.now() < (plan.untilMs ?? Infinity)) await play(randomStep());
-    else if (possibleSteps(setupOf(site)).includes(step)) await play(step);
+  for (const planned of plan.steps) {
+    if (planned === "random" && Date.now() >= (plan.untilMs ?? Infinity)) continue;
+    const step = planned !== "random" ? planned : plan.rows ? stepFrom(plan.rows) : randomStep();
+    if (step !== undefined && possibleSteps(setupOf(site)).includes(step)) await play(step);
   }
 } catch (error) {
   let cause = error;

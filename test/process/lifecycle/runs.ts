@@ -19,6 +19,8 @@ export interface Plan {
   readonly steps: readonly string[];
   /** Random steps prefer other pairs than these. */
   readonly covered?: readonly string[];
+  /** Random steps are taken from these rows only, each row once. */
+  readonly rows?: readonly string[];
   /** No random step begins after this time. */
   readonly untilMs?: number;
   /** In place of HOLDFAST_UNDER_TEST. */
@@ -36,8 +38,6 @@ export interface Event {
   readonly note?: string;
   /** The checks have passed. `codes` are the findings that named a mishap. */
   readonly passed?: { readonly setup: Setup; readonly codes: string[] };
-  /** What has been tried, for the coverage report. */
-  readonly pairs?: readonly string[];
   readonly failure?: Failure;
 }
 

@@ -3,10 +3,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { FLAGS } from "../../../src/programs/server/config/flag-table.ts";
-import { cellsOf, coverageReport, featurePairs } from "./coverage.ts";
+import {
+  allRows,
+  cellsOf,
+  coverageReport,
+  featurePairs,
+  lineOf,
+  parseCoverage,
+} from "./coverage.ts";
 import { FEATURES, randomSetup } from "./features.ts";
 import { command } from "./manual.ts";
-import { possibleSteps } from "./steps.ts";
+import { possibleSteps, STEPS } from "./steps.ts";
 
 const random = new Prng(1);
 const setups = Array.from({ length: 100 }, () => randomSetup(random));
@@ -53,4 +60,26 @@ test("coverage report: lists the possible pairs and cells that have not run, and
   assert.match(report, /^ {2}not covered: fail-clock=clock\/behind, clock\/hung, clock\/slow$/m);
   assert.match(report, /^Cells of the tables: 1 of \d+ covered$/m);
   assert.doesNotMatch(report, /own-ca \+ .*secret|clock\/ahead\/leader\/start/);
+});
+
+test("coverage: every step has a row", () => {
+  const names = new Set(allRows().map((row) => row.split("=")[0]));
+  assert.deepEqual([...names].sort(), Object.keys(STEPS).sort());
+});
+
+test("coverage file: a line covers its row, its cell, and the features that were active", () => {
+  const setup = { program: "0.2.0", members: 3, features: ["fleet", "auth", "quotas"] } as const;
+  const lines = [
+    lineOf("abc", setup, "fail-clock=clock/ahead/leader/start"),
+    lineOf("abd", { ...setup, features: [] }, "grow"),
+  ];
+  assert.deepEqual([...parseCoverage(lines.join(""))].sort(), [
+    "auth + fleet",
+    "fail-clock with auth",
+    "fail-clock with fleet",
+    "fail-clock=clock/ahead",
+    "fail-clock=clock/ahead/leader/start",
+    "grow",
+  ]);
+  assert.throws(() => parseCoverage("grow with auth\n"), /malformed line/);
 });
