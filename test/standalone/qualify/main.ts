@@ -1,6 +1,5 @@
 /** `npm run qualify`: runs everything that a release must pass, and writes one short report. */
-import { execFileSync, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   closeSync,
@@ -15,13 +14,21 @@ import { availableParallelism, constants, setPriority } from "node:os";
 import { join, resolve } from "node:path";
 import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
+import { commitUnderTest, RECORDS } from "../../support/harness/commit.ts";
 import { ROOT } from "../../support/harness/process.ts";
-import { DIRTY, reasonNotToResume, readProgress, rowOf, writeProgress } from "./progress.ts";
+import {
+  reasonNotToResume,
+  readProgress,
+  rowOf,
+  seedOf,
+  verdictOf,
+  writeProgress,
+} from "./progress.ts";
 
 const USAGE = `npm run qualify -- [options]
   --hours H    length of the soak, which runs beside the other stages (default 1); the number
                of random runs grows with it, up to that of the long suite at 8 hours
-  --seed N     of all stages (default: random)
+  --seed N     in place of the commit's own seed, to repeat a failure; the report is then not "clean"
   --only a,b   only these stages; the report then says that it is incomplete
   --resume     continue the run in --out, on the same commit: stages and test files that have
                passed are not run again
@@ -45,11 +52,8 @@ const earlier = flags.resume
   ? (readProgress(directory) ?? misused(`there is no run to resume in ${directory}`, USAGE))
   : undefined;
 const hours = positive("hours", flags.hours ?? String(earlier?.subject.hours ?? 1), USAGE);
-const defaultSeed = earlier?.subject.seed ?? randomInt(1_000_000, 2 ** 30);
-const seed = positive("seed", flags.seed ?? String(defaultSeed), USAGE);
-const git = (...args: string[]): string =>
-  execFileSync("git", args, { cwd: ROOT, encoding: "utf8" }).trim();
-const commit = git("rev-parse", "--short=12", "HEAD") + (git("status", "--porcelain") && DIRTY);
+const commit = commitUnderTest();
+const seed = positive("seed", flags.seed ?? String(earlier?.subject.seed ?? seedOf(commit)), USAGE);
 const subject = { commit, node: process.version, hours, seed };
 const refusal = earlier && reasonNotToResume(earlier.subject, subject);
 if (refusal !== undefined) misused(`cannot resume: ${refusal}; run without --resume`, USAGE);
@@ -74,6 +78,17 @@ const TESTS = {
   resumeFlag: "--passed",
 };
 const SIMULATION = { summary: /^\d+ runs|FAILED/, failure: /FAILED|^(seed|again:|trace:) / };
+const records = `${RECORDS}/${HOLDFAST_VERSION}`;
+const LIFECYCLE = {
+  command: `test/process/lifecycle/main.ts --coverage ${records}/lifecycle.txt`,
+  summary: /^Failed seeds|: \d+ of \d+ covered$/,
+  failure: /^Seed \d+ fails/,
+};
+const CLIENTS = {
+  command: `bench/one-failure/compare.ts --seed ${seed}`,
+  summary: /^(Pairs|Failed rows): /,
+  failure: /^Failed |^\w*Error/,
+};
 const SOAK: Stage = {
   name: "soak",
   command: `test/standalone/qualify/soak.ts --hours ${hours} --seed ${seed}`,
@@ -93,9 +108,13 @@ const STAGES: readonly Stage[] = [
   },
   {
     name: "lifecycle",
-    command: `test/process/lifecycle/main.ts --seed ${seed} --minutes ${Math.ceil(120 * scale)}`,
-    summary: /^Failed seeds|: \d+ of \d+ covered$/,
-    failure: /^Seed \d+ fails/,
+    ...LIFECYCLE,
+    command: `${LIFECYCLE.command} --seed ${seed} --minutes ${Math.ceil(120 * scale)}`,
+  },
+  {
+    name: "lifecycle-rows",
+    ...LIFECYCLE,
+    command: `${LIFECYCLE.command} --seed ${seed + runs} --all-rows`,
   },
   {
     name: "mutants",
@@ -150,10 +169,14 @@ const IDLE_STAGES: readonly Stage[] = [
   },
   {
     name: "clients",
-    command: `bench/one-failure/compare.ts --seed ${seed} --minutes ${Math.ceil(120 * scale)}`,
-    summary: /^(Pairs|Failed rows): /,
-    failure: /^Failed |^\w*Error/,
+    ...CLIENTS,
+    command: `${CLIENTS.command} --minutes ${Math.ceil(120 * scale)}`,
     resumeFlag: "--coverage",
+  },
+  {
+    name: "clients-pairs",
+    ...CLIENTS,
+    command: `${CLIENTS.command} --coverage ${records}/clients.jsonl`,
   },
   {
     name: "costs",
@@ -243,11 +266,7 @@ await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn));
 await runInTurn(IDLE_STAGES);
 
 const results = names.map((name) => attemptsAt(name).at(-1)?.result);
-const verdict = results.includes("FAILED")
-  ? "FAILED"
-  : results.every((result) => result === "passed")
-    ? "clean"
-    : "incomplete";
+const verdict = verdictOf(subject, results);
 const title = flags.resume ? `${verdict}, resumed` : verdict;
 const report = `# Qualification of Holdfast ${HOLDFAST_VERSION}: ${title}
 

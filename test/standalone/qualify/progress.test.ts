@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { reasonNotToResume, rowOf } from "./progress.ts";
+import { reasonNotToResume, rowOf, seedOf, verdictOf } from "./progress.ts";
 
 test("qualification: resumes only on the same clean commit, Node.js, hours and seed", () => {
   const subject = { commit: "abc", node: "v24", hours: 8, seed: 7 };
@@ -19,4 +19,17 @@ test("qualification: a resumed stage's row names its earlier attempts", () => {
   assert.equal(rowOf("x", [failed, passed], false), "| x | passed (before: FAILED) | 7 | a\\|b |");
   assert.match(rowOf("x", [passed], true), /passed in an earlier run/);
   assert.match(rowOf("x", [], false), /not run/);
+});
+
+test("qualification: is clean only if all stages pass on a commit with its own seed", () => {
+  const commit = "c7a289e5a1b2";
+  const subject = { commit, node: "v24", hours: 1, seed: seedOf(commit) };
+  assert.equal(verdictOf(subject, ["passed", "passed"]), "clean");
+  assert.equal(verdictOf(subject, ["FAILED", undefined]), "FAILED");
+  assert.equal(verdictOf(subject, ["passed", undefined]), "incomplete");
+  assert.equal(verdictOf(subject, ["passed", "interrupted"]), "incomplete");
+  const next = { ...subject, commit: "ee65f2ab0000" };
+  assert.equal(verdictOf(next, ["passed"]), "passed with a chosen seed");
+  const dirty = { ...subject, commit: `${commit}-dirty` };
+  assert.equal(verdictOf(dirty, ["passed"]), "passed with uncommitted changes");
 });

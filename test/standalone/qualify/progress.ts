@@ -1,6 +1,7 @@
 /** What a qualification has done so far, kept on disk so that `--resume` can continue it. */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DIRTY } from "../../support/harness/commit.ts";
 
 /** A run may be continued only if all of this is unchanged. */
 export interface Subject {
@@ -22,9 +23,6 @@ export interface Progress {
   readonly attempts: Record<string, Attempt[]>;
 }
 
-/** Marks a commit whose work tree has changes, which no commit ID identifies. */
-export const DIRTY = "-dirty";
-
 const pathIn = (directory: string): string => join(directory, "progress.json");
 
 export function readProgress(directory: string): Progress | undefined {
@@ -43,6 +41,25 @@ export function reasonNotToResume(before: Subject, now: Subject): string | undef
   if (now.commit.endsWith(DIRTY)) return "the work tree has uncommitted changes";
   const changed = (Object.keys(now) as (keyof Subject)[]).find((key) => before[key] !== now[key]);
   return changed && `the earlier run had ${changed} ${before[changed]}, not ${now[changed]}`;
+}
+
+/**
+ * Each candidate has a seed of its own. If candidates shared one, fixes would turn the random runs
+ * into regression tests. If a candidate could draw again, a rare failure could be passed over.
+ */
+export function seedOf(commit: string): number {
+  return 1_000_000 + Number.parseInt(commit.slice(0, 7), 16);
+}
+
+/** The report's verdict, from each stage's last result. Only `clean` permits a release. */
+export function verdictOf(
+  { commit, seed }: Subject,
+  results: readonly (Attempt["result"] | undefined)[],
+): string {
+  if (results.includes("FAILED")) return "FAILED";
+  if (results.some((result) => result !== "passed")) return "incomplete";
+  if (commit.endsWith(DIRTY)) return "passed with uncommitted changes";
+  return seed === seedOf(commit) ? "clean" : "passed with a chosen seed";
 }
 
 /** A stage's row in the report. `isEarlier`: its last attempt belongs to an earlier run. */
