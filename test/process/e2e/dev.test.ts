@@ -11,6 +11,7 @@ import {
   etcdctl,
   holdfastCommand,
   poll,
+  ROOT,
   run,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
@@ -140,17 +141,15 @@ describe("holdfast dev", () => {
   });
 
   test("dev: the README's demonstration → the corrupt member is repaired, and no write fails", async () => {
-    const shift = (await basePort(6)) - 3379;
     const script = commandsUnder("README.md", "Watch it repair a member");
-    const moved = script.replace(/\b33\d\d\b/g, (port) => String(Number(port) + shift));
-    const shell = new Shell(temporaryDirectory("readme"));
-    const stop = "trap 'kill $cluster 2>/dev/null || true' EXIT";
-    const { code, stdout, stderr } = await shell.run(`set -e; ${stop}\n${moved}`, 180_000);
+    const env = { HOLDFAST: "holdfast", BASE_PORT: String(await basePort(6)) };
+    const shell = new Shell(temporaryDirectory("readme"), env);
+    const { code, stdout, stderr } = await shell.run(`cd ${ROOT} && ${script}`, 180_000);
     assert.equal(code, 0, stdout + stderr);
-    assert.match(stdout, /^ *48 OK$/m);
+    assert.match(stdout, /counted by result\n *\d+ OK\n==/);
     const events = [...stdout.matchAll(/Z {2}m2 {2}(\w+):/g)].map(([, kind]) => kind);
     assert.deepEqual(events, ["damage", "quarantined", "replaced", "healed"]);
-    assert.match(stdout, /^greeting\nhello$/m);
+    assert.match(stdout, /own store\nhello$/m);
     const hashes = [...stdout.matchAll(/^127\.0\.0\.1:\d+, (\d+)/gm)].map(([, hash]) => hash);
     assert.deepEqual([hashes.length, new Set(hashes).size], [3, 1], stdout);
   });
