@@ -5,7 +5,7 @@ import { cpSync, readFileSync, rmSync } from "node:fs";
 import { describe, test, type TestContext } from "node:test";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { FrozenDisk } from "../../support/harness/frozen-disk.ts";
-import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   Background,
   poll,
@@ -17,6 +17,8 @@ import {
 import { assertWhole, STORE_WORKLOAD, writeBatches } from "./store-workload.ts";
 
 const WAIT_TIMEOUT_MS = 180_000;
+/** At how many points each system call fails, whatever the long suite's `--scale`. */
+const POINTS_MAX = 30;
 const WRITES = "pwrite64,pwritev,writev";
 const skip =
   SKIP_UNLESS_LONG ||
@@ -74,7 +76,7 @@ describe("store faults", { skip }, () => {
     // A growing map is checked by a call before LMDB's own, so only a lasting failure is caught.
     counts.set("mmap", 2);
     for (const [call, count] of counts) {
-      const tries = Math.min(count, randomRuns(3, 8));
+      const tries = Math.min(count, POINTS_MAX);
       for (let at = 0; at < tries; at += 1) {
         const when = 1 + Math.round((at * (count - 1)) / Math.max(1, tries - 1));
         await t.test(`${call} ${when} of ${count}`, async () => {
