@@ -12,7 +12,11 @@ import {
   request,
 } from "../../support/harness/auth.ts";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
-import { type EtcdSeries, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import {
+  BUILT_SERIES,
+  type EtcdSeries,
+  etcdBinaries,
+} from "../../support/harness/etcd-binaries.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
   etcdctl,
@@ -25,7 +29,7 @@ import {
   type StartOptions,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
-import { exportToEtcd, SWAPPED_SERIES } from "../../support/harness/swap.ts";
+import { exportToEtcd, skipSwapWith } from "../../support/harness/swap.ts";
 
 const put = (key: string) =>
   request(METHODS.put, { key: Buffer.from(key), value: Buffer.from(key) });
@@ -58,8 +62,9 @@ async function assertEnforced(auth: AuthClient): Promise<void> {
   assert.equal(await auth.status(put("a"), token), "OK");
 }
 
-for (const series of ["3.4", ...SWAPPED_SERIES] as const) {
-  const { skip, etcdutl, etcdctl: ctl } = etcdBinaries(series);
+for (const series of ["3.4", ...BUILT_SERIES] as const) {
+  const { etcdutl, etcdctl: ctl } = etcdBinaries(series);
+  const skip = skipSwapWith(series);
 
   test(`import: etcd ${series} is killed with writes only in its --wal-dir → keys and auth survive the import, and the export back`, {
     skip,

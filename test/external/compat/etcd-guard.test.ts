@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { hostDisk } from "#host";
 import { beginRenames } from "#datadir";
-import { etcdBinaries, DEFAULT_SERIES } from "../../support/harness/etcd-binaries.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { BUILT_SERIES, DEFAULT_SERIES } from "../../support/harness/etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
   etcdctl,
@@ -22,10 +22,12 @@ import {
   type Release,
   skipWithoutRelease,
 } from "../../support/harness/release.ts";
-import { SWAPPED_SERIES } from "../../support/harness/swap.ts";
+import { skipSwapWith } from "../../support/harness/swap.ts";
 
-const SERIES = ["3.4", ...SWAPPED_SERIES] as const;
-const skip = SERIES.map((series) => etcdBinaries(series).skip).find(Boolean) ?? false;
+const SERIES = ["3.4", ...BUILT_SERIES] as const;
+/** Whether an etcd is missing. Those left to the long suite are skipped as subtests. */
+const skip =
+  SERIES.map(skipSwapWith).find((why) => why !== false && why !== SKIP_UNLESS_LONG) ?? false;
 const TIMEOUT_FLAGS = ["--dial-timeout=60s", "--command-timeout=60s"];
 
 /** One data directory and pair of ports. Every start checks the keys of the earlier ones. */
@@ -71,10 +73,12 @@ async function hostOf(t: TestContext) {
     const before = await contents();
     assert.match(before, /\.wal$/m);
     for (const series of SERIES) {
-      const etcd = await launch("etcd", { series, isReadyAwaited: false });
-      await etcd.says(reason);
-      assert.notEqual((await etcd.exited).code, 0);
-      assert.equal(await contents(), before, `etcd ${series}`);
+      await t.test(`etcd ${series} exits`, { skip: skipSwapWith(series) }, async () => {
+        const etcd = await launch("etcd", { series, isReadyAwaited: false });
+        await etcd.says(reason);
+        assert.notEqual((await etcd.exited).code, 0);
+        assert.equal(await contents(), before, `etcd ${series}`);
+      });
     }
   };
 
@@ -121,11 +125,11 @@ test("etcd on a Holdfast directory: renames were interrupted → exits, with or 
   await assertRefused();
 });
 
-const EARLIER: readonly Release[] = IS_LONG ? ["0.1.0", "0.2.0", "0.3.0"] : ["0.3.0"];
+const EARLIER: readonly Release[] = ["0.1.0", "0.2.0", "0.3.0"];
 
 for (const release of EARLIER) {
   test(`etcd on a directory of ${release} that this version opened → exits; ${release} still opens it, and the export works`, {
-    skip: skip || skipWithoutRelease(release),
+    skip: (release !== "0.3.0" && SKIP_UNLESS_LONG) || skip || skipWithoutRelease(release),
   }, async (t) => {
     const { serve, utl, assertRefused } = await hostOf(t);
     const root = checkOutRelease(release);

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
-import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { etcdctl, poll, run, start, temporaryDirectory } from "../../support/harness/process.ts";
-import { exportToEtcd, SWAPPED_SERIES, swapTo } from "../../support/harness/swap.ts";
+import { exportToEtcd, skipSwapWith, swapTo } from "../../support/harness/swap.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 const LEASE = { id: 7n, ttl: 60n };
@@ -35,8 +35,9 @@ async function renew(client: TestClient): Promise<(now: TestClient) => Promise<v
   };
 }
 
-for (const series of SWAPPED_SERIES) {
-  const { skip, etcdutl } = etcdBinaries(series);
+for (const series of BUILT_SERIES) {
+  const { etcdutl } = etcdBinaries(series);
+  const skip = skipSwapWith(series);
 
   describe(`lease checkpoints beside etcd ${series}`, { skip, concurrency: true }, () => {
     const env = { ETCD_COMPAT: series };

@@ -4,20 +4,20 @@ import { test } from "node:test";
 import { AlarmAction, AlarmType } from "#wire";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
-import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import type { AlarmRequest } from "../../support/harness/messages.ts";
 import { poll } from "../../support/harness/process.ts";
 import { field, schema } from "../../support/harness/proto.ts";
 import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
-import { SWAPPED_SERIES, swapTo } from "../../support/harness/swap.ts";
+import { skipSwapWith, swapTo } from "../../support/harness/swap.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 /** The ID of a nonexistent member, so that no repair ever clears the alarms raised for it. */
 const memberId = 0xbadn;
 const action = AlarmAction.ACTIVATE;
 const flags = ["--strict-reconfig-check=false"];
-const skipUnlessLong = IS_LONG ? etcdBinaries("3.7").skip : "long suite only";
+const skipUnlessLong = SKIP_UNLESS_LONG || etcdBinaries("3.7").skip;
 const SCOPED_ALARM = {
   ...METHODS.alarm,
   request: schema<AlarmRequest & { isScoped: boolean }>([
@@ -41,9 +41,9 @@ async function assertReplicated(cluster: ProcessCluster, writer: ClusterMember, 
   }
 }
 
-for (const series of SWAPPED_SERIES) {
+for (const series of BUILT_SERIES) {
   test(`member-scoped alarm: etcd ${series} receives it by log, snapshot or export → it still applies every write`, {
-    skip: etcdBinaries(series).skip,
+    skip: skipSwapWith(series),
   }, async (t) => {
     const cluster = await ProcessCluster.start("etcd", { members: 1, series, flags });
     t.after(() => cluster.dispose());

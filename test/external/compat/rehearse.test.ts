@@ -5,11 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { authRequest, grant, READWRITE, request } from "../../support/harness/auth.ts";
 import { METHODS } from "../../support/harness/client.ts";
-import { etcdBinaries, DEFAULT_SERIES } from "../../support/harness/etcd-binaries.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { BUILT_SERIES, DEFAULT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import { IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Copy, type Patch } from "../../support/harness/patched-copy.ts";
 import { etcdctl, numberFromEnv, poll, run } from "../../support/harness/process.ts";
-import { SWAPPED_SERIES } from "../../support/harness/swap.ts";
 import {
   type EtcdHost,
   etcdHost,
@@ -39,8 +38,9 @@ async function restore({ dataDirectory, ports }: EtcdHost, tool: string, file: s
   assert.equal(code, 0, stderr);
 }
 
-for (const series of IS_LONG ? (["3.4", ...SWAPPED_SERIES] as const) : SWAPPED_SERIES) {
-  const { skip, etcdutl } = etcdBinaries(series);
+for (const series of ["3.4", ...BUILT_SERIES] as const) {
+  const { skip: missing, etcdutl } = etcdBinaries(series);
+  const skip = (series !== DEFAULT_SERIES && SKIP_UNLESS_LONG) || missing;
 
   for (const seed of SEEDS) {
     test(`rehearse: etcd ${series} after random writes, an alarm and an expiry, seed ${seed} → the whole WAL is replayed, to etcd's own HashKV`, {

@@ -11,10 +11,10 @@ import {
 } from "../../support/harness/auth.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
-import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
-import { IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
+import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { etcdctl, http, poll } from "../../support/harness/process.ts";
-import { SWAPPED_SERIES, swapTo, Traffic } from "../../support/harness/swap.ts";
+import { skipSwapWith, swapTo, Traffic } from "../../support/harness/swap.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 
@@ -44,8 +44,8 @@ async function assertOneIncarnation(cluster: ProcessCluster): Promise<void> {
   assert.equal(new Set(await all()).size, 1);
 }
 
-for (const series of SWAPPED_SERIES) {
-  const { skip } = etcdBinaries(series);
+for (const series of BUILT_SERIES) {
+  const skip = skipSwapWith(series);
 
   test(`swap: etcd ${series} to Holdfast and back under traffic → nothing lost, same IDs and HashKV`, {
     skip,
@@ -111,7 +111,7 @@ for (const series of SWAPPED_SERIES) {
   });
 
   test(`mixed: etcd ${series} with users → both programs enforce them, and expire a lease alike`, {
-    skip: skip || (!IS_LONG && "long suite"),
+    skip: skip || SKIP_UNLESS_LONG,
   }, async (t) => {
     const flags = ["--bcrypt-cost", "4"];
     const cluster = await ProcessCluster.start("etcd", { members: 3, series, flags });
@@ -157,7 +157,7 @@ for (const series of SWAPPED_SERIES) {
 }
 
 test("swap: etcd 3.4 → refused beside running members, converted and back when all are stopped (DB-05)", {
-  skip: etcdBinaries("3.4").skip || (!IS_LONG && "long suite"),
+  skip: etcdBinaries("3.4").skip || SKIP_UNLESS_LONG,
 }, async (t) => {
   const cluster = await ProcessCluster.start("etcd", { members: 3, series: "3.4" });
   const traffic = await Traffic.start(cluster);

@@ -3,15 +3,18 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { METHODS } from "./client.ts";
 import type { ProcessCluster, ClusterMember } from "./cluster.ts";
-import { BUILT_SERIES, DEFAULT_SERIES, type EtcdSeries } from "./etcd-binaries.ts";
-import { IS_LONG } from "./long-suite.ts";
+import { DEFAULT_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "./long-suite.ts";
 import { type CommandResult, holdfastCommand, type Kind, poll, run } from "./process.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 const PREFIX = { key: Buffer.from("key-"), rangeEnd: Buffer.from("key.") };
 
-/** The etcd versions to swap with. CI builds only 3.7. */
-export const SWAPPED_SERIES: readonly EtcdSeries[] = IS_LONG ? BUILT_SERIES : [DEFAULT_SERIES];
+/** The `skip` option of a swap with this etcd. CI has only Debian's 3.4, and builds only 3.7. */
+export function skipSwapWith(series: EtcdSeries): string | false {
+  const isInCi = series === "3.4" || series === DEFAULT_SERIES;
+  return (!isInCi && SKIP_UNLESS_LONG) || etcdBinaries(series).skip;
+}
 
 export function exportToEtcd(dataDirectory: string, ...more: string[]): Promise<CommandResult> {
   const { program, args } = holdfastCommand();
