@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { Fixture } from "../../../test/support/fixtures/backup.ts";
 import { segmentAt, snapshotAt } from "../../../test/support/fixtures/backup-files.ts";
-import { IS_LONG } from "../../../test/support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { runUtl } from "./registry.ts";
 
 async function backup(...args: string[]) {
@@ -147,14 +147,14 @@ test("backup verify: restores for real, fails for old, corrupt or missing files,
   assert.deepEqual([revision, files], [fixture.member.position.revision, 3]);
   assert.ok(keys > 0 && digests > 0);
   // Each restore starts several threads.
-  if (IS_LONG) {
+  await t.test("old or corrupt files, --to-revision", { skip: SKIP_UNLESS_LONG }, async () => {
     assert.match(await refusal("--max-age", "1h"), /is 2h\w+ old, more than --max-age 1h/);
     redate(recent, Date.now() + 7_200_000);
     assert.match(await refusal("--max-age", "1h"), /ahead, so its age is unknown/);
     writeFileSync(first, "not a WAL file");
     assert.ok((await refusal()).includes(basename(first)));
     assert.match((await verify("--to-revision", "1")).stdout, /^Restored revision 1 of /);
-  }
+  });
   rmSync(first);
   assert.match(await refusal(), /are missing from/);
 });

@@ -10,7 +10,7 @@ import {
   openLines,
   v2,
 } from "../../support/harness/http-api.ts";
-import { IS_LONG, randomRuns } from "../../support/harness/long-suite.ts";
+import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   holdfastCommand,
   numberFromEnv,
@@ -203,7 +203,7 @@ test("v2: members, machines, statistics and malformed requests (V2-30 to V2-38)"
   }
 });
 
-test("v2: the key commands of ctl print what etcdctl prints", { skip }, async () => {
+test("v2: the key commands of ctl print what etcdctl prints", { skip }, async (t) => {
   const lines = [
     ...[
       "set /c/k one",
@@ -212,29 +212,32 @@ test("v2: the key commands of ctl print what etcdctl prints", { skip }, async ()
       "-o extended update /c/k three",
     ],
     ...["mkdir /c/d", "ls --sort -r -p /c", "get /c", "rm /c/k", "-o json get /c/k"],
-    ...(IS_LONG
-      ? [
-          "mk --in-order /c/q job",
-          "setdir /c/e",
-          "updatedir /c/e",
-          "rmdir /c/e",
-          "-o json ls --sort /c",
-          "rm /c",
-          "rm -r /c",
-          "get",
-        ]
-      : []),
+  ];
+  const more = [
+    "mk --in-order /c/q job",
+    "setdir /c/e",
+    "updatedir /c/e",
+    "rmdir /c/e",
+    "-o json ls --sort /c",
+    "rm /c",
+    "rm -r /c",
+    "get",
   ];
   const [theirs, ours] = servers as [Server, Server];
   const { index } = await same("index", async (url) => summary(await v2(url, "GET", "/_start")));
   const { program, args } = holdfastCommand();
   const env = { ETCDCTL_API: "2" };
-  for (const line of [...lines, `watch -r --after-index ${Number(index) + 1} /c`]) {
+  const compare = async (line: string): Promise<void> => {
     const words = line.split(" ");
     const [expected, actual] = await Promise.all([
       run(etcdctl, ["--endpoints", theirs.url, ...words], { env }),
       run(program, [...args, "ctl", "--endpoints", ours.url, ...words], { env }),
     ]);
     assert.deepEqual(actual, expected, line);
-  }
+  };
+  for (const line of lines) await compare(line);
+  await t.test("queues and directories", { skip: SKIP_UNLESS_LONG }, async () => {
+    for (const line of more) await compare(line);
+  });
+  await compare(`watch -r --after-index ${Number(index) + 1} /c`);
 });

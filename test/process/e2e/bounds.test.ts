@@ -90,7 +90,9 @@ test("leased keys: more than the V8 heap could hold → stored, restored and rev
   await poll("the keys are gone", isGone, SLOW.deadlineMs);
   assert.ok((await revoked).ok);
   // The short suite has so few keys that the revocation can end before the first probe arrives.
-  if (IS_LONG) assert.ok(passedMeanwhile > 0, "probes passed while the revocation was applied");
+  await t.test("probes pass while the revocation is applied", { skip: SKIP_UNLESS_LONG }, () => {
+    assert.ok(passedMeanwhile > 0);
+  });
   t.diagnostic(`revoked: ${await usage(server)}`);
   const slowest = probesMs.toSorted((a, b) => b - a).slice(0, 5);
   t.diagnostic(`the slowest of ${probesMs.length} probes took ${slowest.join(", ")} ms`);

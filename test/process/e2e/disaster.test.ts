@@ -9,7 +9,7 @@ import { test, type TestContext } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
-import { IS_LONG, randomRuns } from "../../support/harness/long-suite.ts";
+import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { numberFromEnv, poll, probe, temporaryDirectory } from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
 import { copyData } from "../../support/harness/sparse-files.ts";
@@ -254,7 +254,9 @@ test("disaster recover: two of three members are lost under load → the printed
     t.after(() => shell.killAll());
     return shell;
   };
-  if (IS_LONG) await new Recovery(shellIn(directory), scene, undefined).run();
+  await t.test("no step is killed", { skip: SKIP_UNLESS_LONG }, async () => {
+    await new Recovery(shellIn(directory), scene, undefined).run();
+  });
 
   let kills = 0;
   for (let number = 0; number < KILLED; number += 1) {

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { prove, WAIT } from "../../support/fixtures/proof.ts";
 import { startMock } from "../../support/fixtures/s3-store.ts";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
@@ -68,7 +68,9 @@ test("side threads: uncaught errors → the member serves and reports them, and 
   );
   await poll("the exporter is back", () => server.log.match(/tracing is enabled/g)?.length === 2);
   // The finding stays for a minute after the restart of a thread.
-  if (IS_LONG) await prove(new Operator([server]), "thread-failed", { remedy: WAIT });
+  await t.test("the finding clears", { skip: SKIP_UNLESS_LONG }, async () => {
+    await prove(new Operator([server]), "thread-failed", { remedy: WAIT });
+  });
   assert.equal((await server.stop()).code, 0);
 });
 
