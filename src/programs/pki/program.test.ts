@@ -45,13 +45,14 @@ test("pki client: the files pass strict verification as a client, and not as a s
   assert.throws(() => verify("sslserver"), /certificate purpose/);
 });
 
-test("pki client: a renewal → the files keep their mode and owner", async () => {
+test("pki client: a renewal → the files keep their mode and owner", async (t) => {
   const { directory, path } = await initialized();
   const issue = () => pki(["client", "app", "--out", directory, `--cluster-secret-file=${path}`]);
   const key = join(directory, "key.pem");
   await issue();
   chmodSync(key, 0o640);
-  if (process.getuid?.() === 0) chownSync(key, 65_534, 4);
+  const skip = process.getuid?.() !== 0 && "needs root";
+  await t.test("the owner is another user", { skip }, () => chownSync(key, 65_534, 4));
   const [before, text] = [statSync(key), readFileSync(key, "utf8")];
   assert.equal((await issue()).code, 0);
   assert.notEqual(readFileSync(key, "utf8"), text);

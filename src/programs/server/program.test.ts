@@ -305,13 +305,15 @@ test("program: a failed start prints one line, in plain text if the log does not
   assert.match(readFileSync(file, "utf8"), /^\{"level":"fatal",.*\}\n$/);
   const shown = join(directory, "shown");
   const command = ["script", "-qec", `${process.execPath} ${MAIN} ${bad.join(" ")}`, shown];
-  if (spawnSync("script", ["--version"]).status !== 0) return;
-  const terminal = new Program(t, [], { command });
-  assert.equal(await terminal.exit(), 1);
-  assert.match(
-    terminal.output,
-    /^\{"level":"fatal",.*"error":"cannot create data directory .*"\}\r\n$/,
-  );
+  const skip = spawnSync("script", ["--version"]).status !== 0 && "script is not installed";
+  await t.test("on a terminal", { skip }, async () => {
+    const terminal = new Program(t, [], { command });
+    assert.equal(await terminal.exit(), 1);
+    assert.match(
+      terminal.output,
+      /^\{"level":"fatal",.*"error":"cannot create data directory .*"\}\r\n$/,
+    );
+  });
 });
 
 test("program: port 0 → the real port is advertised", async (t) => {

@@ -18,7 +18,10 @@ async function failureOf(client: Client): Promise<string> {
 }
 
 function tlsScenario(kind: Kind): void {
-  test(`${kind}: TLS connects with a client certificate; a missing certificate or CA, or a wrong server name, fails`, async () => {
+  const skip = kind === "etcd" && !hasEtcd() && "etcd is not installed";
+  test(`${kind}: TLS connects with a client certificate; a missing certificate or CA, or a wrong server name, fails`, {
+    skip,
+  }, async () => {
     const pki = new Pki();
     const [server, client] = [pki.issue("server"), pki.issue("client")];
     const flags = [
@@ -62,7 +65,7 @@ async function freePorts(): Promise<{ client: number; peer: number }> {
 
 describe("client library over TLS", () => {
   tlsScenario("holdfast");
-  if (hasEtcd()) tlsScenario("etcd");
+  tlsScenario("etcd");
 });
 
 describe("client library with users", { skip: !hasEtcd() && "etcd is not installed" }, () => {

@@ -25,9 +25,9 @@ function stateOf(path: string): string {
   return `${readFileSync(path, "utf8")} ${(mode & 0o777).toString(8)} ${uid}:${gid}`;
 }
 
-test("replaceFile: through a link → the link, the mode and the owner stay", () => {
+test("replaceFile: through a link → the link, the mode and the owner stay", async (t) => {
   const { directory, path, link } = setUp();
-  if (!AS_ROOT.skip) chownSync(path, NOBODY, 4);
+  await t.test("the owner is another user", AS_ROOT, () => chownSync(path, NOBODY, 4));
   const expected = stateOf(path).replace("old contents", "new");
   replaceFile(link, "new", PRIVATE);
   assert.equal(stateOf(path), expected);

@@ -140,7 +140,9 @@ test("rotation: a linked file with its own mode and owner → the next one and t
   const target = join(volume, "real.log");
   writeFileSync(target, "");
   chmodSync(target, 0o640);
-  if (!NEEDS_ROOT) chownSync(target, NOBODY, 4);
+  await t.test("the owner is another user", { skip: NEEDS_ROOT }, () => {
+    chownSync(target, NOBODY, 4);
+  });
   const access = accessOf(target);
   symlinkSync(target, join(links, "a.log"));
   const lines = ["111111", "222222", "333333"];
