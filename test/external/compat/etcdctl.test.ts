@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { COMPARED_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
-import { IS_IDLE, IS_LONG } from "../../support/harness/long-suite.ts";
+import { IS_IDLE, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
   Background,
@@ -381,7 +381,7 @@ describe("etcdctl", { skip }, () => {
   });
 
   test("etcdctl: check perf → no write fails, and the keys are deleted (a minute)", {
-    skip: !IS_LONG && "in the long suite",
+    skip: SKIP_UNLESS_LONG,
   }, async () => {
     const [, ours] = places;
     assert.ok(ours !== undefined);

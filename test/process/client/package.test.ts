@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   ROOT,
   run,
@@ -163,7 +163,8 @@ before(async () => {
     return join(folder, await succeeds(ROOT, "npm", ["pack", path, ...flags]));
   };
   tarballs.set("holdfast-client", await pack("./dist/client"));
-  if (!IS_LONG) return;
+  // The tests that need the rest are skipped for the same reason.
+  if (SKIP_UNLESS_LONG) return;
   tarballs.set("holdfast/client", await pack("."));
   const tools = join(folder, "tools");
   mkdirSync(tools);

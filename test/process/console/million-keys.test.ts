@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bulkPut } from "../../support/harness/bulk-put.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { start } from "../../support/harness/process.ts";
 import { launch, SKIP } from "../../support/harness/chromium.ts";
 import { consoleOf, WAIT_MS, WIDE } from "./browser.ts";
 
 const KEYS = 1_000_000;
 const GROWTH_BYTES_MAX = 2_000_000;
-const skip = IS_LONG ? SKIP : "part of the long suite";
+const skip = SKIP_UNLESS_LONG || SKIP;
 
 test("console: a million keys scroll in constant memory", { skip }, async (t) => {
   const server = await start("holdfast", { flags: ["--max-txn-ops", "5000"] });

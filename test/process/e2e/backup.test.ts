@@ -13,7 +13,7 @@ import { runUtl } from "#utl";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { FrozenDisk } from "../../support/harness/frozen-disk.ts";
-import { IS_LONG, randomRuns } from "../../support/harness/long-suite.ts";
+import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   atExit,
   http,
@@ -263,7 +263,7 @@ describe("backups", () => {
     await server.says(/cannot back up the store.*ENOSPC/);
     await server.says(/cannot archive the WAL.*ENOSPC/);
     const { revision } = await loaded.stop();
-    const skip = !IS_LONG && "in the long suite";
+    const skip = SKIP_UNLESS_LONG;
     await t.test(
       "backups: once the location has space again, the retry after 15 s catches up",
       { skip },

@@ -8,7 +8,7 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { page, put } from "../../support/harness/diagnosis.ts";
 import { FrozenDisk } from "../../support/harness/frozen-disk.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { memoryDisk } from "../../support/harness/memory-disk.ts";
 import { NamespaceNetwork, namespacesMissing } from "../../support/harness/network.ts";
 import { Operator } from "../../support/harness/operator.ts";
@@ -105,7 +105,7 @@ test("health: network partitions → reported as isolated, lagging or disconnect
 });
 
 test("health: a follower's disk hangs → its /health and /readyz fail, and afterwards its disk is reported as slow", {
-  skip: IS_LONG ? FrozenDisk.missing() : "in the long suite",
+  skip: SKIP_UNLESS_LONG || FrozenDisk.missing(),
 }, async (t) => {
   const disk = FrozenDisk.make();
   const directoryOf = (name: string) => (name === "m3" ? disk.path : "");

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { ctl } from "../../support/harness/ctl.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { holdfastCommand, poll } from "../../support/harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return IS_LONG ? skipWithoutRelease("0.5.0") : "part of the long suite";
+  return SKIP_UNLESS_LONG || skipWithoutRelease("0.5.0");
 }
 
 function ready(host: Host): Promise<void> {
