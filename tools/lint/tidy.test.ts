@@ -16,6 +16,7 @@ import {
   RULES,
   show,
   size,
+  skips,
   tested,
   words,
   workers,
@@ -236,6 +237,27 @@ test("tidy: a Worker outside the thread module → refused", () => {
     "src/storage/backend/a.ts:1 use SupervisedThread",
     "src/storage/backend/a.ts:2 use SupervisedThread",
   ]);
+});
+
+test("tidy: a test is left out without a skip, or with its own text for the long suite → refused", () => {
+  const refused = [
+    "if (IS_LONG) await more();",
+    "if (!IS_LONG) return;",
+    'if (hasEtcd()) scenario("etcd");',
+    'const releases = IS_LONG ? ["0.1.0", "0.2.0"] : [];',
+    'const skip = !IS_LONG && "slow";',
+    'const skip = IS_LONG ? missing() : "slow";',
+  ];
+  const allowed = [
+    "const runs = IS_LONG ? 9 : 1;",
+    "const [keys, heap] = IS_LONG ? [1_000, 512] : [10, 48];",
+    'const isAll = IS_LONG && when === "down";',
+    'const skip = SKIP_UNLESS_LONG || (!hasEtcd() && "needs etcd");',
+  ];
+  assert.deepEqual(
+    messages(skips, { "test/a.test.ts": [...refused, ...allowed].join("\n") }),
+    refused.map((_, at) => `test/a.test.ts:${at + 1} use a skip option, such as SKIP_UNLESS_LONG`),
+  );
 });
 
 test("tidy: a source file that only a test imports → reported as dead code", () => {

@@ -287,6 +287,22 @@ export const bans: Rule = (tree) =>
     ...matches(file, "ban", BANNED_TEXT, (text) => `"${text}": do it or say why not`, file.text),
   ]);
 
+const SILENT_SKIPS = [
+  /\bif \(!?(?:IS_LONG|hasEtcd\(\))\)/g,
+  // A list of names, or a reason other than SKIP_UNLESS_LONG.
+  /\bIS_LONG(?=\s+(?:\? \(?\[\s*|\? [^;\n]* : |&& )")/g,
+];
+const MAY_NAME_SKIPS = /^(test\/support\/harness\/long-suite|tools\/lint\/tidy\.test)\.ts$/;
+
+/** A test, or a part of one, that is left out is reported as skipped. */
+export const skips: Rule = (tree) =>
+  [...tree.files.values()]
+    .filter(({ path }) => isTest(path) && !MAY_NAME_SKIPS.test(path))
+    .flatMap((file) => {
+      const message = (): string => "use a skip option, such as SKIP_UNLESS_LONG";
+      return matches(file, "skip", SILENT_SKIPS, message, file.uncommented);
+    });
+
 /** Exempts a retired word after a quote or slash, where it is an old public or stored name. */
 const NOT_AN_OLD_NAME = '(?<!["`/])';
 const LISTS_RETIRED_WORDS = /^tools\/lint\/(retired-words|tidy\.test)\.ts$/;
@@ -437,6 +453,7 @@ export const RULES: readonly Rule[] = [
   workers,
   world,
   bans,
+  skips,
   words,
   size,
   dead,
