@@ -578,6 +578,8 @@ test("program: metrics URLs serve only metrics and health; HTTP URLs make client
   }
   assert.deepEqual([await status("m", "/version"), await status("h", "/version")], ["404", "200"]);
   await assert.rejects(fetch(`${url}/version`), "the client URL is left to gRPC");
+  const asGrpc = ["-s", "--http2-prior-knowledge", "--unix-socket", join(directory, "h")];
+  await assert.rejects(run("curl", [...asGrpc, "http://x/version"]), "gRPC cannot connect");
 });
 
 test("program: a configuration file replaces flags and environment, and unknown keys are reported", async (t) => {

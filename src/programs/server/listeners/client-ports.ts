@@ -93,7 +93,6 @@ export async function bindClientPorts(
     listeners.push(...bound);
     return bound.map((listener) => listener.url);
   };
-  const httpPort = httpOnly(clientListener.http, config, logger);
   const metricsPort = httpOnly(metricsListener.http, config, logger);
   const stopAccepting = async (): Promise<void> => {
     await Promise.all(listeners.splice(0).map((listener) => listener.close()));
@@ -101,7 +100,7 @@ export async function bindClientPorts(
   const close = async (): Promise<void> => {
     closeTls();
     await stopAccepting();
-    for (const port of [httpPort, metricsPort]) port.close();
+    metricsPort.close();
     await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();
     metricsGate.destroyAll();
@@ -110,7 +109,8 @@ export async function bindClientPorts(
     const { onConnection, http } = clientListener;
     const beside = listenClientHttpUrls.length > 0 ? onlyReports(http) : http;
     const clientUrls = await bind(listenClientUrls, { onConnection, http: beside });
-    await bind(listenClientHttpUrls, httpPort.handlers);
+    // Without HTTP/2, a gRPC client that has this URL fails to connect, and uses its other ones.
+    await bind(listenClientHttpUrls, { http });
     const metricsUrls = await bind(listenMetricsUrls, {
       ...metricsPort.handlers,
       gate: metricsGate,
