@@ -83,7 +83,7 @@ const INSPECT: DisasterCommand = {
   run: ({ io }, directories, flags) =>
     exitWith(
       (async () => {
-        const exitCode = await withAgent(directories, flags, io);
+        const exitCode = await withRunning("agent or member", directories, flags, io);
         return exitCode ?? inspect(readPlaces(directories, flags), io);
       })(),
     ),
@@ -103,7 +103,8 @@ const RECOVER: DisasterCommand = {
   flags: [WAL_DIR_FLAG, switchFlag("yes", "perform the recovery; without it, only inspect")],
   run: async ({ io }, directories, flags) => {
     const places = readPlaces(directories, flags);
-    const exitCode = await withAgent(directories, flags, io);
+    // Scripts rely on the lock to refuse this command while a member without an agent runs.
+    const exitCode = await withRunning("agent", directories, flags, io);
     if (exitCode !== undefined) return exitWith(Promise.resolve(exitCode));
     if (flags.on("yes")) return exitWith(withLocks(places, io, recoverOne));
     return exitWith(inspect(places, io).then(() => Exit.REFUSED));
@@ -167,7 +168,8 @@ async function exitWith(work: Promise<number>): Promise<void> {
  * Tries to recover through a running agent or member. Resolves with the exit code, or with
  * undefined if the caller must read the directories itself.
  */
-async function withAgent(
+async function withRunning(
+  through: "agent" | "agent or member",
   directories: readonly string[],
   flags: Flags,
   io: DisasterIo,
@@ -181,9 +183,10 @@ async function withAgent(
   try {
     const ask = (): Promise<boolean | undefined> =>
       recoverThroughAgent(directory, { stdout: (text) => io.stdout(text), confirm });
-    const isRecovered =
-      (await ask()) ??
-      ((await isInUse(directory)) ? await withRequestedSocket(directory, ask) : undefined);
+    let isRecovered = await ask();
+    if (isRecovered === undefined && through === "agent or member" && (await isInUse(directory))) {
+      isRecovered = await withRequestedSocket(directory, ask);
+    }
     if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
   } finally {
     await lines?.return(undefined);

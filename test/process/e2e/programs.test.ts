@@ -70,8 +70,11 @@ test("server, ctl, health and disaster: writes survive the leader's kill, and th
   assert.equal(await eventually("ctl", old, "get", "a", "c"), "a\n1\nb\n2\n");
   assert.match(await eventually("health", old), /^cluster is healthy$/m);
 
-  for (const each of [...others, leader]) await each.kill();
-  await holdfast("disaster", "recover", leader.dataDirectory, "--yes");
+  for (const each of others) await each.kill();
+  const recover = ["disaster", "recover", leader.dataDirectory, "--yes"];
+  await assert.rejects(holdfast(...recover), /in use by process \d+: stop it first/);
+  await leader.kill();
+  await holdfast(...recover);
   await leader.start(WAIT_MS_MAX);
   assert.equal(await eventually("ctl", old, "get", "a", "c"), "a\n1\nb\n2\n");
 });
