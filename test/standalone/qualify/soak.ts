@@ -124,6 +124,9 @@ const site: FaultSite = {
   reveal: nothing,
 };
 const faults = FAULTS.filter((fault) => fault.missing(site) === false);
+const skipped = FAULTS.filter((fault) => !faults.includes(fault)).map(
+  (fault) => `${fault.name} (${fault.missing(site)})`,
+);
 const struck = new Map<string, number>();
 const problems: string[] = [];
 const samples: number[][] = [];
@@ -164,9 +167,7 @@ try {
 const listed = (counts: Iterable<[string, number]>): string =>
   [...counts].map(([name, count]) => `${name} ${count}`).join(", ");
 console.log(`load: ${listed(Object.entries(load.counts))}`);
-console.log(
-  `faults: ${listed(struck)}${network === undefined ? "; no partitions without root" : ""}`,
-);
+console.log(`faults: ${listed(struck)}; skipped: ${skipped.join(", ") || "none"}`);
 problems.push(...load.problems);
 if (load.counts.writes < hours * 3_600 * WRITES_PER_SECOND_MIN) problems.push("too few writes");
 if (hours < HOURS_MIN) problems.push(`a soak needs ${HOURS_MIN} hours to show growth`);
