@@ -63,6 +63,16 @@ test("diagnose: a member is lost → the remedy is one that works where the clus
   }
 });
 
+test("diagnose: an output path is read-only → the advice covers systemd's sandbox", () => {
+  const states = ["backup-failing", "witness-failing", "log-output-failing", "audit-log-failing"];
+  for (const state of [...states, "standby-unfit"]) {
+    const adviceFor = (cause: string) =>
+      diagnose(state, { name: "m1", cause, isPathUnusable: true }).action;
+    assert.match(adviceFor("EROFS: read-only file system"), /ReadWritePaths=.*restart/, state);
+    assert.doesNotMatch(adviceFor("EACCES: permission denied"), /restart/, state);
+  }
+});
+
 test("diagnose: gives the facts as parameters, without the name and the place", () => {
   const place = { runner: "process", isFleet: true } as const;
   const finding = diagnose("faulty-hardware", { name: "m2", place, id: "b", repairs: 3 });

@@ -1,5 +1,5 @@
 /** Findings about a member's backup files, rollback witness file and log outputs. */
-import { type Facts, warning } from "./row.ts";
+import { type Facts, unlessReadOnly, warning } from "./row.ts";
 
 export const OUTPUT_STATES = {
   /** A backup file is shorter than when it was written. See [Backups](docs/operating/backup.md). */
@@ -16,7 +16,10 @@ export const OUTPUT_STATES = {
     warning(
       `its rollback witness cannot be written: ${cause}`,
       "a rollback of its disk to a state after the last witness update may go unnoticed",
-      "check the mount, free space and permissions of --witness-dir; writing resumes by itself",
+      unlessReadOnly(
+        cause,
+        "check the mount, free space and permissions of --witness-dir; writing resumes by itself",
+      ),
     ),
   /**
    * An output in `--log-outputs` cannot be written or rotated, or has been blocked for 20 seconds.
@@ -25,7 +28,10 @@ export const OUTPUT_STATES = {
     warning(
       `its log output ${cause}`,
       "its log is incomplete, or fills the disk",
-      "check that output's mount, free space and permissions, or start its " +
-        "reader; logging resumes by itself",
+      unlessReadOnly(
+        cause,
+        "check that output's mount, free space and permissions, or start its " +
+          "reader; logging resumes by itself",
+      ),
     ),
 };

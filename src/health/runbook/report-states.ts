@@ -5,7 +5,7 @@
 import { ctlLine } from "#base";
 import { flagsAt } from "./place.ts";
 import { related, VOTER_EFFECTS } from "./relations.ts";
-import { type Facts, list, warning, withCommands } from "./row.ts";
+import { type Facts, list, unlessReadOnly, warning, withCommands } from "./row.ts";
 
 const UNKNOWN = "its problems go unnoticed";
 
@@ -76,7 +76,7 @@ export const REPORT_STATES = {
       warning(
         `this standby could not run a member: ${cause}`,
         "the fleet does not use it when a voter fails",
-        "fix that on its host; it is checked again every few seconds",
+        unlessReadOnly(cause, "fix that on its host; it is checked again every few seconds"),
       ),
   ),
   /** Several members advertise the same client URL. */

@@ -10,6 +10,7 @@ import {
   type Facts,
   type CompactionFacts,
   RAISE_MEMORY,
+  unlessReadOnly,
   warning,
 } from "./row.ts";
 
@@ -54,7 +55,7 @@ function resumeBackups(failure: BackupFailure): string {
   }
   return failure.wasQuarantined
     ? "nothing; the quarantine has ended, and backups resume at the next attempt"
-    : "fix the backup location; backups resume by themselves";
+    : unlessReadOnly(failure.cause, "fix the backup location; backups resume by themselves");
 }
 
 function moreDescriptors(place: Place | undefined): string {
@@ -342,7 +343,7 @@ export const RESOURCE_STATES = {
       `its audit log fails: ${cause}`,
       "changes and denials go unrecorded on this member",
       (isPathUnusable === true
-        ? "create the audit log's directory, and let the member write to it"
+        ? unlessReadOnly(cause, "create the audit log's directory, and let the member write to it")
         : "free space on the audit log's disk, or start or speed up its reader") +
         "; writing resumes by itself, but after lost lines this finding stays for an hour",
     ),

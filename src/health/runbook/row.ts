@@ -73,3 +73,15 @@ export function enlargeDisk(place: Place | undefined): string {
     ? "enlarge its volume (storage.expandedSize in the chart's values)"
     : "free space or enlarge the disk (docs/operating/capacity.md#full-disk)";
 }
+
+/**
+ * The advice for a path that cannot be written. systemd's sandbox makes most paths read-only, and
+ * is set up once at each start, so writing does not resume by itself there.
+ */
+export function unlessReadOnly(cause: string, otherwise: string): string {
+  if (!cause.includes("EROFS")) return otherwise;
+  return (
+    "mount that directory read-write; under systemd, create it for the service's user, add it " +
+    "to ReadWritePaths= with `systemctl edit holdfast`, and restart the service"
+  );
+}
