@@ -12,6 +12,8 @@ export interface PasswordHasher {
 export interface TokenClaims {
   readonly username: string;
   readonly revision: number;
+  /** Identifies the password that the user logged in with. etcd neither sets nor reads it. */
+  readonly passwordId?: string;
   /** The token's expiry in Unix milliseconds; Infinity if it has none. */
   readonly expiresAtMs: number;
 }

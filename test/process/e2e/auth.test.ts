@@ -256,6 +256,8 @@ test("auth: JWT → valid on a member that has only the public key; forged and o
   const first = await serve(t, { dataDirectory, flags: jwt(`priv-key=${directory}/key`) });
   const old = await first.client.enable();
   await first.client.addUser("ann", old);
+  const samePassword = { type: "userChangePassword", name: "root", password: "root-secret" };
+  await first.client.must(authRequest(samePassword), old);
   assert.match(await first.client.status(put("a"), old), /revision of auth store is old/);
   const root = await first.client.login("root");
   const [header, claims = "", signature] = (await first.client.login("ann")).split(".");
@@ -280,6 +282,40 @@ test("auth: JWT → valid on a member that has only the public key; forged and o
     assert.equal(await client.status(put("a"), token), BAD_TOKEN);
   }
   assert.match(await client.status(loginRequest("root", "root-secret")), /verify-only key/);
+});
+
+test("auth: JWT → follows its user's permissions, until the password changes or the user is deleted", async (t) => {
+  const key = join(temporaryDirectory("jwt"), "key");
+  writeFileSync(key, "a secret of thirty-two characters");
+  const flags = [...CHEAP, "--auth-token", `jwt,sign-method=HS256,priv-key=${key}`];
+  const { client } = await serve(t, { flags });
+  const root = await client.enable();
+  await client.addUser("ann", root);
+  const ann = await client.login("ann");
+  const resultsOf = async (token: string) =>
+    [
+      ...new Set([await client.status(put("a"), token), await client.status(get("a"), token)]),
+    ].join();
+  assert.match(await resultsOf(ann), /^[^,]*permission denied$/);
+
+  await client.must(grant("ann", READWRITE, "a"), root);
+  await client.addUser("other", root);
+  assert.equal(await resultsOf(ann), "OK");
+  await client.must(authRequest({ type: "userRevokeRole", name: "ann", role: "ann" }), root);
+  assert.match(await resultsOf(ann), /^[^,]*permission denied$/);
+
+  const grantRole = authRequest({ type: "userGrantRole", user: "ann", role: "ann" });
+  await client.must(grantRole, root);
+  const account = { name: "ann", password: "ann-secret" };
+  await client.must(authRequest({ type: "userChangePassword", ...account }), root);
+  assert.match(await resultsOf(ann), /^[^,]*revision of auth store is old$/);
+
+  const second = await client.login("ann");
+  await client.must(authRequest({ type: "userDelete", name: "ann" }), root);
+  assert.match(await resultsOf(second), /^[^,]*revision of auth store is old$/);
+  await client.must(authRequest({ type: "userAdd", ...account }), root);
+  await client.must(grantRole, root);
+  assert.match(await resultsOf(second), /^[^,]*revision of auth store is old$/);
 });
 
 test("auth: with --client-cert-auth → the certificate's name is the user (AR-07)", async (t) => {

@@ -33,9 +33,9 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   const { method, ttlMs } = options;
   const jose = await import("jose");
   const { signing, verifying } = await readKeys(options);
-  const sign = ({ username, revision, expiresAtMs }: TokenClaims): Promise<string> => {
+  const sign = ({ username, revision, passwordId, expiresAtMs }: TokenClaims): Promise<string> => {
     if (signing === undefined) return Promise.reject(new Error("there is no private key"));
-    return new jose.SignJWT({ username, revision })
+    return new jose.SignJWT({ username, revision, password_id: passwordId })
       .setProtectedHeader({ alg: method, typ: "JWT" })
       .setExpirationTime(Math.floor(expiresAtMs / 1_000))
       .sign(signing);
@@ -75,7 +75,7 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
   } catch {
     return { cause: "its claims are not JSON" };
   }
-  const { username, revision, exp = 0, nbf = 0 } = claims;
+  const { username, revision, password_id: passwordId, exp = 0, nbf = 0 } = claims;
   if (typeof exp !== "number" || typeof nbf !== "number") {
     return { cause: 'its "exp" or "nbf" claim is not a number' };
   }
@@ -88,7 +88,12 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
     return { cause: 'its "revision" claim is missing, negative or not a number' };
   }
   const whole = Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER);
-  return { username, revision: whole, expiresAtMs };
+  return {
+    username,
+    revision: whole,
+    expiresAtMs,
+    ...(typeof passwordId === "string" && { passwordId }),
+  };
 }
 
 /** Explains a rejection from jose's error code. jose's own messages could leak the token. */

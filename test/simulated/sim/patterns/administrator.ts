@@ -15,13 +15,13 @@ export const APP_USER = { name: "app", password: "app" };
 /** The keys that `APP_USER` may use. */
 export const APP_PREFIX = "app/";
 
-/** Tokens that expire often. Signed ones are also outdated by every change to users and roles. */
+/** Tokens that expire often. Signed ones are like etcd's: any change to users outdates them. */
 export function planAuth(prng: Prng): ClusterAuth {
   const ttlMs = prng.pick([3_000, 10_000, 300_000]);
   const signer: ClusterAuth["signer"] = {
     ttlMs,
     canSign: true,
-    sign: (claims) => Promise.resolve(btoa(JSON.stringify(claims))),
+    sign: (claims) => Promise.resolve(btoa(JSON.stringify({ ...claims, passwordId: undefined }))),
     verify: (token) => Promise.resolve(JSON.parse(atob(token))),
   };
   return { simpleTokenTtlMs: ttlMs, signer: prng.chance(0.5) ? signer : undefined };

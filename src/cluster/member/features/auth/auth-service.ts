@@ -114,7 +114,7 @@ export class AuthService implements MemberAuth {
     const { auth, clock, digests, entropy } = options;
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
-    this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
+    this.#signed = auth.signer && new SignedTokens(auth.signer, clock, digests);
     this.#tokenLog = new RejectionLog(options.logger, clock);
     this.#passwordLog = new RejectionLog(options.logger, clock);
     this.#warnIfSuspended();
@@ -136,14 +136,14 @@ export class AuthService implements MemberAuth {
   /* Tokens */
 
   callerOf(token: string, remoteAddress: string): Caller | undefined {
-    const found = this.#signed?.callerOf(token) ?? this.#simpleCallerOf(token);
+    const found = this.#signed?.callerOf(token, this.store) ?? this.#simpleCallerOf(token);
     if (!("cause" in found)) return found;
     this.#tokenLog.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
     return undefined;
   }
 
   userOf(token: string): string | undefined {
-    const found = this.#signed?.callerOf(token);
+    const found = this.#signed?.callerOf(token, this.store);
     if (found === undefined) return this.#simple.userOf(token, this.#options.driver.nowMs);
     return "cause" in found ? undefined : found.username;
   }
@@ -213,7 +213,7 @@ export class AuthService implements MemberAuth {
     for (;;) {
       const caller = await this.checkPassword(name, password, isAbandoned, requester);
       if (isHalted && !this.store.isRoot(name)) throw errors.Stopped;
-      if (this.#signed !== undefined) return this.#signed.issue(caller);
+      if (this.#signed !== undefined) return this.#signed.issue(caller, this.store);
       const checked = this.store.user(name)?.passwordHash;
       const simpleToken = newTokenPrefix(this.#options.entropy);
       if (isHalted) return this.#localToken(simpleToken, name);

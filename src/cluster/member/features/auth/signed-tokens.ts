@@ -1,7 +1,7 @@
 /** Caches JSON Web Tokens whose signature was verified, so that a request costs one lookup. */
-import type { Caller } from "#auth";
+import type { AuthReader, Caller } from "#auth";
 import { errors } from "#errors";
-import type { Clock, TokenRejection, TokenSigner } from "#io";
+import type { Clock, Digests, TokenRejection, TokenSigner } from "#io";
 import type { Requester } from "#scheduler";
 import { BoundedQueue } from "./bounded-queue.ts";
 
@@ -11,33 +11,80 @@ const VERIFIED_MAX = 20_000;
 const REJECTED_MAX = 64;
 const TOKEN_CHARACTERS_MAX = 8_192;
 const VERIFICATIONS_WAITING_MAX = 4_096;
+const PASSWORD_ID_BYTES = 12;
+
+type Users = Pick<AuthReader, "revision" | "user">;
+
+interface Verified {
+  /** The user, and the auth revision at which the token was issued. */
+  readonly caller: Caller;
+  readonly passwordId: string | undefined;
+  readonly expiresAtMs: number;
+  /** The user at the last auth revision at which the password was found to be unchanged. */
+  renewed?: Caller;
+}
 
 export class SignedTokens {
   readonly #signer: TokenSigner;
   readonly #clock: Clock;
-  readonly #verified = new Map<string, { readonly caller: Caller; readonly expiresAtMs: number }>();
+  readonly #digests: Digests;
+  readonly #verified = new Map<string, Verified>();
   readonly #rejected = new Map<string, TokenRejection>();
   readonly #queue = new BoundedQueue(1, VERIFICATIONS_WAITING_MAX);
 
-  constructor(signer: TokenSigner, clock: Clock) {
+  constructor(signer: TokenSigner, clock: Clock, digests: Digests) {
     this.#signer = signer;
     this.#clock = clock;
+    this.#digests = digests;
   }
 
-  async issue({ username, authRevision: revision }: Caller): Promise<string> {
+  async issue({ username, authRevision: revision }: Caller, users: Users): Promise<string> {
     const { canSign, ttlMs } = this.#signer;
     if (!canSign) throw errors.TokenVerifyOnly;
-    return this.#signer.sign({ username, revision, expiresAtMs: this.#clock.wallMs() + ttlMs });
+    // At a later revision, the password may no longer be the one that was checked.
+    const passwordId =
+      revision === users.revision ? this.#passwordIdOf(username, users) : undefined;
+    const expiresAtMs = this.#clock.wallMs() + ttlMs;
+    return this.#signer.sign({
+      username,
+      revision,
+      expiresAtMs,
+      ...(passwordId && { passwordId }),
+    });
+  }
+
+  /** A digest of the bcrypt hash. It does not help to guess the password, since it hides the salt. */
+  #passwordIdOf(username: string, users: Users): string | undefined {
+    const hash = users.user(username)?.passwordHash;
+    if (hash === undefined) return undefined;
+    const digest = this.#digests.sha256();
+    digest.update(hash);
+    return digest.digest().toString("base64url", 0, PASSWORD_ID_BYTES);
+  }
+
+  /**
+   * Like a simple token, a JWT has its user's current permissions for as long as the password is
+   * unchanged. etcd refuses it after any change to users or roles, and some client libraries then
+   * fail until it expires. That still applies to a token that etcd has issued.
+   */
+  #currentCallerOf(known: Verified, users: Users): Caller {
+    const { caller, passwordId } = known;
+    if (passwordId === undefined || caller.authRevision >= users.revision) return caller;
+    if (known.renewed?.authRevision === users.revision) return known.renewed;
+    if (passwordId !== this.#passwordIdOf(caller.username, users)) return caller;
+    known.renewed = { username: caller.username, authRevision: users.revision };
+    return known.renewed;
   }
 
   /**
    * The caller that a token identifies, or a rejection if the token has expired or `verify` has not
    * accepted it.
    */
-  callerOf(token: string): Caller | TokenRejection {
+  callerOf(token: string, users: Users): Caller | TokenRejection {
     const known = this.#verified.get(token);
     if (known !== undefined) {
-      return this.#clock.wallMs() < known.expiresAtMs ? known.caller : { cause: "it has expired" };
+      if (this.#clock.wallMs() >= known.expiresAtMs) return { cause: "it has expired" };
+      return this.#currentCallerOf(known, users);
     }
     if (token.length > TOKEN_CHARACTERS_MAX) {
       return { cause: `it is longer than ${TOKEN_CHARACTERS_MAX} characters` };
@@ -54,8 +101,9 @@ export class SignedTokens {
       if (!this.needsVerification(token)) return;
       const claims = await this.#signer.verify(token);
       if ("cause" in claims) return remember(this.#rejected, REJECTED_MAX, token, claims);
-      const caller = { username: claims.username, authRevision: claims.revision };
-      remember(this.#verified, VERIFIED_MAX, token, { caller, expiresAtMs: claims.expiresAtMs });
+      const { username, revision, passwordId, expiresAtMs } = claims;
+      const caller = { username, authRevision: revision };
+      remember(this.#verified, VERIFIED_MAX, token, { caller, passwordId, expiresAtMs });
     }, requester);
   }
 }
