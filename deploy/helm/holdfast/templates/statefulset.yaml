@@ -95,7 +95,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # No preStop hook is needed: on SIGTERM a leader transfers leadership and exits within 5 s.
+      # On SIGTERM a leader transfers leadership and exits within 5 s.
       terminationGracePeriodSeconds: 30
       {{- if $snapshot }}
       initContainers:
@@ -143,6 +143,11 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
+          # Keeps serving until the nodes have taken this pod out of the Service.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "5"]
           # Allows 2 hours to restore or check a large store. The other probes start after this one.
           startupProbe:
             httpGet:
