@@ -73,3 +73,13 @@ test("nextAddress: moves off an address that is gone, and never to loopback", as
     assert.equal(await nextAddress(current, join(list), hostAt(own)), expected);
   }
 });
+
+test("nextAddress: an address in --join appears late → moves to it, unless its own is listed too", async () => {
+  const [other, late] = ["198.51.100.1", "192.0.2.1"];
+  const withBoth = { ...hostAt(other), hasAddress: (one: string) => [other, late].includes(one) };
+  assert.equal(await nextAddress(other, join(`${late},other`), hostAt(other)), undefined);
+  assert.equal(await nextAddress(other, join(`${late},other`), withBoth), late);
+  assert.equal(await nextAddress(late, join(`${late},other`), withBoth), undefined);
+  assert.equal(await nextAddress(other, join(`${late},${other}`), withBoth), undefined);
+  assert.equal(await nextAddress(other, join("late,other"), withBoth), undefined);
+});

@@ -73,14 +73,11 @@ export function lastingAddress(source: string, ipv6Table: string): string {
   return usable.map(({ address }) => address).sort()[0] ?? source;
 }
 
-/**
- * Returns the local address from which this host reaches the hosts in --join. Throws ConfigError.
- *
- * Loopback targets are ignored unless every entry resolves, and only to loopback addresses. A
- * host's own name often resolves to loopback before DNS is up, and the host would otherwise
- * advertise an address that no other host can reach.
- */
-export async function addressToward(join: readonly JoinEntry[], network: Network): Promise<string> {
+/** The addresses of the hosts in --join, and the errors of the lookups that failed. */
+async function resolve(
+  join: readonly JoinEntry[],
+  network: Network,
+): Promise<{ targets: string[]; failures: string[] }> {
   const failures: string[] = [];
   const orNothing = <T>(lookup: Promise<T[]>): Promise<T[]> =>
     lookup.catch((error: unknown) => {
@@ -95,9 +92,26 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
     isIP(host) === 0 ? orNothing(network.dns.addresses(host)) : [host];
   const hosts = (await Promise.all(join.map(hostsOf))).flat();
   const targets = (await Promise.all(hosts.map(addressesOf))).flat();
+  return { targets, failures };
+}
+
+/** The targets that are addresses of this host, and that other hosts can use. */
+function listedAmong(targets: readonly string[], network: Network): string[] {
+  return targets.map(canonical).filter((one) => !isLoopback(one) && network.hasAddress(one));
+}
+
+/**
+ * Returns the local address from which this host reaches the hosts in --join. Throws ConfigError.
+ *
+ * Loopback targets are ignored unless every entry resolves, and only to loopback addresses. A
+ * host's own name often resolves to loopback before DNS is up, and the host would otherwise
+ * advertise an address that no other host can reach.
+ */
+export async function addressToward(join: readonly JoinEntry[], network: Network): Promise<string> {
+  const { targets, failures } = await resolve(join, network);
   const remote = targets.filter((target) => !isLoopback(target));
   // Prefer a local address that --join lists, since other hosts and clients already use it.
-  const listed = remote.map(canonical).filter((target) => network.hasAddress(target));
+  const listed = listedAmong(targets, network);
   for (const target of remote.length === 0 && failures.length === 0 ? targets : remote) {
     const source = await network.sourceFor(target);
     if (source !== undefined && isLoopback(source) === isLoopback(target))
@@ -115,16 +129,19 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
 }
 
 /**
- * Returns a new address to advertise if the host no longer has `current`, or if `current` is a
- * loopback address. Returns undefined if there is no better address. A change of routes alone does
- * not change the address.
+ * Returns a new address to advertise, or undefined if there is no better one. An address is given up
+ * if the host no longer has it, if it is a loopback address, or if --join lists another address of
+ * this host instead, as when an interface comes up late. A change of routes alone does not count.
  */
 export async function nextAddress(
   current: string,
   join: readonly JoinEntry[],
   network: Network,
 ): Promise<string | undefined> {
-  if (!isLoopback(current) && network.hasAddress(current)) return undefined;
+  if (!isLoopback(current) && network.hasAddress(current)) {
+    const listed = listedAmong((await resolve(join, network)).targets, network);
+    return listed.includes(current) ? undefined : listed[0];
+  }
   try {
     const address = await addressToward(join, network);
     return address === current || isLoopback(address) ? undefined : address;
