@@ -6,8 +6,8 @@
  *     token.key       the Ed25519 key with which the members sign tokens
  *
  * It runs `holdfast ctl`, which the ETCDCTL_* variables point to a member. It changes only what
- * differs, since setting a password makes clients log in again. Every pod runs it, so a command can fail
- * because another pod was faster: the caller then runs it again.
+ * differs, since setting a password makes clients log in again. Every pod runs it, so a command
+ * can fail because another pod was faster: the caller then runs it again.
  */
 import { spawnSync } from "node:child_process";
 import { sign } from "node:crypto";

@@ -129,7 +129,7 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
 }
 
 /**
- * Returns a new address to advertise, or undefined if there is no better one. An address is given up
+ * Returns a new address to advertise, or undefined if there is no better one. It replaces `current`
  * if the host no longer has it, if it is a loopback address, or if --join lists another address of
  * this host instead, as when an interface comes up late. A change of routes alone does not count.
  */

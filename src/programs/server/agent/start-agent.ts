@@ -130,7 +130,8 @@ function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {
 /** Watches this host's address, and calls `restart` when the advertised address should change. */
 function watchAddress(config: ServerConfig, logger: Logger, restart: () => void): Timer {
   const from = hostOf(config.advertisePeerUrls[0] ?? "");
-  const entries = joinEntriesOf(config);
+  // As at the start, only --join counts. By default, --initial-cluster has the present address.
+  const entries = joinEntriesOf({ ...config, initialCluster: [] });
   const check = async (): Promise<void> => {
     const to = await nextAddress(from, entries, SYSTEM_NETWORK);
     if (to === undefined) return;

@@ -53,7 +53,7 @@ export class SignedTokens {
     });
   }
 
-  /** A digest of the bcrypt hash. It does not help to guess the password, since it hides the salt. */
+  /** A digest of the bcrypt hash. It hides the salt, so it does not help to guess passwords. */
   #passwordIdOf(username: string, users: Users): string | undefined {
     const hash = users.user(username)?.passwordHash;
     if (hash === undefined) return undefined;
