@@ -90,13 +90,14 @@ export class Scene {
     return path;
   }
 
+  /** If `members` is empty, the restore keeps its default name and peer URL. */
   restore(host: Host, file: string, members = [host], flags = [`--wal-dir=${walOf(host)}`]): void {
     const { program, args } = holdfastCommand();
-    const words = [
-      ...["utl", "snapshot", "restore", file, `--data-dir=${host.directory}`, ...flags],
-      ...[`--name=${host.name}`, `--initial-advertise-peer-urls=${host.peerUrl}`],
-      `--initial-cluster=${listOf(members)}`,
-    ];
+    const words = ["utl", "snapshot", "restore", file, `--data-dir=${host.directory}`, ...flags];
+    if (members.length > 0) {
+      words.push(`--name=${host.name}`, `--initial-advertise-peer-urls=${host.peerUrl}`);
+      words.push(`--initial-cluster=${listOf(members)}`);
+    }
     execFileSync(program, [...args, ...words], { stdio: "pipe" });
   }
 

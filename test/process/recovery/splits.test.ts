@@ -7,13 +7,13 @@ import type { Host } from "../fleet/harness.ts";
 import { inBothModes, type Scene } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
-async function restoreOne(scene: Scene): Promise<void> {
+async function restoreOne(scene: Scene, members = [scene.hosts[2]]): Promise<void> {
   const [h1, , h3] = scene.hosts;
   const file = await scene.snapshot(h1);
   await scene.put(h1, "/later");
   await h3.kill();
   scene.wipe(h3);
-  scene.restore(h3, file);
+  scene.restore(h3, file, members);
   await scene.ready(h1);
 }
 
@@ -34,6 +34,20 @@ inBothModes(
         await keepDataOf(h1.directory);
       },
     });
+    await scene.whole(["/common", "/later"]);
+  },
+);
+
+inBothModes(
+  "restore of one host: with the default name and peer URL → it refuses clients, and joins once its cluster is chosen",
+  ["no agents"],
+  async (scene) => {
+    const [h1, , h3] = scene.hosts;
+    await restoreOne(scene, []);
+    scene.start(h3);
+    await h3.server.says(/it was restored from a backup, but/);
+    await scene.assertRefuses(h3);
+    await keepDataOf(h1.directory);
     await scene.whole(["/common", "/later"]);
   },
 );

@@ -24,6 +24,7 @@ import {
   isAt,
   isUnlisted,
   lineageFields,
+  type MemberRow,
   nextSeatStep,
   parseId,
   seatOf,
@@ -44,6 +45,8 @@ const CALM_TIMEOUTS = 10;
  * running cluster dials its members' addresses every 100 ms.
  */
 const CALLERS_WAIT_MS = 300;
+/** The peer URL that `snapshot restore` registers if it is given none. */
+const DEFAULT_PEER_URL = "http://localhost:2380";
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
 export interface MonitorOptions {
@@ -133,7 +136,7 @@ export class RecoveryMonitor {
       ...row,
       id: formatId(row.id),
     }));
-    const members = member.members.length > 0 ? member.members : known;
+    const members = withOwnAddress(member.members.length > 0 ? member.members : known, config);
     return {
       name: config.name,
       peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? config.advertisePeerUrls,
@@ -303,4 +306,14 @@ export class RecoveryMonitor {
     if (error instanceof AssertionError) return this.#options.end(error);
     this.#options.logger.warn("a step of the recovery failed", { error: errorText(error) });
   }
+}
+
+/**
+ * A restore without a peer URL registers a placeholder for its only member. Replaces that with the
+ * host's address, so that a cluster that still lists the host does not take it for a copy.
+ */
+function withOwnAddress(members: MemberRow[], { advertisePeerUrls }: ServerConfig): MemberRow[] {
+  const [only, second] = members;
+  if (second !== undefined || only?.peerUrls.join() !== DEFAULT_PEER_URL) return members;
+  return [{ ...only, peerUrls: [...advertisePeerUrls] }];
 }
