@@ -14,7 +14,7 @@ function nodeNumber(number: number): string {
   const root = temporaryDirectory("kubeadm-restore");
   const url = `https://10.0.0.${number}:2380`;
   const flags = [
-    `data-dir=${root}/data`,
+    "data-dir=/var/lib/etcd",
     `initial-advertise-peer-urls=${url}`,
     `initial-cluster=cp${number}=${url}`,
     `name=cp${number}`,
@@ -22,7 +22,22 @@ function nodeNumber(number: number): string {
   mkdirSync(join(root, "manifests"));
   mkdirSync(join(root, "data/member"), { recursive: true });
   writeFileSync(join(root, "data/member/old"), "");
-  writeFileSync(join(root, "manifests/etcd.yaml"), flags.map((one) => `    - --${one}\n`).join(""));
+  // After an earlier restore, the host's directory often differs from the container's.
+  const manifest = `${flags.map((one) => `    - --${one}`).join("\n")}
+    volumeMounts:
+    - mountPath: /var/lib/etcd
+      name: etcd-data
+  volumes:
+  - hostPath:
+      path: /etc/kubernetes/pki/etcd
+      type: DirectoryOrCreate
+    name: etcd-certs
+  - hostPath:
+      path: ${root}/data
+      type: DirectoryOrCreate
+    name: etcd-data
+`;
+  writeFileSync(join(root, "manifests/etcd.yaml"), manifest);
   return root;
 }
 
