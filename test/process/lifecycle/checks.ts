@@ -262,7 +262,13 @@ async function remedy(site: Site, mishap: Mishap, all: readonly Mishap[]): Promi
   const named = [...new Set(naming.map(({ state }) => state))];
   if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
   site.tunnel = undefined;
-  await checkServing(site, mishap.serving ?? []);
+  // While an earlier mishap lasted, a standby may have replaced the voter that it struck.
+  const struck = all.slice(0, all.indexOf(mishap)).map(({ about }) => about);
+  const mayBeReplaced = (host: number) => has(site, "standby") && struck.includes(`h${host}`);
+  await checkServing(
+    site,
+    (mishap.serving ?? []).filter((host) => !mayBeReplaced(host)),
+  );
   await mishap.byHand?.(naming);
   // Commands may name the present revision, so they are read after the work by hand.
   if (naming.some(({ commands }) => commands)) await runCommands(site, await site.health(), named);
