@@ -192,3 +192,25 @@ test("v2 keys: importing etcd's fails with --enable-v2 and warns without it; Hol
   await launch("etcd", { flags });
   assert.match((await http(`${keys}/a`)).body, /"value":"2"/);
 });
+
+test("known issue: member/ is removed → etcd's etcdutl restores there only once lock/ is removed too", {
+  skip: etcdBinaries("3.7").skip,
+}, async (t) => {
+  const { parent, dataDirectory, launch } = await hostOf(t, "3.7");
+  const server = await launch("holdfast");
+  const snapshot = join(parent, "snapshot.db");
+  assert.equal((await etcdctl(server, ["snapshot", "save", snapshot])).code, 0);
+  await server.stop();
+  const restore = () =>
+    run(etcdBinaries("3.7").etcdutl, [
+      "snapshot",
+      "restore",
+      snapshot,
+      "--data-dir",
+      dataDirectory,
+    ]);
+  rmSync(join(dataDirectory, "member"), { recursive: true });
+  assert.match((await restore()).stderr, /not empty/);
+  rmSync(join(dataDirectory, "lock"), { recursive: true });
+  assert.equal((await restore()).code, 0);
+});
