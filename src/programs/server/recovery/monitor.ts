@@ -312,7 +312,10 @@ export class RecoveryMonitor {
  * A restore without a peer URL registers a placeholder for its only member. Replaces that with the
  * host's address, so that a cluster that still lists the host does not take it for a copy.
  */
-function withOwnAddress(members: MemberRow[], { advertisePeerUrls }: ServerConfig): MemberRow[] {
+function withOwnAddress(
+  members: readonly MemberRow[],
+  { advertisePeerUrls }: ServerConfig,
+): readonly MemberRow[] {
   const [only, second] = members;
   if (second !== undefined || only?.peerUrls.join() !== DEFAULT_PEER_URL) return members;
   return [{ ...only, peerUrls: [...advertisePeerUrls] }];
