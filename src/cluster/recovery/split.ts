@@ -100,9 +100,11 @@ function hasSkipped(a: HostFacts, b: HostFacts): boolean {
 function isCopyOf(a: HostFacts, b: HostFacts): boolean {
   const isElsewhere = ({ id, peerUrls }: MemberRow): boolean =>
     b.member?.members.some((row) => row.id === id && !isAt(row, peerUrls)) === true;
+  // A restore derives member IDs from its flags, so two restores can give different hosts one ID.
+  const hasCopiedIds = [a, b].every(({ member }) => member?.isJustRestored !== true);
   return (
     [a, b].some(isTakenForCopy) ||
-    a.member?.members.some(isElsewhere) === true ||
+    (hasCopiedIds && a.member?.members.some(isElsewhere) === true) ||
     !(lists(a, b) || lists(b, a) || succeedOneCluster(a, b))
   );
 }

@@ -46,6 +46,14 @@ test("verdictOn: a restored host → is fenced before it leads, unless the other
   assert.equal(fenced(voter("a", LATE), restored), "");
 });
 
+test("verdictOn: a restored host has the ID of another host's member → is no copy, and is fenced", () => {
+  const members = [{ ...rows("c")[0], id: "a" }];
+  assert.equal(
+    fenced(A, B, alone("c", { isJustRestored: true, id: "a", leader: "a", members })),
+    "c",
+  );
+});
+
 test("verdictOn: a member was forced to run alone → the majority that it removed is fenced", () => {
   assert.equal(fenced(A, B, { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER }), "ab");
 });
