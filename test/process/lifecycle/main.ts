@@ -16,6 +16,7 @@ import {
 } from "./coverage.ts";
 import {
   FEATURES,
+  has,
   isPossible,
   type Program,
   PROGRAMS,
@@ -112,13 +113,20 @@ function refreshCoverage(): string[] | undefined {
   return rows?.filter((row) => !covered.has(row) && !failedRows.has(row));
 }
 
-/** A random cluster that allows a step of the row, and that step. */
+/**
+ * A random cluster that allows a step of the row, and that step. Among a few, it takes the one that
+ * is closest to three hosts: fewer test less, and more take much CPU time.
+ */
 function startOf(row: string, random: Prng): { setup: Setup; step: string } {
-  for (;;) {
+  const starts: { setup: Setup; step: string }[] = [];
+  while (starts.length < 3) {
     const setup = randomSetup(random);
     const fitting = possibleSteps(setup).filter((step) => rowOf(step) === row);
-    if (fitting.length > 0) return { setup, step: random.pick(fitting) };
+    if (fitting.length > 0) starts.push({ setup, step: random.pick(fitting) });
   }
+  const distanceOf = (setup: Setup): number =>
+    Math.abs(setup.members * (has(setup, "replicas") ? 2 : 1) - 3);
+  return starts.sort((a, b) => distanceOf(a.setup) - distanceOf(b.setup))[0]!;
 }
 
 function planOf(seed: number, left: readonly string[] | undefined): Plan {
