@@ -64,7 +64,7 @@ test("coverage report: lists the possible pairs and cells that have not run, and
 
 test("coverage: every step has a row", () => {
   const names = new Set(allRows().map((row) => row.split("=")[0]));
-  assert.deepEqual([...names].sort(), Object.keys(STEPS).sort());
+  assert.deepEqual(names, new Set(Object.keys(STEPS)));
 });
 
 test("coverage file: a line covers its row, its cell, and the features that were active", () => {
