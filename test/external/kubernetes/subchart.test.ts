@@ -30,8 +30,9 @@ function template(chart: string, values: object, release = "shop") {
   return run("helm", args, { input: stringify(values) });
 }
 
-/** A replacer that leaves out the variable, the mount and the volume of the list of pods. */
-function withoutPodList(_: string, value: unknown): unknown {
+/** A replacer that leaves out what pods have gained: the stop hook, and the list of pods. */
+function withoutAdditions(key: string, value: unknown): unknown {
+  if (key === "lifecycle") return undefined;
   if (!Array.isArray(value) || value.length === 0) return value;
   const added = ["HOLDFAST_PODS_FILE", "expected-pods"];
   const rest = value.filter(({ name = "" }: { name?: string }) => !added.includes(name));
@@ -189,7 +190,7 @@ describe("subchart", { skip }, () => {
       const all = await render(chart, { ...values, image: { tag: "same" } });
       const objects = [...all].filter(([name]) => !/^ConfigMap .*-pods$/.test(name));
       // An error message of the start script names a page that has moved.
-      return JSON.stringify(objects, withoutPodList).replace(/docs\/\w+\/kubernetes.md/, "");
+      return JSON.stringify(objects, withoutAdditions).replace(/docs\/\w+\/kubernetes.md/, "");
     };
     for (const values of [
       {},
