@@ -53,6 +53,19 @@ inBothModes(
 );
 
 inBothModes(
+  "restore of one host: with the default name and peer URL, and it is chosen → the others join it",
+  [],
+  async (scene) => {
+    const [, , h3] = scene.hosts;
+    await restoreOne(scene, []);
+    scene.start(h3);
+    await h3.server.says(/it was restored from a backup, but/);
+    await keepDataOf(h3.directory);
+    await scene.whole(["/common"]);
+  },
+);
+
+inBothModes(
   "restore of one host: it serves once its cluster stops, and that returns → the majority serves, until the other side is chosen",
   [],
   async (scene) => {

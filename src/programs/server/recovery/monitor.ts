@@ -136,7 +136,11 @@ export class RecoveryMonitor {
       ...row,
       id: formatId(row.id),
     }));
-    const members = withOwnAddress(member.members.length > 0 ? member.members : known, config);
+    const listed = member.members.length > 0 ? member.members : known;
+    // Report the real address, or a cluster that still lists this host would take it for a copy.
+    const members = hasPlaceholderUrl(listed, config)
+      ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
+      : listed;
     return {
       name: config.name,
       peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? config.advertisePeerUrls,
@@ -260,11 +264,13 @@ export class RecoveryMonitor {
       return;
     logger.info("changing the members for a host that joins the chosen side", step);
     this.#isChanging = true;
-    void promised((waiter) =>
-      step.kind === "add"
-        ? fleet.addLearner(step.peerUrls, waiter)
-        : fleet.remove(parseId(step.id), waiter),
-    )
+    void promised((waiter) => {
+      // The host that joins must be able to reach this member.
+      if (hasPlaceholderUrl(this.member.members(), config))
+        fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
+      else if (step.kind === "add") fleet.addLearner(step.peerUrls, waiter);
+      else fleet.remove(parseId(step.id), waiter);
+    })
       .catch((error: unknown) => this.#failed(error))
       .finally(() => (this.#isChanging = false));
   }
@@ -308,15 +314,14 @@ export class RecoveryMonitor {
   }
 }
 
-/**
- * A restore without a peer URL registers a placeholder for its only member. Replaces that with the
- * host's address, so that a cluster that still lists the host does not take it for a copy.
- */
-function withOwnAddress(
-  members: readonly MemberRow[],
+/** Whether the only member is listed at the default peer URL, although its host has another. */
+function hasPlaceholderUrl(
+  members: readonly Pick<MemberRow, "peerUrls">[],
   { advertisePeerUrls }: ServerConfig,
-): readonly MemberRow[] {
-  const [only, second] = members;
-  if (second !== undefined || only?.peerUrls.join() !== DEFAULT_PEER_URL) return members;
-  return [{ ...only, peerUrls: [...advertisePeerUrls] }];
+): boolean {
+  return (
+    members.length === 1 &&
+    members[0]?.peerUrls.join() === DEFAULT_PEER_URL &&
+    !advertisePeerUrls.includes(DEFAULT_PEER_URL)
+  );
 }
