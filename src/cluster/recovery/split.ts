@@ -101,11 +101,24 @@ function isCopyOf(a: HostFacts, b: HostFacts): boolean {
   const isElsewhere = ({ id, peerUrls }: MemberRow): boolean =>
     b.member?.members.some((row) => row.id === id && !isAt(row, peerUrls)) === true;
   // A restore derives member IDs from its flags, so two restores can give different hosts one ID.
-  const hasCopiedIds = [a, b].every(({ member }) => member?.isJustRestored !== true);
+  const hasCopiedIds =
+    isSameCluster(a.cluster, b.cluster) ||
+    descendsFrom(a, b) ||
+    descendsFrom(b, a) ||
+    succeedOneCluster(a, b);
   return (
     [a, b].some(isTakenForCopy) ||
     (hasCopiedIds && a.member?.members.some(isElsewhere) === true) ||
     !(lists(a, b) || lists(b, a) || succeedOneCluster(a, b))
+  );
+}
+
+/** Whether the cluster of `host` was recovered from that of `other`, or from a copy of it. */
+function descendsFrom(host: HostFacts, other: HostFacts): boolean {
+  return (
+    succeeds(host, other.cluster) ||
+    isRecoveredFrom(host, other) ||
+    isSameCluster(host.member?.record?.copiedFrom, other.cluster)
   );
 }
 

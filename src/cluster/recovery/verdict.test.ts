@@ -48,10 +48,9 @@ test("verdictOn: a restored host → is fenced before it leads, unless the other
 
 test("verdictOn: a restored host has the ID of another host's member → is no copy, and is fenced", () => {
   const members = [{ ...rows("c")[0], id: "a" }];
-  assert.equal(
-    fenced(A, B, alone("c", { isJustRestored: true, id: "a", leader: "a", members })),
-    "c",
-  );
+  for (const isJustRestored of [true, false]) {
+    assert.equal(fenced(A, B, alone("c", { isJustRestored, id: "a", leader: "a", members })), "c");
+  }
 });
 
 test("verdictOn: a member was forced to run alone → the majority that it removed is fenced", () => {
