@@ -74,12 +74,15 @@ test("nextAddress: moves off an address that is gone, and never to loopback", as
   }
 });
 
-test("nextAddress: an address in --join appears late → moves to it, unless its own is listed too", async () => {
-  const [other, late] = ["198.51.100.1", "192.0.2.1"];
-  const withBoth = { ...hostAt(other), hasAddress: (one: string) => [other, late].includes(one) };
-  assert.equal(await nextAddress(other, join(`${late},other`), hostAt(other)), undefined);
-  assert.equal(await nextAddress(other, join(`${late},other`), withBoth), late);
-  assert.equal(await nextAddress(late, join(`${late},other`), withBoth), undefined);
-  assert.equal(await nextAddress(other, join(`${late},${other}`), withBoth), undefined);
-  assert.equal(await nextAddress(other, join("late,other"), withBoth), undefined);
+test("nextAddress: an address in --join appears late → moves to it, unless it is a floating one", async () => {
+  const [first, late] = ["198.51.100.1", "192.0.2.1"];
+  const hasAddress = (one: string) => [first, late].includes(one);
+  const [routed, floating] = [late, first].map((source) => ({ ...hostAt(source), hasAddress }));
+  assert.equal(await nextAddress(first, join(`${late},other`), hostAt(first)), undefined);
+  assert.equal(await nextAddress(first, join(`${late},other`), routed), late);
+  assert.equal(await nextAddress(late, join(`${late},other`), routed), undefined);
+  assert.equal(await nextAddress(first, join(`${late},${first},other`), routed), undefined);
+  assert.equal(await nextAddress(first, join(`${late},unresolved,other`), routed), undefined);
+  assert.equal(await nextAddress(first, join(`${late},other`), floating), undefined);
+  assert.equal(await nextAddress(first, join(late), routed), undefined);
 });

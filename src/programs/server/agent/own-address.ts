@@ -129,19 +129,34 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
 }
 
 /**
- * Returns a new address to advertise, or undefined if there is no better one. It replaces `current`
- * if the host no longer has it, if it is a loopback address, or if --join lists another address of
- * this host instead, as when an interface comes up late. A change of routes alone does not count.
+ * Returns the address in --join through which this host has begun to reach the others, as when its
+ * interface comes up late. A floating address does not count, since no route starts from it.
+ */
+async function lateAddress(
+  current: string,
+  join: readonly JoinEntry[],
+  network: Network,
+): Promise<string | undefined> {
+  const { targets, failures } = await resolve(join, network);
+  const listed = listedAmong(targets, network);
+  if (failures.length > 0 || listed.length === 0 || listed.includes(current)) return undefined;
+  const others = targets.filter((target) => !network.hasAddress(canonical(target)));
+  const sources = await Promise.all(others.map((target) => network.sourceFor(target)));
+  return listed.find((address) => sources.includes(address));
+}
+
+/**
+ * Returns a new address to advertise if the host no longer has `current`, if `current` is a
+ * loopback address, or if the host's address in --join has come up late. Returns undefined if there
+ * is no better address. A change of routes alone does not change the address.
  */
 export async function nextAddress(
   current: string,
   join: readonly JoinEntry[],
   network: Network,
 ): Promise<string | undefined> {
-  if (!isLoopback(current) && network.hasAddress(current)) {
-    const listed = listedAmong((await resolve(join, network)).targets, network);
-    return listed.includes(current) ? undefined : listed[0];
-  }
+  if (!isLoopback(current) && network.hasAddress(current))
+    return await lateAddress(current, join, network);
   try {
     const address = await addressToward(join, network);
     return address === current || isLoopback(address) ? undefined : address;

@@ -138,10 +138,16 @@ function watchAddress(config: ServerConfig, logger: Logger, restart: () => void)
     logger.warn("this host's address has changed; restarting", { from, to });
     restart();
   };
+  let isChecking = false;
   return systemTimers.every(DNS_PERIOD_MS, () => {
-    check().catch((error: unknown) =>
-      logger.warn("cannot check this host's address", { error: errorText(error) }),
-    );
+    // Lookups must not pile up while DNS hangs.
+    if (isChecking) return;
+    isChecking = true;
+    check()
+      .catch((error: unknown) =>
+        logger.warn("cannot check this host's address", { error: errorText(error) }),
+      )
+      .finally(() => (isChecking = false));
   });
 }
 
