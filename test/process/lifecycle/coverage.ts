@@ -1,7 +1,7 @@
 /** Which features have run together, which have met which step, and which cells have run. */
 import { Prng } from "#base";
 import { active, type Program, randomSetup, type Setup } from "./features.ts";
-import { possibleSteps } from "./steps.ts";
+import { formsOf, possibleSteps } from "./steps.ts";
 
 export function featurePairs(setup: Setup): string[] {
   const names = active(setup).sort();
@@ -22,8 +22,18 @@ export function cellsOf(step: string): string[] {
   return [...new Set([rowOf(step), step])];
 }
 
+/**
+ * Whether the step tests the current program. On etcd or an earlier release, only the steps that
+ * begin there do, such as an upgrade.
+ */
+export function isOfCurrent(setup: Setup, step: string): boolean {
+  if (setup.program === "current") return true;
+  return !formsOf(step.split("=")[0]!, { ...setup, program: "current" }).includes(step);
+}
+
 /** Everything that a step covers when it is taken on this cluster. */
 export function coveredBy(setup: Setup, step: string): string[] {
+  if (!isOfCurrent(setup, step)) return [];
   return [...cellsOf(step), ...stepPairs(setup, step), ...featurePairs(setup)];
 }
 

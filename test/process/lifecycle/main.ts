@@ -9,6 +9,7 @@ import {
   coverageReport,
   coveredBy,
   featurePairs,
+  isOfCurrent,
   lineOf,
   mostNovel,
   parseCoverage,
@@ -121,7 +122,9 @@ function startOf(row: string, random: Prng): { setup: Setup; step: string } {
   const starts: { setup: Setup; step: string }[] = [];
   while (starts.length < 3) {
     const setup = randomSetup(random);
-    const fitting = possibleSteps(setup).filter((step) => rowOf(step) === row);
+    const fitting = possibleSteps(setup).filter(
+      (step) => rowOf(step) === row && isOfCurrent(setup, step),
+    );
     if (fitting.length > 0) starts.push({ setup, step: random.pick(fitting) });
   }
   const distanceOf = (setup: Setup): number =>
@@ -163,7 +166,7 @@ function follower({ setup: first }: Plan): (event: Event) => void {
     if (passed?.codes.length) console.log(`${seconds}    health named ${passed.codes.join(", ")}`);
     taken = step ?? taken;
     if (passed === undefined) return;
-    if (taken !== undefined) {
+    if (taken !== undefined && isOfCurrent(setup, taken)) {
       for (const each of coveredBy(setup, taken)) covered.add(each);
       if (flags.coverage) appendFileSync(flags.coverage, lineOf(commit, setup, taken));
     }

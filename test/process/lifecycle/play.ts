@@ -6,7 +6,7 @@ import { json } from "node:stream/consumers";
 import { crc32 } from "node:zlib";
 import { Prng } from "#base";
 import { check } from "./checks.ts";
-import { cellsOf, coveredBy, mostNovel, rowOf, stepPairs } from "./coverage.ts";
+import { cellsOf, coveredBy, isOfCurrent, mostNovel, rowOf, stepPairs } from "./coverage.ts";
 import { bootstrap, setupOf } from "./procedures.ts";
 import type { Event, Plan } from "./runs.ts";
 import { Violation } from "./shell.ts";
@@ -24,7 +24,8 @@ const site = new Site(plan.setup, emit);
 function stepFrom(rows: readonly string[]): string | undefined {
   const setup = setupOf(site);
   const wanted = (step: string) => rows.includes(rowOf(step)) && !covered.has(rowOf(step));
-  const byRow = [...Map.groupBy(possibleSteps(setup).filter(wanted), rowOf).values()];
+  const steps = possibleSteps(setup).filter((step) => wanted(step) && isOfCurrent(setup, step));
+  const byRow = [...Map.groupBy(steps, rowOf).values()];
   if (byRow.length > 0) return random.pick(random.pick(byRow));
   if (!possibleSteps({ ...setup, program: "current" }).some(wanted)) return undefined;
   return setup.program === "etcd" ? "migrate" : "upgrade";

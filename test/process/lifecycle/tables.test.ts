@@ -68,10 +68,12 @@ test("coverage: every step has a row", () => {
 });
 
 test("coverage file: a line covers its row, its cell, and the features that were active", () => {
-  const setup = { program: "0.2.0", members: 3, features: ["fleet", "auth", "quotas"] } as const;
+  const setup = { program: "current", members: 3, features: ["fleet", "auth"] } as const;
   const lines = [
     lineOf("abc", setup, "fail-clock=clock/ahead/leader/start"),
-    lineOf("abd", { ...setup, features: [] }, "grow"),
+    lineOf("abd", { program: "0.2.0", members: 3, features: ["quotas"] }, "upgrade"),
+    // This says nothing about the current program.
+    lineOf("abd", { program: "0.2.0", members: 3, features: [] }, "grow"),
   ];
   assert.deepEqual([...parseCoverage(lines.join(""))].sort(), [
     "auth + fleet",
@@ -79,7 +81,7 @@ test("coverage file: a line covers its row, its cell, and the features that were
     "fail-clock with fleet",
     "fail-clock=clock/ahead",
     "fail-clock=clock/ahead/leader/start",
-    "grow",
+    "upgrade",
   ]);
   assert.throws(() => parseCoverage("grow with auth\n"), /malformed line/);
 });
