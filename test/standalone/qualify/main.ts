@@ -14,7 +14,7 @@ import { availableParallelism, constants, setPriority } from "node:os";
 import { join, resolve } from "node:path";
 import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
-import { commitUnderTest, RECORDS } from "../../support/harness/commit.ts";
+import { commitUnderTest, DIRTY, RECORDS } from "../../support/harness/commit.ts";
 import { ROOT } from "../../support/harness/process.ts";
 import {
   reasonNotToResume,
@@ -266,7 +266,9 @@ await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn));
 await runInTurn(IDLE_STAGES);
 
 const results = names.map((name) => attemptsAt(name).at(-1)?.result);
-const verdict = verdictOf(subject, results);
+// Stages read the work tree as they run, so it must not have changed meanwhile.
+const tested = commitUnderTest() === commit ? subject : { ...subject, commit: commit + DIRTY };
+const verdict = verdictOf(tested, results);
 const title = flags.resume ? `${verdict}, resumed` : verdict;
 const report = `# Qualification of Holdfast ${HOLDFAST_VERSION}: ${title}
 

@@ -28,6 +28,7 @@ test("qualification: is clean only if all stages pass on a commit with its own s
   assert.equal(verdictOf(subject, ["FAILED", undefined]), "FAILED");
   assert.equal(verdictOf(subject, ["passed", undefined]), "incomplete");
   assert.equal(verdictOf(subject, ["passed", "interrupted"]), "incomplete");
+  assert.equal(verdictOf({ ...subject, hours: 0.5 }, ["passed"]), "incomplete");
   const next = { ...subject, commit: "ee65f2ab0000" };
   assert.equal(verdictOf(next, ["passed"]), "passed with a chosen seed");
   const dirty = { ...subject, commit: `${commit}-dirty` };

@@ -45,7 +45,7 @@ export function reasonNotToResume(before: Subject, now: Subject): string | undef
 
 /**
  * Each candidate has a seed of its own. If candidates shared one, fixes would turn the random runs
- * into regression tests. If a candidate could draw again, a rare failure could be passed over.
+ * into regression tests.
  */
 export function seedOf(commit: string): number {
   return 1_000_000 + Number.parseInt(commit.slice(0, 7), 16);
@@ -53,11 +53,11 @@ export function seedOf(commit: string): number {
 
 /** The report's verdict, from each stage's last result. Only `clean` permits a release. */
 export function verdictOf(
-  { commit, seed }: Subject,
+  { commit, hours, seed }: Subject,
   results: readonly (Attempt["result"] | undefined)[],
 ): string {
   if (results.includes("FAILED")) return "FAILED";
-  if (results.some((result) => result !== "passed")) return "incomplete";
+  if (hours < 1 || results.some((result) => result !== "passed")) return "incomplete";
   if (commit.endsWith(DIRTY)) return "passed with uncommitted changes";
   return seed === seedOf(commit) ? "clean" : "passed with a chosen seed";
 }
