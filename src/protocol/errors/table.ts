@@ -239,7 +239,10 @@ const rows = {
   InvalidAuthToken: [Code.UNAUTHENTICATED, "etcdserver: invalid auth token"],
   /** The change would lock `root` out, or the key range is empty. */
   InvalidAuthMgmt: [Code.INVALID_ARGUMENT, "etcdserver: invalid auth management"],
-  /** Users or roles have changed since the token was issued. Authenticate again. */
+  /**
+   * The user's password has changed since the token was issued, or users or roles changed during
+   * the request. For a token from etcd, any change to them counts. Authenticate again.
+   */
   AuthOldRevision: [Code.INVALID_ARGUMENT, "etcdserver: revision of auth store is old"],
   /** The user has no password, and must authenticate with a client certificate. */
   NoPasswordUser: [
