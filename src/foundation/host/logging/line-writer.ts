@@ -1,6 +1,6 @@
 import { fstat, ftruncate, write } from "node:fs";
 import { promisify } from "node:util";
-import { type LineSink, sleep, waitAtMost, yieldToLoop } from "#io";
+import { type LineSink, sleep, type Timer, waitAtMost, yieldToLoop } from "#io";
 import type { LogFile } from "./log-file.ts";
 import { unblockOutput } from "./print.ts";
 import { holdingTimers, systemTimers } from "../system/timers.ts";
@@ -9,6 +9,8 @@ const NEWLINE = 0x0a;
 const EAGAIN_WAIT_MS = 10;
 /** An output that accepts no line for this long is reported as failing. */
 const STALL_MS = 20_000;
+/** How soon a file that could not be reopened or rotated is tried again, if no line comes. */
+const RECHECK_MS = 5_000;
 
 /** All open writers whose target is a LogFile. */
 const fileWriters = new Set<LineWriter>();
@@ -50,6 +52,7 @@ export class LineWriter implements LineSink {
   #progressMs = 0;
   #isClosed = false;
   #isReopenDue = false;
+  #recheck: Timer | undefined;
 
   constructor(target: number | LogFile, backlogBytesMax: number, options: LineWriterOptions = {}) {
     this.#target = target;
@@ -99,6 +102,7 @@ export class LineWriter implements LineSink {
   async close(limitMs: number): Promise<number> {
     await this.flush(limitMs);
     this.#isClosed = true;
+    this.#recheck?.cancel();
     fileWriters.delete(this);
     const target = this.#target;
     // Close the file only after the pending write, which may be stuck and still use the descriptor.
@@ -126,6 +130,10 @@ export class LineWriter implements LineSink {
       }
     } while (!this.#isClosed && (this.pendingBytes > 0 || this.#isReopenDue));
     this.#writing = undefined;
+    this.#recheck?.cancel();
+    // An idle host may write no line for hours, and would go on reporting a fault that is gone.
+    if (this.rotationError !== undefined && !this.#isClosed)
+      this.#recheck = systemTimers.after(RECHECK_MS, () => this.reopen());
   }
 
   /** Writes the batch. If that fails, the batch keeps the lines that were not written whole. */

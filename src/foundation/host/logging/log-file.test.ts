@@ -227,6 +227,19 @@ test("log: a file cannot be opened → open rejects, and the logger has a proble
   assert.match(readFileSync(path, "utf8"), /"kept"/);
 });
 
+test("log: a file cannot be reopened, and then can → the problem ends without another line", async (t) => {
+  const directory = join(temporary(t), "logs");
+  mkdirSync(directory);
+  const logger = openLog({ level: "info", format: "json", outputs: [join(directory, "a.log")] });
+  await logger.open();
+  renameSync(directory, `${directory}.away`);
+  logger.info("reopens the file");
+  await poll("the problem", () => logger.outputProblem !== undefined);
+  await logger.flush();
+  renameSync(`${directory}.away`, directory);
+  await poll("the recovery", () => logger.outputProblem === undefined);
+});
+
 test("rotation: the clock jumps ahead → no backup is deleted by age", async (t) => {
   const directory = temporary(t);
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 86_400_000 });
