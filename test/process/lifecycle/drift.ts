@@ -140,6 +140,7 @@ const ROWS: Readonly<Record<string, Drift>> = {
     applies: (setup) => ownCa(setup) && toleratesLoss(setup),
     flags:
       "--peer-cert-file= --peer-key-file= --peer-client-cert-file= --peer-client-key-file= --peer-auto-tls",
+    also: ["peer-port-open"],
     isCutOff: true,
   },
   "peer-trusted-ca-file": keepsOldCa("peer-trusted.pem"),
@@ -208,12 +209,12 @@ async function drift(site: Site, host: number, name: string, row: Drift): Promis
     if (changes !== undefined) await site.restart(host);
   };
   const serving = site.hosts.filter((each) => !isCutOff || each !== host);
-  if (isCutOff)
-    return { codes: CUT_OFF, also: SETTINGS, about: `h${host}`, victim: host, serving, byHand };
+  const also = [...SETTINGS, ...(row.also ?? [])];
+  if (isCutOff) return { codes: CUT_OFF, also, about: `h${host}`, victim: host, serving, byHand };
   const about = codes === undefined ? `--${name.split(":")[0]}` : `h${host}`;
   return {
     codes: codes ?? SETTINGS,
-    also: [...SETTINGS, ...(row.also ?? [])],
+    also,
     about,
     victim: host,
     serving,
