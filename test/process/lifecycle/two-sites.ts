@@ -118,6 +118,8 @@ async function cutSwitchover(site: Site, variant: string, random: Prng): Promise
   }
   return {
     codes: ["replica-lagging", "replica-unreachable", "never-started", ...CUT_OFF],
+    // By hand, a promoted host has --replica until a later step restarts it.
+    also: has(site, "fleet") ? [] : ["replica-votes"],
     // A fleet must also bear that each site takes the other's hosts for dead.
     seconds: has(site, "fleet") && random.chance(0.5) ? DEAD_AFTER_SECONDS + 10 : 10,
     byHand: () => site.sh("host split").then(finish),
