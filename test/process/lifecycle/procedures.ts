@@ -275,6 +275,8 @@ export async function removeMember(
   await site.sh(`host may-exit h${host}`);
   const remove = command(section, "member remove", { [EXAMPLE_ID]: await site.idOf(host) });
   await site.retry(`${site.endpoints([other])} ${remove}`, NOT_YET);
+  // It exits by itself, after it has finished its clients' requests.
+  if (site.program === "current") await site.until(`[ ! -e h${host}/running ]`);
   await retire(site, host);
 }
 
