@@ -193,6 +193,8 @@ export async function recoverStopped(site: Site, survivor: number): Promise<void
 /** The lost volumes were only not mounted. Their return costs the new cluster its quorum. */
 async function returnOldDisks(site: Site, survivor: number, lost: readonly number[]) {
   await takeBack(site, survivor, lost);
+  // They join as standbys, and their loss costs the quorum only once they vote.
+  for (const host of lost) await site.ready(host);
   const names = lost.map((host) => `h${host}`);
   await site.sh(
     ...names.map((name) => `host wipe ${name}`),
