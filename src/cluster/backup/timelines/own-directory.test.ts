@@ -360,6 +360,27 @@ test("OwnDirectory: a cluster with the same cluster ID that started empty is not
   await assert.rejects(locatePlan(empty.location, {}), /unrelated cluster incarnations/);
 });
 
+test("OwnDirectory: the uploader lacks the log of the backups from before the incarnation → linked only if it has imported writes", async () => {
+  for (const isImported of [true, false]) {
+    const before = new Fixture(await FakeMember.empty(), SETTINGS);
+    before.member.incarnation = undefined;
+    await before.member.write(30);
+    await before.pass(35_000);
+    before.killService();
+    const repaired = await FakeMember.open(2);
+    await repaired.write(50);
+    repaired.firstIndex = repaired.position.applied.index;
+    const spans = [{ name: "abc", index: repaired.firstIndex, writes: 10 }];
+    const current = { spans, waived: [], unnamedUpTo: isImported ? 40 : 0, revision: 51 };
+    Object.defineProperty(repaired, "lineageRecorder", { value: { current } });
+    const after = new Fixture(repaired, SETTINGS, before.disk);
+    after.time.advance(60_000);
+    await after.pass(2_000);
+    const names = await after.disk.list(DIRECTORY);
+    assert.equal(names.includes("continues_cdf8"), isImported);
+  }
+});
+
 function nameOf(path: string): string {
   return path.replace("/backups/", "");
 }

@@ -165,8 +165,11 @@ export class OwnDirectory {
     if (source.incarnation === undefined) return;
     const incarnation = formatId(source.clusterId);
     const found = await this.#list(incarnation, (await location.store.list("")).directories);
-    for (const { number, match } of found ?? []) {
-      if (match !== "same" && match !== "plausible") continue;
+    const { unnamedUpTo } = source.lineageRecorder.current;
+    for (const { number, match, lastIndex } of found ?? []) {
+      // A repaired member lacks the log from that time. Its store then has the writes that were
+      // imported from etcd, which a cluster that started empty does not.
+      if (match === "forked" || (match === "unknown" && lastIndex > unnamedUpTo)) continue;
       const timeline = nameTimeline({ incarnation, number });
       await writeMarker(location.store, directory, { relation: "continues", timeline });
     }
