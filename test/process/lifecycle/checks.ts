@@ -80,6 +80,8 @@ function findingsOf(site: Site, health: Health, awaited: readonly string[] = [])
     ...OF_THE_MACHINE,
     ...(chosen ? ["peer-port-plain", "peer-port-open"] : []),
     ...(has(site, "zones") && site.members < 3 ? ["zone-holds-quorum"] : []),
+    // A new member replays those faster than it can record them, and says so for an hour.
+    ...(site.hasLongKeysInLog ? ["audit-log-failing"] : []),
     ...(site.program === "current" ? [] : ["partly-checked"]),
   ];
   // After a switchover the settings are changed, but a host has its old flag until its next start.

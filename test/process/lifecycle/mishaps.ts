@@ -373,6 +373,7 @@ export const MISHAPS: Steps = {
         const success = Array.from({ length: 100 }, (_, n) => ({ put: { key: keyOf(n) } }));
         return to.call(METHODS.txn, { success });
       });
+      site.hasLongKeysInLog = true;
       const byHand = () => site.sh("holdfast ctl del /junk/ --prefix");
       // A compaction keeps the keys that were deleted at its own revision.
       return {

@@ -68,6 +68,8 @@ export class Site extends Shell implements Setup {
   token = 1;
   /** The number of writes that the last check found on all members and in the backups. */
   safeWrites = 0;
+  /** The Raft log has had a flood of long keys, which the audit log quotes. */
+  hasLongKeysInLog = false;
   bucket: Bucket | undefined;
   readonly application = new Application();
   #hostMax = 0;
