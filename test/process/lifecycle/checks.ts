@@ -80,13 +80,15 @@ function findingsOf(site: Site, health: Health, awaited: readonly string[] = [])
     ...OF_THE_MACHINE,
     ...(chosen ? ["peer-port-plain", "peer-port-open"] : []),
     ...(has(site, "zones") && site.members < 3 ? ["zone-holds-quorum"] : []),
-    // A new member replays those faster than it can record them, and says so for an hour.
-    ...(site.hasLongKeysInLog ? ["audit-log-failing"] : []),
     ...(site.program === "current" ? [] : ["partly-checked"]),
   ];
   // After a switchover the settings are changed, but a host has its old flag until its next start.
   const current = findings.filter(({ parameters }) => parameters?.["setting"] !== "--voter-zones");
-  return current.filter(({ state }) => awaited.includes(state) || !explained.includes(state));
+  // A new member replays long keys faster than it can record them, and says so for an hour.
+  const isOfReplay = ({ state, problem }: Finding): boolean =>
+    site.hasLongKeysInLog && state === "audit-log-failing" && /lost since the member/.test(problem);
+  const isExplained = (one: Finding): boolean => explained.includes(one.state) || isOfReplay(one);
+  return current.filter((one) => awaited.includes(one.state) || !isExplained(one));
 }
 
 function describe(findings: readonly Finding[]): string {
