@@ -69,6 +69,7 @@ test("diagnose: an output path is read-only → the advice covers systemd's sand
     const adviceFor = (cause: string) =>
       diagnose(state, { name: "m1", cause, isPathUnusable: true }).action;
     assert.match(adviceFor("EROFS: read-only file system"), /ReadWritePaths=.*restart/, state);
+    assert.doesNotMatch(adviceFor("EROFS: read-only file system"), /by (itself|themselves)/, state);
     assert.doesNotMatch(adviceFor("EACCES: permission denied"), /restart/, state);
   }
 });

@@ -343,9 +343,13 @@ export const RESOURCE_STATES = {
       `its audit log fails: ${cause}`,
       "changes and denials go unrecorded on this member",
       (isPathUnusable === true
-        ? unlessReadOnly(cause, "create the audit log's directory, and let the member write to it")
-        : "free space on the audit log's disk, or start or speed up its reader") +
-        "; writing resumes by itself, but after lost lines this finding stays for an hour",
+        ? unlessReadOnly(
+            cause,
+            "create the audit log's directory, and let the member write to it; writing resumes " +
+              "by itself",
+          )
+        : "free space on the audit log's disk, or start or speed up its reader; writing resumes " +
+          "by itself") + "; after lost lines this finding stays for an hour",
     ),
   /** The audit log is being written, but cannot be rotated. */
   "audit-log-not-rotated": ({ cause }: Facts<{ cause: string }>) =>
