@@ -167,14 +167,19 @@ function remedyOfElections(site: Site, ...more: string[]): (health: Health) => P
   };
 }
 
-/** Throws unless each host takes a write soon. */
-async function checkServing(site: Site, hosts: readonly number[]): Promise<void> {
+/** Throws unless each host takes a write soon, or is excused after it has failed to. */
+async function checkServing(
+  site: Site,
+  hosts: readonly number[],
+  isExcused: (host: number) => Promise<boolean>,
+): Promise<void> {
   for (const host of hosts) {
     for (const since = performance.now(); ; await sleep(1_000)) {
       using connection = site.connect(host);
       const error = await connection.put("/probe").then(() => undefined, errorText);
       if (error === undefined) break;
       if (performance.now() - since < GRACE_SECONDS * 1_000) continue;
+      if (await isExcused(host)) break;
       throw new Violation("the cluster serves during the mishap", `h${host}: ${error}`);
     }
   }
@@ -268,11 +273,11 @@ async function remedy(site: Site, mishap: Mishap, all: readonly Mishap[]): Promi
   site.tunnel = undefined;
   // While an earlier mishap lasted, a standby may have replaced the voter that it struck.
   const struck = all.slice(0, all.indexOf(mishap)).map(({ about }) => about);
-  const mayBeReplaced = (host: number) => has(site, "standby") && struck.includes(`h${host}`);
-  await checkServing(
-    site,
-    (mishap.serving ?? []).filter((host) => !mayBeReplaced(host)),
-  );
+  await checkServing(site, mishap.serving ?? [], async (host) => {
+    if (!has(site, "standby") || !struck.includes(`h${host}`)) return false;
+    const { members = [] } = await site.health();
+    return members.length >= site.members && members.every(({ name }) => name !== `h${host}`);
+  });
   await mishap.byHand?.(naming);
   // Commands may name the present revision, so they are read after the work by hand.
   if (naming.some(({ commands }) => commands)) await runCommands(site, await site.health(), named);
