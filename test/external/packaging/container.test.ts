@@ -197,7 +197,8 @@ describe("container image", { skip }, () => {
     assert.deepEqual(printed.replaceAll("/opt/holdfast/", "").split("\n"), [
       ...["65532", "65532 700", "/var/lib/holdfast"],
       ...["etcd", "etcdctl", "etcdutl", "flanneld", "holdfast", "node"],
-      ...["bin/", "deploy/", "dist/", "docs/", "examples/", "node_modules/", "runtime/"],
+      ...["bin/", "deploy/", "dist/", "docs/", "examples/", "libexec/"],
+      ...["node_modules/", "runtime/"],
     ]);
   });
 
