@@ -120,7 +120,9 @@ test("subchart page: a parent chart under a real kubelet", { skip: whyNoNode() }
   );
 
   await step("uninstall and install → the same data and secrets", async () => {
-    await node.sh("helm uninstall shop --wait --cascade foreground");
+    // Helm 4's --wait can end before it has seen the resources, and then fails because they exist.
+    await node.sh(`helm uninstall shop --cascade foreground
+      kubectl wait --for=delete --timeout 5m statefulset/shop-holdfast deployment/shop`);
     await setValues(withTls);
     await node.sh(page("Install"));
     assert.deepEqual(await secrets(), first);
