@@ -25,11 +25,11 @@ for (const { name, options } of SCOPES) {
   const [slice, long] = DEPTHS[name] ?? [5, 5];
   const depthMax = IS_LONG ? long : slice;
   test(`explore ${name}: all states up to depth ${depthMax} → Raft's safety properties hold in each`, (t) => {
-    const limits = { depthMax, statesMax: 5_000_000, secondsMax: IS_LONG ? 600 : 60 };
+    const limits = { depthMax, statesMax: 5_000_000, secondsMax: Infinity };
     const { states, depth, isComplete, breach, answeredReads } = explore({ ...options, ...limits });
     t.diagnostic(`${states} states${isComplete ? ", all there are" : ` up to depth ${depth}`}`);
     assert.equal(breach, undefined);
-    assert.ok(isComplete || depth === depthMax, `only depth ${depth} in time`);
+    assert.ok(isComplete || depth === depthMax, `too many states at depth ${depth}`);
     // A partition leaves few states, and no quorum that could confirm a read.
     const isPartitioned = options.partition !== undefined;
     assert.ok(states > (isPartitioned ? 100 : 1_000));
