@@ -4,16 +4,20 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import type { Host } from "../fleet/harness.ts";
-import { inBothModes, type Scene } from "./scene.ts";
+import { inBothModes, type Scene, walOf } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
-async function restoreOne(scene: Scene, members = [scene.hosts[2]]): Promise<void> {
+async function restoreOne(
+  scene: Scene,
+  members = [scene.hosts[2]],
+  flags: string[] = [],
+): Promise<void> {
   const [h1, , h3] = scene.hosts;
   const file = await scene.snapshot(h1);
   await scene.put(h1, "/later");
   await h3.kill();
   scene.wipe(h3);
-  scene.restore(h3, file, members);
+  scene.restore(h3, file, members, [`--wal-dir=${walOf(h3)}`, ...flags]);
   await scene.ready(h1);
 }
 
@@ -51,6 +55,27 @@ inBothModes(
     await scene.whole(["/common", "/later"]);
   },
 );
+
+for (const [wrong, urlOf] of Object.entries({
+  "a tutorial's": () => "https://127.0.0.1:2380",
+  "another host's": ({ hosts }: Scene) => hosts[0].peerUrl,
+})) {
+  inBothModes(
+    `restore of one host: with ${wrong} peer URL → it refuses clients, and joins once its cluster is chosen`,
+    ["no agents"],
+    async (scene) => {
+      const [h1, , h3] = scene.hosts;
+      const url = urlOf(scene);
+      const flags = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
+      await restoreOne(scene, [], flags);
+      scene.start(h3);
+      await h3.server.says(/it was restored from a backup, but/);
+      await scene.assertRefuses(h3);
+      await keepDataOf(h1.directory);
+      await scene.whole(["/common", "/later"]);
+    },
+  );
+}
 
 inBothModes(
   "restore of one host: with the default name and peer URL, and it is chosen → the others join it",

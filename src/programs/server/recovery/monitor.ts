@@ -24,7 +24,6 @@ import {
   isAt,
   isUnlisted,
   lineageFields,
-  type MemberRow,
   nextSeatStep,
   parseId,
   seatOf,
@@ -35,6 +34,7 @@ import {
 import { type Finding, relationsOf } from "#runbook";
 import { object, parseAs, string } from "#schema";
 import type { ServerConfig } from "../config/config.ts";
+import { hostOf, isLoopback } from "../agent/join-addresses.ts";
 import type { PeerFacts } from "./peer-facts.ts";
 import type { ReplacedFile } from "./replaced-file.ts";
 
@@ -45,8 +45,6 @@ const CALM_TIMEOUTS = 10;
  * running cluster dials its members' addresses every 100 ms.
  */
 const CALLERS_WAIT_MS = 300;
-/** The peer URL that `snapshot restore` registers if it is given none. */
-const DEFAULT_PEER_URL = "http://localhost:2380";
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
 export interface MonitorOptions {
@@ -68,6 +66,7 @@ export class RecoveryMonitor {
   #round: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
   #next: { readonly timer: Timer; readonly atMs: number } | undefined;
+  #hasWrongUrl = false;
   #isChanging = false;
   #isClosed = false;
 
@@ -138,9 +137,10 @@ export class RecoveryMonitor {
     }));
     const listed = member.members.length > 0 ? member.members : known;
     // Report the real address, or a cluster that still lists this host would take it for a copy.
-    const members = hasPlaceholderUrl(listed, config)
-      ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
-      : listed;
+    const members =
+      this.#hasWrongUrl && listed.length === 1
+        ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
+        : listed;
     return {
       name: config.name,
       peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? config.advertisePeerUrls,
@@ -190,12 +190,30 @@ export class RecoveryMonitor {
    * are preferred if they lead to this process.
    */
   async peerUrls(): Promise<readonly string[]> {
+    const { peerUrls } = this.report();
+    return (await this.#areOwn(peerUrls)) ? peerUrls : this.#options.config.advertisePeerUrls;
+  }
+
+  async #areOwn(peerUrls: readonly string[]): Promise<boolean> {
     const { config, peers } = this.#options;
-    const self = this.report();
-    if (isAt(self, config.advertisePeerUrls)) return self.peerUrls;
-    const checks = await Promise.allSettled(self.peerUrls.map((url) => peers.leadsHere(url)));
-    const isListed = checks.some((check) => check.status === "fulfilled" && check.value);
-    return isListed ? self.peerUrls : config.advertisePeerUrls;
+    if (isAt({ peerUrls }, config.advertisePeerUrls)) return true;
+    const checks = await Promise.allSettled(peerUrls.map((url) => peers.leadsHere(url)));
+    return checks.some((check) => check.status === "fulfilled" && check.value);
+  }
+
+  /**
+   * Whether this is the only member, and other hosts cannot reach it at its registered URLs, as
+   * after a restore with default or wrong flags.
+   */
+  async #isOnlyMemberElsewhere(): Promise<boolean> {
+    const { config, peers } = this.#options;
+    const [only, ...others] = this.member.members();
+    if (only === undefined || others.length > 0 || !peers.hasCallers) return false;
+    const areLocal = (urls: readonly string[]): boolean => urls.map(hostOf).every(isLoopback);
+    // A loopback URL may lead here, but only from this host.
+    const isLocal = areLocal(only.peerUrls);
+    if (isLocal !== areLocal(config.advertisePeerUrls)) return isLocal;
+    return !(await this.#areOwn(only.peerUrls));
   }
 
   wake(timeouts = 0.5): void {
@@ -220,6 +238,8 @@ export class RecoveryMonitor {
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
+    this.#hasWrongUrl = await this.#isOnlyMemberElsewhere();
+    if (this.#isClosed) return;
     const wasRecovered = this.report().member?.record?.formerUrls !== undefined;
     const ownUrls = wasRecovered ? await this.peerUrls() : [];
     if (this.#isClosed) return;
@@ -266,8 +286,7 @@ export class RecoveryMonitor {
     this.#isChanging = true;
     void promised((waiter) => {
       // The host that joins must be able to reach this member.
-      if (hasPlaceholderUrl(this.member.members(), config))
-        fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
+      if (this.#hasWrongUrl) fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
       else if (step.kind === "add") fleet.addLearner(step.peerUrls, waiter);
       else fleet.remove(parseId(step.id), waiter);
     })
@@ -312,16 +331,4 @@ export class RecoveryMonitor {
     if (error instanceof AssertionError) return this.#options.end(error);
     this.#options.logger.warn("a step of the recovery failed", { error: errorText(error) });
   }
-}
-
-/** Whether the only member is listed at the default peer URL, although its host has another. */
-function hasPlaceholderUrl(
-  members: readonly Pick<MemberRow, "peerUrls">[],
-  { advertisePeerUrls }: ServerConfig,
-): boolean {
-  return (
-    members.length === 1 &&
-    members[0]?.peerUrls.join() === DEFAULT_PEER_URL &&
-    !advertisePeerUrls.includes(DEFAULT_PEER_URL)
-  );
 }
