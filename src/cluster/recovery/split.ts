@@ -107,10 +107,21 @@ function isCopyOf(a: HostFacts, b: HostFacts): boolean {
     descendsFrom(b, a) ||
     succeedOneCluster(a, b);
   return (
-    [a, b].some(isTakenForCopy) ||
+    isMovedCopy(a, b) ||
+    isMovedCopy(b, a) ||
     (hasCopiedIds && a.member?.members.some(isElsewhere) === true) ||
     !(lists(a, b) || lists(b, a) || succeedOneCluster(a, b))
   );
+}
+
+/**
+ * Whether `host` is taken for a copy. A restore registers whatever URL its flags give, so that URL
+ * proves nothing if the cluster of `other` lists the restored host's real address.
+ */
+function isMovedCopy(host: HostFacts, other: HostFacts): boolean {
+  const isRestoredInPlace =
+    host.member?.isJustRestored === true && host.originalAt === undefined && lists(other, host);
+  return isTakenForCopy(host) && !isRestoredInPlace;
 }
 
 /** Whether the cluster of `host` was recovered from that of `other`, or from a copy of it. */

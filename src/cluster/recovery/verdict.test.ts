@@ -53,6 +53,17 @@ test("verdictOn: a restored host has the ID of another host's member → is no c
   }
 });
 
+test("verdictOn: a restore registered a wrong URL → the host is fenced only at an address of its old cluster", () => {
+  const restored = (name: string, url: string): HostFacts => {
+    const members = [{ ...rows(name)[0], peerUrls: urlsOf(url) }];
+    return alone(name, { isJustRestored: true, members });
+  };
+  for (const url of ["a", "x"]) {
+    assert.equal(fenced(A, B, restored("c", url)), "c");
+    assert.equal(fenced(A, B, restored("y", url)), "");
+  }
+});
+
 test("verdictOn: a member was forced to run alone → the majority that it removed is fenced", () => {
   assert.equal(fenced(A, B, { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER }), "ab");
 });

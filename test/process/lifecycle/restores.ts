@@ -82,9 +82,16 @@ export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promis
   await addReplicas();
 }
 
-/** One host is restored while the others run. It is fenced, and joins once they are chosen. */
-export async function restoreOneHost(site: Site, host: number): Promise<void> {
-  const [name, url] = [`h${host}`, site.url(host, 2380)];
+/**
+ * One host is restored with the peer URL `url` while the others run. It is fenced, and joins once
+ * they are chosen.
+ */
+export async function restoreOneHost(
+  site: Site,
+  host: number,
+  url = site.url(host, 2380),
+): Promise<void> {
+  const name = `h${host}`;
   const kept = site.hosts.find((other) => other !== host)!;
   await site.sh(
     `${site.endpoints([kept])} ${command("backup.md: Take a snapshot", "snapshot save")}`,

@@ -134,6 +134,11 @@ const PROCEDURES: Steps = {
     applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),
     take: (site, { host }) => restoreOneHost(site, host),
   },
+  "restore-at-loopback": {
+    applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),
+    take: (site, { host }) =>
+      restoreOneHost(site, host, `http${site.tls ? "s" : ""}://127.0.0.1:2380`),
+  },
   "restore-by-etcdutl": {
     applies: (setup) => !has(setup, "fleet", "own-ca", "secret", "non-root", "quotas", "http-port"),
     take: restoreByEtcdutl,
