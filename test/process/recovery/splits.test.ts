@@ -1,5 +1,7 @@
 /** Two sides of a cluster could each serve, and only one does. */
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
@@ -76,6 +78,32 @@ for (const [wrong, urlOf] of Object.entries({
     },
   );
 }
+
+inBothModes(
+  "a copy is recovered offline at the address of a stopped member → the original keeps serving",
+  ["no agents"],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await scene.kill(h1, h3);
+    scene.wipe(h3);
+    cpSync(h1.directory, h3.directory, { recursive: true });
+    cpSync(walOf(h1), walOf(h3), { recursive: true });
+    await scene.recoverStopped(h3);
+    scene.start(h1);
+    await scene.put(h1, "/later");
+    scene.start(h3);
+    await h1.server.says(/incarnation mismatch|cluster ID mismatch/);
+    // Nothing must happen, so this outlasts several rounds of polling.
+    for (let round = 0; round < 10; round += 1) {
+      await sleep(500);
+      await scene.put(h2, "/later");
+    }
+    assert.deepEqual(
+      scene.aside().filter((name) => name !== "h3"),
+      [],
+    );
+  },
+);
 
 inBothModes(
   "restore of one host: with the default name and peer URL, and it is chosen → the others join it",

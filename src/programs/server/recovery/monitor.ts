@@ -24,6 +24,7 @@ import {
   isAt,
   isUnlisted,
   lineageFields,
+  type MemberRow,
   nextSeatStep,
   parseId,
   seatOf,
@@ -34,7 +35,6 @@ import {
 import { type Finding, relationsOf } from "#runbook";
 import { object, parseAs, string } from "#schema";
 import type { ServerConfig } from "../config/config.ts";
-import { hostOf, isLoopback } from "../agent/join-addresses.ts";
 import type { PeerFacts } from "./peer-facts.ts";
 import type { ReplacedFile } from "./replaced-file.ts";
 
@@ -45,6 +45,8 @@ const CALM_TIMEOUTS = 10;
  * running cluster dials its members' addresses every 100 ms.
  */
 const CALLERS_WAIT_MS = 300;
+/** The peer URLs that `snapshot restore` registers by default, or in tutorials. */
+const PLACEHOLDER_URLS = new Set(["http://localhost:2380", "https://127.0.0.1:2380"]);
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
 export interface MonitorOptions {
@@ -66,7 +68,8 @@ export class RecoveryMonitor {
   #round: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
   #next: { readonly timer: Timer; readonly atMs: number } | undefined;
-  #hasWrongUrl = false;
+  /** The registered peer URL, once another host has shown that it is wrong. */
+  #wrongUrl: string | undefined;
   #isChanging = false;
   #isClosed = false;
 
@@ -137,10 +140,9 @@ export class RecoveryMonitor {
     }));
     const listed = member.members.length > 0 ? member.members : known;
     // Report the real address, or a cluster that still lists this host would take it for a copy.
-    const members =
-      this.#hasWrongUrl && listed.length === 1
-        ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
-        : listed;
+    const members = this.#hasWrongUrl(listed)
+      ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
+      : listed;
     return {
       name: config.name,
       peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? config.advertisePeerUrls,
@@ -190,30 +192,12 @@ export class RecoveryMonitor {
    * are preferred if they lead to this process.
    */
   async peerUrls(): Promise<readonly string[]> {
-    const { peerUrls } = this.report();
-    return (await this.#areOwn(peerUrls)) ? peerUrls : this.#options.config.advertisePeerUrls;
-  }
-
-  async #areOwn(peerUrls: readonly string[]): Promise<boolean> {
     const { config, peers } = this.#options;
-    if (isAt({ peerUrls }, config.advertisePeerUrls)) return true;
-    const checks = await Promise.allSettled(peerUrls.map((url) => peers.leadsHere(url)));
-    return checks.some((check) => check.status === "fulfilled" && check.value);
-  }
-
-  /**
-   * Whether this is the only member, and other hosts cannot reach it at its registered URLs, as
-   * after a restore with default or wrong flags.
-   */
-  async #isOnlyMemberElsewhere(): Promise<boolean> {
-    const { config, peers } = this.#options;
-    const [only, ...others] = this.member.members();
-    if (only === undefined || others.length > 0 || !peers.hasCallers) return false;
-    const areLocal = (urls: readonly string[]): boolean => urls.map(hostOf).every(isLoopback);
-    // A loopback URL may lead here, but only from this host.
-    const isLocal = areLocal(only.peerUrls);
-    if (isLocal !== areLocal(config.advertisePeerUrls)) return isLocal;
-    return !(await this.#areOwn(only.peerUrls));
+    const self = this.report();
+    if (isAt(self, config.advertisePeerUrls)) return self.peerUrls;
+    const checks = await Promise.allSettled(self.peerUrls.map((url) => peers.leadsHere(url)));
+    const isListed = checks.some((check) => check.status === "fulfilled" && check.value);
+    return isListed ? self.peerUrls : config.advertisePeerUrls;
   }
 
   wake(timeouts = 0.5): void {
@@ -222,6 +206,33 @@ export class RecoveryMonitor {
     if (this.#isClosed || (this.#next !== undefined && this.#next.atMs <= atMs)) return;
     this.#next?.timer.cancel();
     this.#next = { atMs, timer: systemTimers.after(delayMs, () => void this.refresh()) };
+  }
+
+  /** Whether the only member is registered at a URL at which other hosts do not know this host. */
+  #hasWrongUrl([only, ...others]: readonly Pick<MemberRow, "peerUrls">[]): boolean {
+    if (only === undefined || others.length > 0) return false;
+    const url = only.peerUrls.join();
+    const isSuspect = url === this.#wrongUrl || PLACEHOLDER_URLS.has(url);
+    return isSuspect && !this.#options.config.advertisePeerUrls.includes(url);
+  }
+
+  /**
+   * Whether a restore made this host the only member at some other URL, while another cluster lists
+   * the one that it advertises. A recovered cluster is left out: at a new address it is a copy, and
+   * must not replace the original.
+   */
+  #isRestoredAtWrongUrl(): boolean {
+    const { advertisePeerUrls } = this.#options.config;
+    const { member, peerUrls } = this.report();
+    return (
+      member?.members.length === 1 &&
+      member.record?.predecessors.length === 0 &&
+      this.member.fleet.beganWithRestore() &&
+      !isAt({ peerUrls }, advertisePeerUrls) &&
+      this.#seen.others.some((other) =>
+        other.member?.members.some((row) => isAt(row, advertisePeerUrls)),
+      )
+    );
   }
 
   #isUrgent(): boolean {
@@ -238,13 +249,16 @@ export class RecoveryMonitor {
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
-    this.#hasWrongUrl = await this.#isOnlyMemberElsewhere();
-    if (this.#isClosed) return;
     const wasRecovered = this.report().member?.record?.formerUrls !== undefined;
     const ownUrls = wasRecovered ? await this.peerUrls() : [];
     if (this.#isClosed) return;
     this.#seen = await peers.poll(this.report(), ownUrls, this.#isUrgent());
     if (this.#isClosed) return;
+    if (this.#isRestoredAtWrongUrl()) {
+      this.#wrongUrl = this.report().peerUrls.join();
+      // The wrong URL may be the leader's, which this round then took for its own.
+      return await this.#poll();
+    }
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
     if (verdict.kind === "set-replaced") {
@@ -286,7 +300,8 @@ export class RecoveryMonitor {
     this.#isChanging = true;
     void promised((waiter) => {
       // The host that joins must be able to reach this member.
-      if (this.#hasWrongUrl) fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
+      if (this.#hasWrongUrl(this.member.members()))
+        fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
       else if (step.kind === "add") fleet.addLearner(step.peerUrls, waiter);
       else fleet.remove(parseId(step.id), waiter);
     })

@@ -136,11 +136,6 @@ export class PeerFacts {
     return { known, former: isAt({ peerUrls }, ownUrls) ? beyond(known, peerUrls) : [] };
   }
 
-  /** Whether any URL that was passed to `learn` is still polled. */
-  get hasCallers(): boolean {
-    return this.#learnedAtMs.size > 0;
-  }
-
   /** Whether `url` leads to this member itself, and not to a clone. Rejects if nothing responds. */
   async leadsHere(url: string): Promise<boolean> {
     return (await this.#get(url, "-")).headers[RUN] === this.#run;
