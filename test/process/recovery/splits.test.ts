@@ -60,6 +60,7 @@ inBothModes(
 
 for (const [wrong, urlOf] of Object.entries({
   "a tutorial's": () => "https://127.0.0.1:2380",
+  "another cluster's TLS": ({ hosts }: Scene) => hosts[0].peerUrl.replace("http", "https"),
   "another host's": ({ hosts }: Scene) => hosts[0].peerUrl,
 })) {
   inBothModes(

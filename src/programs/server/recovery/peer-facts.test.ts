@@ -18,14 +18,18 @@ function bodyOf(text: string): HttpBody {
 }
 
 /** Every URL responds with the facts of the host b. */
-function setUp(b = voter("b", lineageOf("a:5"))) {
+function setUp(b = voter("b", lineageOf("a:5")), [listen, advertise] = ["https", "https"]) {
   const asked: string[] = [];
   const request: HttpClient["request"] = ({ url, headers }) => {
     asked.push(`${url} ${headers["x-holdfast-facts-from"]}`);
     const body = bodyOf(JSON.stringify(b));
     return Promise.resolve({ status: 200, headers: {}, body });
   };
-  const facts = new PeerFacts({ request, close: ignore }, 100, fakeLogger());
+  const urls = {
+    listenPeerUrls: [`${listen}://0.0.0.0:2380`],
+    advertisePeerUrls: [`${advertise}://a:2380`],
+  };
+  const facts = new PeerFacts({ request, close: ignore }, urls, 100, fakeLogger());
   facts.local = { report: () => SELF, isStranger: () => true, wake: ignore };
   const handle = facts.routes((_, response) => response.send(404, {}));
   const get = (headers: HttpHeaders) =>
@@ -60,6 +64,15 @@ test("PeerFacts: strangers name many URLs → 32 are asked, and none in plain te
   assert.equal(asked.length, 0);
   await facts.poll(SELF, [], false);
   assert.equal(asked.length, 32);
+});
+
+test("PeerFacts: a host is registered with TLS → it asks in plain text only if it listens and advertises so", async () => {
+  for (const schemes of ["http http", "http https", "https http"]) {
+    const { facts, asked, callFrom } = setUp(undefined, schemes.split(" "));
+    await callFrom("http://b:2380");
+    await facts.poll({ ...SELF, peerUrls: ["https://a:2380"] }, [], false);
+    assert.equal(asked.length, Number(schemes === "http http"), schemes);
+  }
 });
 
 function recovered(name: string, members = name) {

@@ -12,6 +12,7 @@ import { callerOf } from "#peer";
 import type { PeerCaller } from "#peer-api";
 import { hasAddress, HOST_FACTS, type HostFacts, isAt, succeedOneCluster } from "#recovery";
 import { parseAs } from "#schema";
+import type { ServerConfig } from "../config/config.ts";
 
 const TARGET = "/members/facts";
 /**
@@ -36,6 +37,8 @@ interface Page extends Pick<Awaited<ReturnType<HttpClient["request"]>>, "headers
   readonly json: string;
 }
 
+type OwnUrls = Pick<ServerConfig, "listenPeerUrls" | "advertisePeerUrls">;
+
 interface Local {
   report(): HostFacts;
   isStranger(caller: PeerCaller): boolean;
@@ -49,11 +52,14 @@ export class PeerFacts {
   readonly #run = randomUUID();
   readonly #http: HttpClient;
   readonly #timeoutMs: number;
+  readonly #offersPlainText: boolean;
   readonly #logger: Logger;
   readonly #learnedAtMs = new Map<string, number>();
 
-  constructor(http: HttpClient, timeoutMs: number, logger: Logger) {
+  constructor(http: HttpClient, urls: OwnUrls, timeoutMs: number, logger: Logger) {
     this.#http = http;
+    this.#offersPlainText =
+      !urls.listenPeerUrls.every(isTlsUrl) && !urls.advertisePeerUrls.every(isTlsUrl);
     this.#timeoutMs = timeoutMs;
     this.#logger = logger;
   }
@@ -126,10 +132,11 @@ export class PeerFacts {
   #urlsFor(self: HostFacts, ownUrls: readonly string[]): { known: string[]; former: string[] } {
     for (const [url, atMs] of this.#learnedAtMs)
       if (systemClock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
+    // A host that uses only TLS must not trust a response in plain text. Its flags count too,
+    // because a restore may have registered an https URL in a cluster without TLS.
+    const allowsPlainText = this.#offersPlainText || !self.peerUrls.every(isTlsUrl);
     const beyond = (asked: readonly string[], urls: readonly string[]): string[] =>
-      urls.filter(
-        (url) => !hasAddress(asked, url) && (isTlsUrl(url) || !self.peerUrls.every(isTlsUrl)),
-      );
+      urls.filter((url) => !hasAddress(asked, url) && (isTlsUrl(url) || allowsPlainText));
     const listed = memberUrls(self);
     const known = [...listed, ...beyond(listed, [...this.#learnedAtMs.keys()])];
     const peerUrls = self.member?.record?.formerUrls ?? [];

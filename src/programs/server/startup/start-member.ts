@@ -205,7 +205,7 @@ async function openPeerPorts(
 ): Promise<{ peerPorts: PeerPorts; peerFacts?: PeerFacts }> {
   if (supervisor !== undefined) return { peerPorts: supervisor.sharePeerPorts() };
   const ports = await bindPeerPorts(config, logger);
-  const peerFacts = new PeerFacts(ports.http, config.flags["election-timeout"], logger);
+  const peerFacts = new PeerFacts(ports.http, config, config.flags["election-timeout"], logger);
   return {
     peerPorts: { ...ports, open: (handle) => ports.open(peerFacts.routes(handle)) },
     peerFacts,
