@@ -45,6 +45,7 @@ export {
   sharesUrl,
   succeeds,
 } from "./hosts.ts";
+export { hasWrongUrl, isListedByOtherCluster } from "./restored-url.ts";
 export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
 export { succeedOneCluster } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";

@@ -19,15 +19,17 @@ import {
   areRivals,
   Fence,
   forkFindings,
+  hasWrongUrl,
   type HostFacts,
   type Hosts,
   isAt,
+  isListedByOtherCluster,
   isUnlisted,
   lineageFields,
-  type MemberRow,
   nextSeatStep,
   parseId,
   seatOf,
+  sharesUrl,
   SUCCESSION_FIELDS,
   type DataVerdict,
   verdictOn,
@@ -45,8 +47,6 @@ const CALM_TIMEOUTS = 10;
  * running cluster dials its members' addresses every 100 ms.
  */
 const CALLERS_WAIT_MS = 300;
-/** The peer URLs that `snapshot restore` registers by default, or in tutorials. */
-const PLACEHOLDER_URLS = new Set(["http://localhost:2380", "https://127.0.0.1:2380"]);
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
 export interface MonitorOptions {
@@ -68,8 +68,8 @@ export class RecoveryMonitor {
   #round: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
   #next: { readonly timer: Timer; readonly atMs: number } | undefined;
-  /** The registered peer URL, once another host has shown that it is wrong. */
-  #wrongUrl: string | undefined;
+  /** The registered peer URL at the time when another cluster was first seen to list this host. */
+  #suspectUrl: string | undefined;
   #isChanging = false;
   #isClosed = false;
 
@@ -140,7 +140,10 @@ export class RecoveryMonitor {
     }));
     const listed = member.members.length > 0 ? member.members : known;
     // Report the real address, or a cluster that still lists this host would take it for a copy.
-    const members = this.#hasWrongUrl(listed)
+    const isMisplaced =
+      running.fleet.beganWithRestore() &&
+      hasWrongUrl({ ...member, members: listed }, config.advertisePeerUrls, this.#suspectUrl);
+    const members = isMisplaced
       ? listed.map((row) => ({ ...row, peerUrls: config.advertisePeerUrls }))
       : listed;
     return {
@@ -208,33 +211,6 @@ export class RecoveryMonitor {
     this.#next = { atMs, timer: systemTimers.after(delayMs, () => void this.refresh()) };
   }
 
-  /** Whether the only member is registered at a URL at which other hosts do not know this host. */
-  #hasWrongUrl([only, ...others]: readonly Pick<MemberRow, "peerUrls">[]): boolean {
-    if (only === undefined || others.length > 0) return false;
-    const url = only.peerUrls.join();
-    const isSuspect = url === this.#wrongUrl || PLACEHOLDER_URLS.has(url);
-    return isSuspect && !this.#options.config.advertisePeerUrls.includes(url);
-  }
-
-  /**
-   * Whether a restore made this host the only member at some other URL, while another cluster lists
-   * the one that it advertises. A recovered cluster is left out: at a new address it is a copy, and
-   * must not replace the original.
-   */
-  #isRestoredAtWrongUrl(): boolean {
-    const { advertisePeerUrls } = this.#options.config;
-    const { member, peerUrls } = this.report();
-    return (
-      member?.members.length === 1 &&
-      member.record?.predecessors.length === 0 &&
-      this.member.fleet.beganWithRestore() &&
-      !isAt({ peerUrls }, advertisePeerUrls) &&
-      this.#seen.others.some((other) =>
-        other.member?.members.some((row) => isAt(row, advertisePeerUrls)),
-      )
-    );
-  }
-
   #isUrgent(): boolean {
     const [self, ...others] = this.hosts();
     const isApart = (other: HostFacts): boolean =>
@@ -245,19 +221,21 @@ export class RecoveryMonitor {
   }
 
   async #poll(): Promise<void> {
-    const { peers } = this.#options;
+    const { config, peers } = this.#options;
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
     const wasRecovered = this.report().member?.record?.formerUrls !== undefined;
     const ownUrls = wasRecovered ? await this.peerUrls() : [];
     if (this.#isClosed) return;
-    this.#seen = await peers.poll(this.report(), ownUrls, this.#isUrgent());
+    const self = this.report();
+    this.#seen = await peers.poll(self, ownUrls, this.#isUrgent());
     if (this.#isClosed) return;
-    if (this.#isRestoredAtWrongUrl()) {
-      this.#wrongUrl = this.report().peerUrls.join();
-      // The wrong URL may be the leader's, which this round then took for its own.
-      return await this.#poll();
+    const urls = config.advertisePeerUrls;
+    if (this.#suspectUrl === undefined && isListedByOtherCluster(self, urls, this.#seen.others)) {
+      this.#suspectUrl = self.peerUrls.join();
+      // A wrong URL may be the leader's, which this round then took for its own.
+      if (!sharesUrl(self.peerUrls, this.report().peerUrls)) return await this.#poll();
     }
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
@@ -298,10 +276,11 @@ export class RecoveryMonitor {
       return;
     logger.info("changing the members for a host that joins the chosen side", step);
     this.#isChanging = true;
+    const { peerUrls } = this.report();
+    const isRegistered = this.member.members().some((row) => sharesUrl(row.peerUrls, peerUrls));
     void promised((waiter) => {
       // The host that joins must be able to reach this member.
-      if (this.#hasWrongUrl(this.member.members()))
-        fleet.setPeerUrls(this.member.id, config.advertisePeerUrls, waiter);
+      if (!isRegistered) fleet.setPeerUrls(this.member.id, peerUrls, waiter);
       else if (step.kind === "add") fleet.addLearner(step.peerUrls, waiter);
       else fleet.remove(parseId(step.id), waiter);
     })
