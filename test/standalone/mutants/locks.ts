@@ -41,6 +41,7 @@ export const LOCKS: readonly Mutant[] = [
         replace: 'session.client.delete(key.toString("latin1"))',
       },
     ],
-    trial: PAUSES,
+    // A member drops the write of a caller that has left, so the delay must come after it is sent.
+    trial: { kind: "simulate", hasLocks: true, members: 3, faults: ["slowLink"] },
   },
 ];
