@@ -2,7 +2,8 @@
  * `npm run conformance`: runs other projects' test suites, unchanged, against the built program.
  * The Go modules beside this file pin their versions.
  */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import {
   closeSync,
   cpSync,
@@ -138,7 +139,7 @@ async function passes(suite: Suite, directory: string): Promise<boolean> {
   }
   console.log(`running ${suite.name} > ${logPath}`);
   const log = openSync(logPath, "w");
-  const { status, error } = spawnSync("go", args, {
+  const go = spawn("go", args, {
     cwd: join(import.meta.dirname, suite.module),
     stdio: ["ignore", log, log],
     env: {
@@ -151,7 +152,9 @@ async function passes(suite: Suite, directory: string): Promise<boolean> {
     },
   });
   closeSync(log);
-  if (error !== undefined) misused(`cannot run Go: ${error.message}`, USAGE);
+  const [status] = await once(go, "exit").catch((error: Error) =>
+    misused(`cannot run Go: ${error.message}`, USAGE),
+  );
   const starts = readFileSync(startsPath, "utf8").split("\n").length - 1;
   const run = { code: status, log: readFileSync(logPath, "utf8"), starts };
   const { summary, problems } = verdictOf(run, suite);
