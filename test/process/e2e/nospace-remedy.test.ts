@@ -63,6 +63,21 @@ for (const [flag, code] of [
   });
 }
 
+test("NOSPACE: the compaction takes longer than ctl's default timeout → the remedy waits for it", async (t) => {
+  // The store holds about 1 000 records when it is full, so these pauses add up to 10 s.
+  const flags = [
+    "--quota-backend-bytes=8000000",
+    "--compaction-batch-limit=100",
+    "--compaction-sleep-interval=1s",
+  ];
+  const cluster = await ProcessCluster.start("holdfast", { members: 1, flags });
+  t.after(() => cluster.dispose());
+  const member = cluster.member(0);
+  await fill(member.client);
+  await member.client.must(METHODS.deleteRange, junk);
+  await prove(new Operator([member]), "quota-exceeded", {});
+});
+
 test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", async (t) => {
   const limitBytes = 384 * 1024 * 1024;
   const cluster = await ProcessCluster.start("holdfast", {
