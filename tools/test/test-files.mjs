@@ -7,16 +7,23 @@ const UNIT_PLACES = /^(src|test\/(support\/(fakes|model)|simulated\/service))\//
 const IS_RANDOM = /\.(prop|fuzz)\.test\.ts$/;
 /** Unit tests that take over about 4 s each, and are left to `npm run test:full`. */
 export const SLOW = [
+  "src/programs/ctl/operate/operate.test.ts",
+  "src/programs/disaster/command.test.ts",
   "src/programs/utl/command.test.ts",
   "src/state/datadir/import-store.test.ts",
+  "src/state/datadir/interrupted.test.ts",
   "src/state/datadir/take-store.test.ts",
   "src/state/mvcc/restore.test.ts",
+  "src/state/watch/large-revision.test.ts",
   "src/storage/backend/bbolt-snapshot.test.ts",
   "src/storage/backend/lmdb-cursor.test.ts",
   "src/storage/backend/page-check.test.ts",
+  "src/storage/backend/page-scan.test.ts",
+  "src/storage/backend/reopen.test.ts",
   "src/storage/backend/verify.test.ts",
   "src/storage/wal/segment-reader.test.ts",
   "test/simulated/service/cold-store.test.ts",
+  "test/simulated/service/large-answers.test.ts",
 ];
 /** What `npm test` runs beside the unit tests. These need neither root nor another program. */
 export const ALSO_QUICK = [
