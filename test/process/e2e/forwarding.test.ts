@@ -27,6 +27,9 @@ test("forwarding: a hung disk → gRPC, the gateway and v2 are served, and audit
       `--key-file=${server.keyFile}`,
     ],
     flagsOf: (name) => [`--audit-log=${name === "m1" ? disk.path : logs}/${name}.log`],
+    // As bin/holdfast sets it. The WAL, the store, `floors` and the audit log can each keep a
+    // thread on the hung disk, which leaves none of Node's default four for the server's log.
+    env: { UV_THREADPOOL_SIZE: "16" },
   });
   t.after(() => cluster.dispose().finally(() => disk.remove()));
   const [m1, m2] = cluster.members;
