@@ -52,8 +52,7 @@ export function freeSpace(
     const first = after.map((command) => `\`${command}\`; if the alarm returns, `).join("");
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };
   }
-  // Compacting a full store usually takes longer than ctl's default timeout of 5 s.
-  const compaction = `holdfast ctl compaction --physical ${revision} --command-timeout=1h`;
+  const compaction = `holdfast ctl compaction --physical ${revision}`;
   return {
     action: `discard the history with \`${compaction}\`${then}; if that frees too little, ${rest}`,
     commands: [compaction, ...after],

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS, type TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
+import { ctl } from "../../support/harness/ctl.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { http, LAUNCHER_ENV, poll } from "../../support/harness/process.ts";
 
@@ -76,6 +77,18 @@ test("NOSPACE: the compaction takes longer than ctl's default timeout → the re
   await fill(member.client);
   await member.client.must(METHODS.deleteRange, junk);
   await prove(new Operator([member]), "quota-exceeded", {});
+});
+
+test("compaction --physical: without a quorum → fails at the default timeout", {
+  timeout: 120_000,
+}, async (t) => {
+  const cluster = await ProcessCluster.start("holdfast", { members: 2 });
+  t.after(() => cluster.dispose());
+  await cluster.member(1).kill();
+  const endpoints = `--endpoints=${cluster.member(0).address}`;
+  const { code, stderr } = await ctl([endpoints, "compaction", "--physical", "1"]);
+  assert.equal(code, 1);
+  assert.match(stderr, /context deadline exceeded/);
 });
 
 test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", async (t) => {

@@ -2,9 +2,14 @@
 import { badArgs, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 
+/** Removing the history of a large store takes far longer than the default --command-timeout. */
+const PHYSICAL_TIMEOUT_MS = 3_600_000;
+
 export const compaction: Command = {
   usage: "[options] <revision>",
-  description: "Discards the history before a revision. The state at that revision is kept.",
+  description:
+    "Discards the history before a revision. The state at that revision is kept.\n" +
+    "With --physical, it waits for up to an hour unless --command-timeout is given.",
   examples: [
     { line: "etcdctl compaction 1234", says: "older revisions can no longer be read or watched" },
     {
@@ -21,7 +26,10 @@ export const compaction: Command = {
     const revision = parseInt64(text, 10);
     const physical = flags.on("physical");
     const client = await context.client();
-    const { timeoutMs } = context;
+    const isLong = physical && !context.flags.isGiven("command-timeout");
+    // Listing the alarms needs a quorum, so a cluster that is down still fails the command soon.
+    if (isLong) await client.maintenance.alarms("none", { timeoutMs: context.timeoutMs });
+    const timeoutMs = isLong ? PHYSICAL_TIMEOUT_MS : context.timeoutMs;
     await client.kv.compact(Number(revision), { physical, timeoutMs });
     context.out(`compacted revision ${revision}\n`);
   },

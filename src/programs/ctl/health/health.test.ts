@@ -163,7 +163,7 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
   const { findings } = JSON.parse(
     healthJson(await found(full, [{ memberId: 2n, alarm: "nospace" }])),
   );
-  const compaction = "holdfast ctl compaction --physical 5 --command-timeout=1h";
+  const compaction = "holdfast ctl compaction --physical 5";
   assert.deepEqual(
     findings.map(({ state, commands }: Finding) => [state, commands]),
     [

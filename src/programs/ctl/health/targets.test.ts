@@ -20,7 +20,7 @@ test("withTargets: connection flags → each command has them, but no password",
   const flags = { endpoints: "copy:2379", cacert: "my ca", user: "root:secret" };
   const { commands, action } = withTargets(FULL, caller(flags));
   const command =
-    "ETCDCTL_ENDPOINTS=copy:2379 ETCDCTL_CACERT='my ca' holdfast ctl compaction --physical 7 --command-timeout=1h";
+    "ETCDCTL_ENDPOINTS=copy:2379 ETCDCTL_CACERT='my ca' holdfast ctl compaction --physical 7";
   assert.deepEqual(commands, [command]);
   assert.ok(action.includes(`\`${command}\``), action);
 });
@@ -46,6 +46,6 @@ test("withTargets: move-leader behind a tunnel → it also tries the tunnel", ()
 
 test("withTargets: a switch that the connection needs, as with --auto-tls → repeated", () => {
   assert.deepEqual(withTargets(FULL, caller({ "insecure-skip-tls-verify": "true" })).commands, [
-    "ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true holdfast ctl compaction --physical 7 --command-timeout=1h",
+    "ETCDCTL_INSECURE_SKIP_TLS_VERIFY=true holdfast ctl compaction --physical 7",
   ]);
 });

@@ -46,9 +46,6 @@ test("capacity: NOSPACE although no limit is reached → commands that end it", 
   const commandsAt = (isCompacted: boolean) =>
     findingsWith({ hasNoSpace: true, history: { revision: 5, isCompacted } })[0]?.commands;
   const disarm = "holdfast ctl alarm disarm";
-  assert.deepEqual(commandsAt(false), [
-    "holdfast ctl compaction --physical 5 --command-timeout=1h",
-    disarm,
-  ]);
+  assert.deepEqual(commandsAt(false), ["holdfast ctl compaction --physical 5", disarm]);
   assert.deepEqual(commandsAt(true), [disarm]);
 });
