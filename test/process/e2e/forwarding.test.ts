@@ -27,8 +27,8 @@ test("forwarding: a hung disk → gRPC, the gateway and v2 are served, and audit
       `--key-file=${server.keyFile}`,
     ],
     flagsOf: (name) => [`--audit-log=${name === "m1" ? disk.path : logs}/${name}.log`],
-    // As bin/holdfast sets it. The WAL, the store, `floors` and the audit log can each keep a
-    // thread on the hung disk, which leaves none of Node's default four for the server's log.
+    // bin/holdfast sets this too, but the test bypasses it. Four writes to the hung disk can block
+    // all threads of Node's default pool, and the server's log is written through that pool.
     env: { UV_THREADPOOL_SIZE: "16" },
   });
   t.after(() => cluster.dispose().finally(() => disk.remove()));

@@ -65,7 +65,7 @@ for (const [flag, code] of [
 }
 
 test("NOSPACE: the compaction takes longer than ctl's default timeout → the remedy waits for it", async (t) => {
-  // The store holds about 1 000 records when it is full, so these pauses add up to 10 s.
+  // With about 1 000 records in the full store, these pauses add up to at least 10 s.
   const flags = [
     "--quota-backend-bytes=8000000",
     "--compaction-batch-limit=100",
