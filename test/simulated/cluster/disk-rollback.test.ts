@@ -175,6 +175,37 @@ test("disk rollback: the member is killed at a random point of its recovery → 
   await cluster.close();
 });
 
+// Regression: only the lost disk named the first ID, so that ID's alarm was never cleared.
+test("disk rollback: the replacement is wiped before it has cleared the alarm → no alarm stays", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 403, size: 3 });
+  const workload = new Workload(cluster);
+  const { running: leader } = await cluster.untilLeader();
+  const old = cluster.followers()[0] as ClusterNode;
+  const { id } = old;
+  const image = old.image();
+  await writes(cluster, workload, 10);
+  await cluster.run(1_100);
+  old.putBack(image);
+  await cluster.settled(old.start());
+  const isBack = () =>
+    leader.members().filter((row) => row.id !== id && !row.isLearner && row.name).length === 3;
+  await cluster.until(isBack, "its promotion");
+  const secondId = old.id;
+  old.crash();
+  old.wipe();
+  await cluster.run(1_100);
+  assert.deepEqual(
+    leader.alarms().map(({ memberId }) => memberId),
+    [id],
+  );
+  await cluster.settled(old.start());
+  await recovered(cluster, old, secondId);
+  await cluster.untilApplied();
+  await cluster.sameHash();
+  workload.check();
+  await cluster.close();
+});
+
 // Regression: a former learner promoted itself once it had caught up, which made four voters.
 for (const isInterrupted of [false, true]) {
   const leaderDies = isInterrupted ? ", and the leader dies when it has removed it" : "";

@@ -3,8 +3,8 @@
  * a learner with the same peer URLs is added.
  *
  * A TIME_TRAVEL alarm on the old ID marks the replacement as in progress, so that the next leader
- * can continue it. The alarm is raised before the removal, and cleared once the new member has the
- * old member's role.
+ * can continue it. The alarm is raised before the removal. The new member clears it once it has the
+ * old member's role; if it is lost before that, the leader that added it does.
  */
 import type { AlarmSet } from "#alarm";
 import { errors } from "#errors";
@@ -12,7 +12,7 @@ import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#peer-api";
 import { quorumSize } from "#quorum";
-import { AlarmAction, AlarmType } from "#wire";
+import { AlarmAction, type AlarmRequest, AlarmType } from "#wire";
 import type { ApplyResponse, Machine } from "#apply";
 import { formatId } from "#datadir";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
@@ -49,6 +49,8 @@ export class Replacements {
   readonly #options: ReplacementsOptions;
   /** Whether a replacement is running. Only one may run at a time. */
   #isBusy = false;
+  /** For each learner that this process has added, the ID that it replaced. */
+  readonly #predecessors = new Map<bigint, bigint>();
 
   constructor(options: ReplacementsOptions) {
     this.#options = options;
@@ -85,16 +87,13 @@ export class Replacements {
   }
 
   async #replace(lost: LostMember): Promise<readonly PeerMember[]> {
-    const { state, changes, logger, barrier } = this.#options;
+    const { changes, logger, barrier } = this.#options;
     // Catch up with a linearizable read first. A stale member list may lack the requester, and the
     // resulting error would make the requester conclude that it was removed.
     await promised<void>((waiter) => barrier.readIndex(waiter));
     const row = this.#members().find(({ id }) => id === lost.id);
-    const isMarked = state.current.alarmSet
-      .list()
-      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === lost.id);
     // An operator removed the requester, so it must not be added back.
-    if (row === undefined && !isMarked) throw errors.MemberNotFound;
+    if (row === undefined && !this.#isMarked(lost.id)) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
       // Refuse a voter that believes it is a learner, so that it first records its real role. Once
@@ -104,11 +103,11 @@ export class Replacements {
         "member-id": formatId(lost.id),
         "member-peer-urls": row.peerUrls,
       });
-      const alarm = { memberId: lost.id, alarm: AlarmType.TIME_TRAVEL, isScoped: true };
-      const action = AlarmAction.ACTIVATE;
-      await promised<ApplyResponse>((waiter) =>
-        this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
-      );
+      await this.#propose({ action: AlarmAction.ACTIVATE, memberId: lost.id, isScoped: true });
+      const predecessor = this.#predecessors.get(lost.id);
+      if (predecessor !== undefined && this.#isMarked(predecessor))
+        await this.#propose({ action: AlarmAction.DEACTIVATE, memberId: predecessor });
+      this.#predecessors.delete(lost.id);
       // A removal proposed by the previous leader may have been applied in the meantime.
       if (this.#members().some(({ id }) => id === lost.id)) {
         await promised<MembershipChange>((waiter) => changes.removeLost(lost.id, waiter));
@@ -136,7 +135,7 @@ export class Replacements {
    * Adds the lost member's replacement as a learner. It is promoted later if the lost member was a
    * voter.
    */
-  async #add({ peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
+  async #add({ id, peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
     const isThere = (member: ClusterMember): boolean =>
       member.peerUrls.some((url) => peerUrls.includes(url));
     const present = this.#members().find(isThere);
@@ -146,8 +145,21 @@ export class Replacements {
       await promised<MembershipChange>((waiter) => changes.add(peerUrls, true, waiter, true));
     }
     const added = this.#members().filter(isThere);
+    for (const successor of added) this.#predecessors.set(successor.id, id);
     const successors = added.map((member) => ({ ...member, staysLearner: isLearner }));
     return [...successors, ...this.#members().filter((member) => !isThere(member))];
+  }
+
+  #isMarked(id: bigint): boolean {
+    return this.#options.state.current.alarmSet
+      .list()
+      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === id);
+  }
+
+  async #propose(request: Omit<AlarmRequest, "alarm">): Promise<void> {
+    const { proposer } = this.#options;
+    const alarm = { ...request, alarm: AlarmType.TIME_TRAVEL };
+    await promised<ApplyResponse>((waiter) => proposer.propose({ kind: "alarm", alarm }, waiter));
   }
 
   #members(): readonly ClusterMember[] {
