@@ -29,8 +29,13 @@ export const ALARM_CODEC: EntryCodec<{ kind: "alarm"; alarm: AlarmRequest }> = {
   },
 };
 
+/**
+ * Whether etcd must skip the entry. Besides the alarms that it would apply to the whole cluster,
+ * that includes the type that it does not know, on which etcd 3.5 panics.
+ */
 export function raisesHiddenAlarm(request: AlarmRequest): boolean {
-  return request.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(request);
+  if (request.action !== AlarmAction.ACTIVATE) return false;
+  return isHiddenFromEtcd(request) || request.alarm === AlarmType.TIME_TRAVEL;
 }
 
 /**
@@ -44,9 +49,9 @@ export function hideFromEtcd(writer: ByteWriter): void {
 }
 
 /**
- * Releases before 0.3.0 logged member-scoped alarms in a form that etcd would apply cluster-wide.
- * Rewrites such an entry so that it is safe for etcd and means the same to this release. Returns
- * any other entry unchanged.
+ * Earlier releases logged some alarms without hiding them: member-scoped ones before 0.3.0, and
+ * TIME_TRAVEL before 0.7.0. Rewrites such an entry so that it is safe for etcd and means the same
+ * to this release. Returns any other entry unchanged.
  */
 export function entryForEtcd(entry: Entry): Entry {
   const { type, data } = entry;

@@ -12,9 +12,9 @@ const entryOf = (hex: string, type: number = EntryType.NORMAL) => ({
   data: Buffer.from(hex, "hex"),
 });
 
-test("entryForEtcd: rewrites Holdfast 0.2.0's single-member alarm entry, idempotently and losslessly", () => {
-  for (const type of ["01", "02"]) {
-    const old = entryOf(`52090801100718${type}887d01${HEADER}`);
+test("entryForEtcd: rewrites 0.2.0's single-member alarms and 0.6.0's TIME_TRAVEL, idempotently and losslessly", () => {
+  for (const alarm of ["09080110071801", "09080110071802", "0a0801100718d20f"]) {
+    const old = entryOf(`52${alarm}887d01${HEADER}`);
     const rewritten = entryForEtcd(old);
     assert.notDeepEqual(rewritten.data, old.data);
     assert.deepEqual(decodeRaftRequest(rewritten.data), decodeRaftRequest(old.data));

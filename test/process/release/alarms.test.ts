@@ -39,16 +39,24 @@ function applyAll(requests: readonly AlarmRequest[], releases: readonly (typeof 
   });
 }
 
-for (const version of ["0.1.0", "0.2.0"] as const) {
+/** The directories of each release's modules `alarm` and `wire`. */
+const MODULES = [
+  ["0.1.0", "src/alarm", "src/wire"],
+  ["0.2.0", "src/alarm", "src/wire"],
+  ["0.5.0", "src/state/alarm", "src/foundation/wire"],
+  ["0.6.0", "src/state/alarm", "src/protocol/wire"],
+] as const;
+
+for (const [version, alarmModule, wireModule] of MODULES) {
   test(`alarms: ${version} stops the same writes and has the same digest, also after a downgrade`, {
     skip: skipWithoutRelease(version),
   }, async () => {
     const root = checkOutRelease(version);
     const old = {
-      ...(await import(join(root, "src/alarm/index.ts"))),
-      ...(await import(join(root, "src/wire/index.ts"))),
+      ...(await import(join(root, alarmModule, "index.ts"))),
+      ...(await import(join(root, wireModule, "index.ts"))),
     } as typeof CURRENT;
-    for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
+    for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT, AlarmType.TIME_TRAVEL]) {
       for (const changes of SEQUENCES) {
         const requests = changes.map((change) => ({ ...change, alarm, memberId: 7n }));
         const expected = applyAll(requests, [old, old, old]);

@@ -11,7 +11,6 @@ import { NONE } from "#raft";
 import { AlarmAction, AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Proposer } from "../replication/proposer.ts";
-import type { CurrentState } from "../store/state-ref.ts";
 import type { MemberSettings } from "../common/settings.ts";
 import type { MembershipChange } from "../common/types.ts";
 import { promised } from "../common/waiter.ts";
@@ -26,7 +25,6 @@ export interface RejoinCompletionOptions {
     readonly leadership: { readonly leader: bigint };
   };
   readonly confStates: ConfStates;
-  readonly state: CurrentState<"alarmSet">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly disk: Disk;
   readonly eventLog: Pick<EventLog, "note">;
@@ -93,11 +91,10 @@ export class RejoinCompletion {
     }
   }
 
+  /** Proposes even if this member's store lacks the alarm, as it does if it came from etcd. */
   async #clearAlarm(memberId: bigint): Promise<void> {
-    const { state, proposer } = this.#options;
+    const { proposer } = this.#options;
     const alarm = { action: AlarmAction.DEACTIVATE, memberId, alarm: AlarmType.TIME_TRAVEL };
-    const rows = state.current.alarmSet.list();
-    if (!rows.some((row) => row.memberId === memberId && row.alarm === alarm.alarm)) return;
     await promised<ApplyResponse>((waiter) => proposer.propose({ kind: "alarm", alarm }, waiter));
   }
 }
