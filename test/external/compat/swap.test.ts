@@ -14,7 +14,7 @@ import { ProcessCluster, type ClusterMember } from "../../support/harness/cluste
 import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { etcdctl, http, poll } from "../../support/harness/process.ts";
-import { skipSwapWith, swapTo, Traffic } from "../../support/harness/swap.ts";
+import { decided, skipSwapWith, swapTo, Traffic } from "../../support/harness/swap.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 
@@ -28,13 +28,6 @@ async function idsOf({ client }: ClusterMember): Promise<string> {
 
 async function versionsOf(member: ClusterMember): Promise<Record<string, string>> {
   return JSON.parse((await http(`${member.clientUrl}/version`)).body) as Record<string, string>;
-}
-
-async function decided(cluster: ProcessCluster, series: string): Promise<void> {
-  for (const member of cluster.members) {
-    const isDecided = async () => (await versionsOf(member))["etcdcluster"] === `${series}.0`;
-    await poll("the cluster version is decided", isDecided, WAIT_TIMEOUT_MS);
-  }
 }
 
 async function assertOneIncarnation(cluster: ProcessCluster): Promise<void> {

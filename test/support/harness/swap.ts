@@ -5,7 +5,7 @@ import { METHODS } from "./client.ts";
 import type { ProcessCluster, ClusterMember } from "./cluster.ts";
 import { DEFAULT_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "./long-suite.ts";
-import { type CommandResult, holdfastCommand, type Kind, poll, run } from "./process.ts";
+import { type CommandResult, holdfastCommand, http, type Kind, poll, run } from "./process.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 const PREFIX = { key: Buffer.from("key-"), rangeEnd: Buffer.from("key.") };
@@ -20,6 +20,15 @@ export function exportToEtcd(dataDirectory: string, ...more: string[]): Promise<
   const { program, args } = holdfastCommand();
   const words = ["utl", "export-to-etcd", "--data-dir", dataDirectory, ...more];
   return run(program, [...args, ...words], { deadlineMs: WAIT_TIMEOUT_MS });
+}
+
+/** Waits until every member reports `series` as the cluster's version. */
+export async function decided(cluster: ProcessCluster, series: string): Promise<void> {
+  for (const { clientUrl } of cluster.members) {
+    const isDecided = async () =>
+      JSON.parse((await http(`${clientUrl}/version`)).body).etcdcluster === `${series}.0`;
+    await poll("the cluster version is decided", isDecided, WAIT_TIMEOUT_MS);
+  }
 }
 
 /** Prepares a stopped member for its next start as `kind`. */
