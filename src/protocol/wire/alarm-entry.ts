@@ -29,13 +29,8 @@ export const ALARM_CODEC: EntryCodec<{ kind: "alarm"; alarm: AlarmRequest }> = {
   },
 };
 
-/**
- * Whether etcd must skip the entry. Besides the alarms that it would apply to the whole cluster,
- * that includes the type that it does not know, on which etcd 3.5 panics.
- */
 export function raisesHiddenAlarm(request: AlarmRequest): boolean {
-  if (request.action !== AlarmAction.ACTIVATE) return false;
-  return isHiddenFromEtcd(request) || request.alarm === AlarmType.TIME_TRAVEL;
+  return request.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(request);
 }
 
 /**
@@ -49,7 +44,7 @@ export function hideFromEtcd(writer: ByteWriter): void {
 }
 
 /**
- * Earlier releases logged some alarms without hiding them: member-scoped ones before 0.3.0, and
+ * Earlier releases logged member-scoped alarms without hiding them: all before 0.3.0, and
  * TIME_TRAVEL before 0.7.0. Rewrites such an entry so that it is safe for etcd and means the same
  * to this release. Returns any other entry unchanged.
  */

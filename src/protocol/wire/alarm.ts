@@ -41,11 +41,11 @@ function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boo
 }
 
 /**
- * Whether the alarm must be hidden from etcd. A member-scoped NOSPACE or CORRUPT alarm must be,
- * because etcd would block writes in the whole cluster.
+ * Whether the alarm must be hidden from etcd. Every member-scoped alarm must be: for NOSPACE or
+ * CORRUPT, etcd would block writes in the whole cluster, and for TIME_TRAVEL, etcd 3.5 would panic.
  */
-export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
-  return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
+export function isHiddenFromEtcd({ isScoped }: AlarmMember): boolean {
+  return isScoped === true;
 }
 
 /**

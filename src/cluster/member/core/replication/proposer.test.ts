@@ -174,7 +174,7 @@ test("Proposer: a member-scoped alarm entry is marked isOptional", () => {
   assert.equal(isOptional({}), true);
   assert.equal(isOptional({ alarm: AlarmType.NOSPACE }), true);
   assert.equal(isOptional({ isScoped: false }), false);
-  assert.equal(isOptional({ alarm: AlarmType.TIME_TRAVEL }), false);
+  assert.equal(isOptional({ alarm: AlarmType.TIME_TRAVEL }), true);
   assert.equal(isOptional({ action: AlarmAction.DEACTIVATE }), false);
 });
 
