@@ -55,6 +55,11 @@ export function isHiddenAlarmRow({ key }: Row): boolean {
   return alarm !== undefined && isHiddenFromEtcd(alarm);
 }
 
+/** The IDs that are being replaced by new members. A TIME_TRAVEL alarm marks each of them. */
+export function replacedIds(alarms: readonly AlarmMember[]): bigint[] {
+  return alarms.filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL).map((row) => row.memberId);
+}
+
 function alarmOf(memberId: bigint, alarm: number, isScoped: boolean): AlarmMember {
   return isScoped ? { memberId, alarm, isScoped } : { memberId, alarm };
 }

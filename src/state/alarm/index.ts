@@ -1,3 +1,3 @@
-export { isHiddenAlarmRow, openAlarms } from "./alarm-set.ts";
+export { isHiddenAlarmRow, openAlarms, replacedIds } from "./alarm-set.ts";
 export type * from "./types.ts";
 export { ALARM_FEATURE, alarmFields, type AlarmResult } from "./feature.ts";

@@ -16,7 +16,8 @@ import type {
   SnapshotArrival,
   SnapshotFormat,
 } from "#peer-api";
-import { AlarmType, type Message, MessageType } from "#wire";
+import { replacedIds } from "#alarm";
+import { type Message, MessageType } from "#wire";
 import type { Core } from "./core.ts";
 import type { LeasePort } from "./feature.ts";
 import { Replacements } from "./repair/replacements.ts";
@@ -81,7 +82,6 @@ export class PeerSide implements PeerHandler {
     const { leader, isLeader } = this.#core.raft;
     const { store, alarmSet, machine } = this.#core.state.current;
     const tokenIds = machine.stored.tokenId.text?.split(",") ?? [];
-    const replacing = alarmSet.list().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
     return {
       id,
       clusterId,
@@ -91,7 +91,7 @@ export class PeerSide implements PeerHandler {
       isHoldfast: true,
       members: this.members(),
       data: { keys: store.keyCount, revision: store.currentRevision },
-      replacing: replacing.map(({ memberId }) => memberId),
+      replacing: replacedIds(alarmSet.list()),
       origin,
       holdsData: machine.holdsData,
       // Add this member's cluster token hash, which it cannot publish while there is no leader.

@@ -1,10 +1,10 @@
 /** Remembers the peers that hold writes which this member lacks, and reports them. */
+import { replacedIds } from "#alarm";
 import { formatId } from "#datadir";
 import type { Clock } from "#io";
 import { coverage, forkSides, type Lineage, parseLineage } from "#lineage";
 import type { PeerCaller } from "#peer-api";
 import { diagnose, type Finding, type Place } from "#runbook";
-import { AlarmType } from "#wire";
 import type { MemberSettings } from "../common/settings.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
@@ -66,9 +66,7 @@ export class ForkMonitor {
     if (!machine.isRemovedMember(id)) return true;
     const lineage = parseLineage(json);
     if (lineage === undefined || !this.#lacks(lineage)) return true;
-    const hasAskedForIt = alarmSet
-      .list()
-      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === id);
+    const hasAskedForIt = replacedIds(alarmSet.list()).includes(id);
     if (hasAskedForIt) return true;
     const name = `the removed member at ${peerUrls[0] ?? formatId(id)}`;
     this.#remember(id, { name, lineage, isForked: false });

@@ -6,7 +6,7 @@
  * can continue it. The alarm is raised before the removal. The new member clears it once it has the
  * old member's role; if it is lost before that, the leader that added it does.
  */
-import type { AlarmSet } from "#alarm";
+import { type AlarmSet, replacedIds } from "#alarm";
 import { errors } from "#errors";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
@@ -151,9 +151,7 @@ export class Replacements {
   }
 
   #isMarked(id: bigint): boolean {
-    return this.#options.state.current.alarmSet
-      .list()
-      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === id);
+    return replacedIds(this.#options.state.current.alarmSet.list()).includes(id);
   }
 
   async #propose(request: Omit<AlarmRequest, "alarm">): Promise<void> {
