@@ -49,7 +49,7 @@ function decodeRow(key: Buffer): AlarmMember | undefined {
   return alarmOf(row.memberId, row.alarm, row.isScoped ?? false);
 }
 
-/** Whether a row is a member-scoped alarm, which etcd would mistake for a cluster-wide alarm. */
+/** Whether a row is a member-scoped alarm, which must be hidden from etcd. */
 export function isHiddenAlarmRow({ key }: Row): boolean {
   const alarm = decodeRow(key);
   return alarm !== undefined && isHiddenFromEtcd(alarm);

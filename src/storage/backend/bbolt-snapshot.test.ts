@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import threads from "node:worker_threads";
+import { OPTIONAL_ALARM_SUFFIX } from "#wire";
 import { CorruptRecord } from "./errors.ts";
 import { snapshotOfView } from "./bbolt-snapshot.ts";
 import type { BboltSnapshot } from "./types.ts";
@@ -58,6 +59,27 @@ test("openBboltSnapshot: produces the same bytes as snapshotOfView, with the ann
   assert.equal(bytes.includes("stays here"), false);
   sliced.close();
   snapshot.close();
+  await backend.close();
+});
+
+test("openBboltSnapshot: only an exact snapshot has the optional alarms, from either builder", async (t) => {
+  const backend = await filled(directoryOf(t));
+  const optional = Buffer.concat([Buffer.from("optional alarm"), OPTIONAL_ALARM_SUFFIX]);
+  for (const key of [optional, Buffer.from("required alarm")])
+    backend.put("alarm", key, Buffer.alloc(0));
+  backend.setApplied({ index: 13, term: 3 });
+  await backend.commit();
+  for (const content of ["exact", "hidden checkpoints", "without checkpoints"] as const) {
+    const snapshot = await backend.openBboltSnapshot(content);
+    const sliced = await snapshotOfView(backend.openReadView(), () => Promise.resolve(), content);
+    const bytes = await bytesOf(snapshot);
+    assert.equal(bytes.length, snapshot.sizeBytes);
+    assert.ok((await bytesOf(sliced)).equals(bytes), content);
+    assert.equal(bytes.includes(optional), content === "exact", content);
+    assert.ok(bytes.includes("required alarm"), content);
+    sliced.close();
+    snapshot.close();
+  }
   await backend.close();
 });
 

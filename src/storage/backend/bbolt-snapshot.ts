@@ -7,7 +7,13 @@
  */
 import { unlessMalformed } from "#base";
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
-import { decodeLeaseRecord, encodeHiddenLease, encodeLeaseRecord, marshal } from "#wire";
+import {
+  decodeLeaseRecord,
+  encodeHiddenLease,
+  encodeLeaseRecord,
+  marshal,
+  optionalAlarmIn,
+} from "#wire";
 import { withStorageVersion } from "./storage-version.ts";
 import {
   type BboltSnapshot,
@@ -42,6 +48,7 @@ export async function snapshotOfView(
       planner.beginBucket(table);
       for await (const rows of slices(view, table, pause)) {
         for (const { key, value } of rows) {
+          if (isOmitted(content, table, key)) continue;
           planner.row(
             key.length,
             (changedValue(content, view.applied.index, table, value) ?? value).length,
@@ -62,6 +69,14 @@ export async function snapshotOfView(
     view.close();
     throw error;
   }
+}
+
+/**
+ * Whether a snapshot that etcd may read leaves out this row. etcd would take an optional alarm for
+ * one of an unknown type, which fails its health check and returns after every restart.
+ */
+export function isOmitted(content: SnapshotContent, table: Table, key: Buffer): boolean {
+  return content !== "exact" && table === "alarm" && optionalAlarmIn(key) !== undefined;
 }
 
 /**
@@ -103,8 +118,10 @@ async function* fileOf(
   for (const table of BUCKETS) {
     writer.beginBucket(table);
     for await (const rows of slices(view, table, pause)) {
-      for (const { key, value } of rows)
+      for (const { key, value } of rows) {
+        if (isOmitted(content, table, key)) continue;
         writer.row(key, changedValue(content, view.applied.index, table, value) ?? value);
+      }
       yield* writer.takeFull();
     }
   }

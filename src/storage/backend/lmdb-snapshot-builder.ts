@@ -5,7 +5,13 @@
  */
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
 import { noteProgress } from "#thread";
-import { BUCKETS, changedValue, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
+import {
+  BUCKETS,
+  changedValue,
+  isOmitted,
+  revisionIn,
+  SNAPSHOT_CHUNK_BYTES,
+} from "./bbolt-snapshot.ts";
 import { checkRowCount } from "./commit-record.ts";
 import { isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { decompressorOf } from "./dictionaries.ts";
@@ -76,6 +82,8 @@ export class SnapshotBuilder {
         }
       } else {
         for (const { key, value } of this.#rowsOf(table)) {
+          count += 1;
+          if (isOmitted(this.#content, table, key)) continue;
           const valueBytes = valueBytesOf(table, key, value.size);
           const changed = changedValue(
             this.#content,
@@ -85,7 +93,6 @@ export class SnapshotBuilder {
             valueBytes,
           );
           planner.row(key.length, changed?.length ?? valueBytes);
-          count += 1;
           if (this.#endsSlice()) yield;
         }
       }
@@ -113,6 +120,7 @@ export class SnapshotBuilder {
         for (const { key, value } of this.#rowsOf(table)) {
           const valueBytes = valueBytesOf(table, key, value.size);
           checkRecord(table, key, value.bytes, valueBytes);
+          if (isOmitted(this.#content, table, key)) continue;
           const changed = changedValue(this.#content, index, table, value.bytes, valueBytes);
           writer.row(key, changed ?? value.bytes, changed?.length ?? valueBytes);
           if (writer.hasFull) yield* writer.takeFull();

@@ -125,7 +125,7 @@ export interface StoreFile {
  * How a snapshot stores lease checkpoints. If log entries will be replayed on the snapshot, the
  * checkpoints are needed for the state digest to match. etcd must not see them, because it would
  * cap every later renewal at the checkpointed TTL. Hidden checkpoints meet both needs, but only
- * Holdfast 0.6.0 or later restores them on import.
+ * Holdfast 0.6.0 or later restores them on import. Only an exact snapshot has the optional alarms.
  */
 export type SnapshotContent = "exact" | "hidden checkpoints" | "without checkpoints";
 

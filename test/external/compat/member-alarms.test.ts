@@ -1,5 +1,6 @@
 /** An alarm that concerns one Holdfast member must not make etcd members drop writes. */
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 import { AlarmAction, AlarmType } from "#wire";
 import { METHODS } from "../../support/harness/client.ts";
@@ -7,7 +8,7 @@ import { ProcessCluster, type ClusterMember } from "../../support/harness/cluste
 import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import type { AlarmRequest } from "../../support/harness/messages.ts";
-import { poll } from "../../support/harness/process.ts";
+import { etcdctl, http, poll, run, temporaryDirectory } from "../../support/harness/process.ts";
 import { field, schema } from "../../support/harness/proto.ts";
 import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
 import { skipSwapWith, swapTo } from "../../support/harness/swap.ts";
@@ -78,6 +79,39 @@ for (const series of BUILT_SERIES) {
     await swapTo(ours, "etcd");
     await ours.start(WAIT_TIMEOUT_MS);
     await assertReplicated(cluster, theirs, "export");
+  });
+
+  // Regression: etcd read the row as an alarm of type NONE, which returned after every restart.
+  test(`member-scoped alarm: etcd ${series} restores a snapshot that was saved meanwhile → it is healthy, and has no alarm`, {
+    skip: skipSwapWith(series),
+  }, async (t) => {
+    const cluster = await ProcessCluster.start("holdfast", {
+      members: 1,
+      series,
+      env: { ETCD_COMPAT: series },
+    });
+    t.after(() => cluster.dispose());
+    const member = cluster.member(0);
+    const alarm = AlarmType.NOSPACE;
+    await member.client.must(SCOPED_ALARM, { action, memberId, alarm, isScoped: true });
+    const file = join(temporaryDirectory("alarm"), "snapshot.db");
+    const saved = await etcdctl(member.server, ["snapshot", "save", file], { series });
+    assert.equal(saved.code, 0, saved.stderr);
+    await member.stop();
+    member.wipe();
+
+    const { name, dataDirectory, peerUrl } = member;
+    const restored = await run(etcdBinaries(series).etcdutl, [
+      ...["snapshot", "restore", file, "--name", name, "--data-dir", dataDirectory],
+      ...["--initial-cluster", `${name}=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl],
+    ]);
+    assert.equal(restored.code, 0, restored.stderr);
+    member.kind = "etcd";
+    member.launch();
+    await cluster.caughtUp();
+
+    assert.deepEqual((await member.client.must(METHODS.alarm, {})).alarms, []);
+    assert.equal((await http(`${member.clientUrl}/health`)).status, 200);
   });
 }
 
