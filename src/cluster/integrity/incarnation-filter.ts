@@ -57,24 +57,33 @@ export interface IncarnationFilterOptions {
    * applied.
    */
   readonly own: () => string | undefined;
+  /** The only incarnation that this member may join, if an operator has chosen one. */
+  readonly chosen?: string | undefined;
   /** The log entries that were not yet applied at startup. */
   readonly unapplied: readonly Entry[];
 }
 
 export class IncarnationFilter {
   readonly #own: () => string | undefined;
+  readonly #chosen: string | undefined;
   readonly #claims = new Map<bigint, string>();
   #proposed: string[] = [];
   #ownClaim: string | undefined;
 
-  constructor({ own, unapplied }: IncarnationFilterOptions) {
+  constructor({ own, chosen, unapplied }: IncarnationFilterOptions) {
     this.#own = own;
+    this.#chosen = chosen;
     if (own() === undefined) this.#scan(unapplied);
   }
 
   /** Returns the cluster incarnation ID that peer `id` last reported as applied, if any. */
   of(id: bigint): string | undefined {
     return appliedIn(this.#claims.get(id));
+  }
+
+  /** Whether this member may join `incarnation`. Only an operator's choice restricts that. */
+  mayJoin(incarnation: string | undefined): boolean {
+    return this.#own() !== undefined || (this.#chosen ?? incarnation) === incarnation;
   }
 
   /** The peers that have applied a cluster incarnation ID that this member has not applied. */
@@ -106,15 +115,12 @@ export class IncarnationFilter {
     const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
+      if (this.#chosen !== undefined && !isOf(APPLIED + this.#chosen, type, claim)) return false;
       if (type === APP) this.#learnProposals(message, claim);
       const theirs = FORWARDED.has(type) ? appliedIn(claim) : undefined;
       return theirs === undefined || this.#proposed.includes(theirs);
     }
-    if (claim === undefined || claim === own) return true;
-    if (claim.startsWith(APPLIED)) return false;
-    // Accept a leader's or candidate's message only if its log proposes our incarnation ID. That ID
-    // is committed, so any legitimate leader has it in its log.
-    return !LEADING.has(type) || claim.includes(own.slice(1));
+    return isOf(own, type, claim);
   }
 
   /** Whether a peer's HTTP request may be served, given the incarnation in its headers, if any. */
@@ -166,6 +172,15 @@ export class IncarnationFilter {
     }
     return isFound;
   }
+}
+
+/** Whether a message of `type`, whose sender claims `claim`, may belong to the incarnation `own`. */
+function isOf(own: string, type: number, claim: string | undefined): boolean {
+  if (claim === undefined || claim === own) return true;
+  if (claim.startsWith(APPLIED)) return false;
+  // Accept a leader's or candidate's message only if its log proposes our incarnation ID. That ID
+  // is committed, so any legitimate leader has it in its log.
+  return !LEADING.has(type) || claim.includes(own.slice(1));
 }
 
 function appliedIn(claim: string | undefined): string | undefined {

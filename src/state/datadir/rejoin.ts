@@ -50,6 +50,8 @@ export interface Rejoin {
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
+  /** The incarnation that an operator chose with --join-incarnation. The member joins no other. */
+  readonly incarnation?: string | undefined;
   /**
    * Whether an operator chose to discard writes in the old data. If so, the moved-aside data is
    * never deleted automatically.
@@ -160,6 +162,7 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
       members: parsed.members.map((member) => ({ ...member, id: BigInt(member.id) })),
       ...(parsed.recovery === undefined ? {} : { recovery: parsed.recovery }),
       ...(parsed.origin === undefined ? {} : { origin: parsed.origin }),
+      ...(parsed.incarnation === undefined ? {} : { incarnation: parsed.incarnation }),
       ...(parsed.isWaived === true ? { isWaived: true } : {}),
     };
   } catch (error) {

@@ -111,6 +111,11 @@ const CASES: [string, object, string][] = [
     { ...WANTS, rejoin: { recovery: "accept-loss" }, known, hasWal: true },
     "resume",
   ],
+  [
+    "a rejoin that is under way, and a new choice",
+    { ...WANTS, rejoin: { recovery: "accept-loss", incarnation: "a" }, known, hasWal: true },
+    "change-incarnation empty",
+  ],
   ["a rejoin into another incarnation", { ...RAN, ...WANTS, rejoin: {} }, CHANGE],
 ];
 

@@ -140,7 +140,8 @@ export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): st
   // way. The caller then queries the peers again, because they may have lost the quorum that a
   // replacement needs.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
-  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
+  const isSameChoice = (rejoin?.incarnation ?? wanted) === wanted;
+  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting && isSameChoice;
   return wanted === own || isUnderway ? undefined : wanted;
 }
 

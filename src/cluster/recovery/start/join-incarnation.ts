@@ -63,7 +63,7 @@ export function planJoinIncarnation(
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";
   const permit = permitToDiscard(lineage, progressOf(report).lineage, "allow", lineage);
   assert(permit !== undefined, "an operator may discard the writes that a stopped member has");
-  return { note: rejoinNote(mode, asideLabel(wallMs, reason)), permit };
+  return { note: { ...rejoinNote(mode, asideLabel(wallMs, reason)), incarnation: wanted }, permit };
 }
 
 /** The name of a learner or replica with writes that no voter among `reports` has. */

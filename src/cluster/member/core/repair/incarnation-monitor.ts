@@ -185,7 +185,8 @@ export class IncarnationMonitor {
       const row = rowAt(one, discovery.peerUrls);
       return row === undefined ? one.replacing.length > 0 : row.id !== self;
     })?.incarnation;
-    const candidates = own() === undefined ? reports : this.#foreign;
+    const allowed = reports.filter(({ incarnation }) => filter.mayJoin(incarnation));
+    const candidates = own() === undefined ? allowed : this.#foreign;
     await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
   }
 

@@ -42,6 +42,7 @@ async function setUp({
       acceptsLoss,
     },
     knownPeers,
+    mayJoin: () => true,
     settings: {
       ...MEMBER_SETTINGS,
       rollbackProtection: "detect",

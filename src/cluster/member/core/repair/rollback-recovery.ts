@@ -81,6 +81,8 @@ export interface RollbackRecoveryOptions
   readonly driver: Pick<Driver, "forgetPromises" | "sendHeartbeats">;
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
   readonly filter: Pick<IncarnationFilter, "sends">;
+  /** Whether this member may join the incarnation of `peer`. */
+  readonly mayJoin: (peer: bigint) => boolean;
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly writes: Pick<OwnWrites, "all" | "countWholeLog" | "hold">;
   readonly network: Pick<PeerNetwork, "timeline" | "mayRespond" | "releaseOf" | "replace" | "send">;
@@ -410,9 +412,9 @@ export class RollbackRecovery {
 
   #peers(): Set<bigint> {
     // Include peers.json, since a store rolled back to before any member was added lists no peers.
-    const peers = new Set([...this.#others(), ...this.#options.knownPeers].map(({ id }) => id));
-    peers.delete(this.#options.id);
-    return peers;
+    const { id: self, knownPeers, mayJoin } = this.#options;
+    const ids = [...this.#others(), ...knownPeers].map(({ id }) => id);
+    return new Set(ids.filter((id) => id !== self && mayJoin(id)));
   }
 
   async #afterRequest(
@@ -447,7 +449,8 @@ export class RollbackRecovery {
     const [added] = members;
     if (added === undefined) throw new Error("the response lists no member");
     const label = asideLabel(clock.wallMs(), reason === "empty" ? "empty" : "time-travel");
-    const note = { stage: "moving", label, clusterId, oldId, id: added.id, members } as const;
+    const identity = { clusterId, oldId, id: added.id, incarnation: boot.rejoin?.incarnation };
+    const note = { stage: "moving", label, ...identity, members } as const;
     await writeRejoin(disk, boot.paths.root, note, permit, this.#options.writes.all().committed);
     logger.warn("moving the data aside and rejoining under a new member id", {
       "old-member-id": formatId(oldId),

@@ -1,0 +1,79 @@
+/** Members move from one incarnation to another with --join-incarnation, one at a time. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedCluster } from "./harness.ts";
+import type { ClusterNode } from "./node.ts";
+
+/** All members but one lose their disks, and bootstrap a new incarnation while that one is down. */
+async function twoIncarnations(seed: number) {
+  const cluster = await SimulatedCluster.start({ seed, size: 5 });
+  const { nodes } = cluster;
+  // The checks of a single timeline do not apply.
+  cluster.invariants.check = () => void cluster.invariants.breaches.splice(0);
+  await cluster.untilLeader();
+  await cluster.put("old", "v");
+  await cluster.run(1_000);
+  const [survivor, ...wiped] = nodes as [ClusterNode, ...ClusterNode[]];
+  const { incarnation: old = "", currentRevision } = survivor.running;
+  survivor.crash();
+  for (const node of nodes) node.listedUrls = nodes.flatMap((one) => one.peerUrls);
+  for (const node of wiped) node.wipe();
+  await cluster.settled(Promise.all(wiped.map((node) => node.start())));
+  await cluster.untilLeader();
+  for (const key of ["new", "newer"]) await cluster.put(key, "v");
+  await cluster.run(1_000);
+
+  const restart = (node: ClusterNode, joinIncarnation?: string) => {
+    node.crash();
+    return cluster.settled(node.start({ joinIncarnation }));
+  };
+  /** Moves the members that are left, and waits until all of them have the old data. */
+  const finish = async (moved: ClusterNode) => {
+    for (const node of wiped) if (node !== moved) await restart(node, old);
+    const hasOldData = ({ member }: ClusterNode) =>
+      member?.incarnation === old && member.currentRevision === currentRevision;
+    await cluster.until(() => nodes.every(hasOldData), "the old data on every member");
+    cluster.abandon();
+  };
+  return { cluster, survivor, old, restart, finish };
+}
+
+// Regression: the member followed the leader that it had just left, which used up the flag.
+test("--join-incarnation: the other incarnation still has a leader → the member ignores it, also after a restart without the flag", async () => {
+  const { cluster, survivor, old, restart, finish } = await twoIncarnations(1);
+  const first = cluster.followers()[0] as ClusterNode;
+  await restart(survivor);
+  for (const flag of [old, undefined]) {
+    await restart(first, flag);
+    await cluster.run(3_000);
+    assert.deepEqual([first.running.incarnation, first.running.leader], [undefined, 0n]);
+  }
+  await finish(first);
+});
+
+test("--join-incarnation: the other incarnation lists the member under another ID → it does not rejoin there", async () => {
+  const { cluster, survivor, old, restart, finish } = await twoIncarnations(2);
+  const first = cluster.followers()[0] as ClusterNode;
+  const { id } = first;
+  first.wipe();
+  await restart(first);
+  await cluster.until(() => first.member?.incarnation !== undefined && first.id !== id, "a new ID");
+  await cluster.run(2_000);
+  await restart(survivor);
+  await restart(first, old);
+  await cluster.run(5_000);
+  assert.deepEqual([first.running.incarnation, first.id], [undefined, id]);
+  await finish(first);
+});
+
+test("--join-incarnation: the operator chooses the other incarnation after all → the member joins that one", async () => {
+  const { cluster, survivor, old, restart } = await twoIncarnations(3);
+  const first = cluster.followers()[0] as ClusterNode;
+  const { incarnation } = first.running;
+  await restart(survivor);
+  await restart(first, old);
+  await cluster.run(1_000);
+  await restart(first, incarnation);
+  await cluster.until(() => first.member?.incarnation === incarnation, "the new incarnation");
+  cluster.abandon();
+});
