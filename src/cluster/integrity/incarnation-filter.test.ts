@@ -60,6 +60,18 @@ test("IncarnationFilter: a member that an operator moves takes only the chosen i
   assert.equal(member().filter.mayJoin(NEW), true);
 });
 
+test("IncarnationFilter: a peer may be foreign until this member has logged or applied its incarnation", () => {
+  const mayBeForeign = ({ filter }: ReturnType<typeof member>, sender = member(OLD)) => {
+    filter.takes(message(HELLO, sender));
+    return filter.mayBeForeign(2n);
+  };
+  for (const other of [member(), member(NEW), member(undefined, [proposal(NEW)])])
+    assert.equal(mayBeForeign(other), true);
+  for (const same of [member(OLD), member(undefined, [proposal(OLD)])])
+    assert.equal(mayBeForeign(same), false);
+  assert.equal(mayBeForeign(member(), member()), false);
+});
+
 test("IncarnationFilter: a peer whose messages carry no incarnation ID is admitted, even if they did before a downgrade", () => {
   const { filter } = member(OLD);
   filter.takes(message(HELLO, member()));

@@ -81,6 +81,16 @@ export class IncarnationFilter {
     return appliedIn(this.#claims.get(id));
   }
 
+  /**
+   * Whether peer `id` has applied an incarnation that this member has neither applied nor logged.
+   * A member that has no incarnation yet takes such a peer's messages, and may never join it.
+   */
+  mayBeForeign(id: bigint): boolean {
+    const [own, theirs] = [this.#own(), this.of(id)];
+    if (theirs === undefined) return false;
+    return own === undefined ? !this.#proposed.includes(theirs) : theirs !== own;
+  }
+
   /** Whether this member may join `incarnation`. Only an operator's choice restricts that. */
   mayJoin(incarnation: string | undefined): boolean {
     return this.#own() !== undefined || (this.#chosen ?? incarnation) === incarnation;

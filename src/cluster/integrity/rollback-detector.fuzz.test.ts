@@ -69,6 +69,7 @@ class Host {
     });
     this.detector = new RollbackDetector({
       isRemoved: () => false,
+      mayBeForeign: () => false,
       id,
       bootEpoch: { epoch: disk.epoch, nonce: 1 + prng.below(1_000_000), base: 0 },
       watermarks: disk.watermarks,

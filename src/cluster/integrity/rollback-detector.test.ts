@@ -32,6 +32,7 @@ function pair(
       view: () => views.get(id) as RollbackDetectorView,
       others: () => membership.filter((other) => other.id !== id),
       isRemoved,
+      mayBeForeign: () => false,
       listedVoters,
       send: deliver,
       save: () => Promise.resolve(true),

@@ -77,6 +77,8 @@ export interface RollbackDetectorOptions {
   readonly listedVoters?: readonly bigint[];
   /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
+  /** Whether peer `id` may belong to another incarnation, whose members can have the same IDs. */
+  readonly mayBeForeign: (id: bigint) => boolean;
   readonly send: (message: Message) => void;
   /** Persists the watermarks and resolves to whether that succeeded. Never rejects. */
   readonly save: () => Promise<boolean>;
@@ -456,7 +458,7 @@ export class RollbackDetector {
   }
 
   #learn(message: Message, note: PeerNote): EpochComparison {
-    const { id: self, onNewBootEpoch, isRemoved } = this.#options;
+    const { id: self, onNewBootEpoch, isRemoved, mayBeForeign } = this.#options;
     const { from } = message;
     const before = this.watermarks.of(from).epoch;
     const { acceptedLosses } = this.watermarks;
@@ -468,8 +470,9 @@ export class RollbackDetector {
     }
     for (const watermark of note.watermarks) {
       if (watermark.id === self) this.#checkOwnWatermark(message, watermark);
-      else if (!isRemoved(watermark.id) && this.watermarks.merge(watermark))
-        this.#epochRaised(watermark.id);
+      // Another incarnation's watermarks would make the peers in this one look rolled back.
+      else if (isRemoved(watermark.id) || mayBeForeign(from)) continue;
+      else if (this.watermarks.merge(watermark)) this.#epochRaised(watermark.id);
     }
     for (const row of note.epochs) {
       if (row.id === self || isRemoved(row.id)) continue;

@@ -77,3 +77,18 @@ test("--join-incarnation: the operator chooses the other incarnation after all â
   await cluster.until(() => first.member?.incarnation === incarnation, "the new incarnation");
   cluster.abandon();
 });
+
+// Regression: the empty member passed on the survivor's watermarks, which made its new peers look
+// rolled back. They took that for a fork, and never sent it any data.
+test("two incarnations: a member of one loses its disk while the other runs â†’ it rejoins its own", async () => {
+  const { cluster, survivor, restart } = await twoIncarnations(4);
+  const wiped = cluster.followers()[0] as ClusterNode;
+  const { incarnation, currentRevision } = wiped.running;
+  await restart(survivor);
+  wiped.wipe();
+  await restart(wiped);
+  const isBack = () =>
+    wiped.member?.incarnation === incarnation && wiped.running.currentRevision === currentRevision;
+  await cluster.until(isBack, "the member's data");
+  cluster.abandon();
+});

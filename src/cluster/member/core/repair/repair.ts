@@ -26,7 +26,7 @@ import type { WitnessFile } from "./watermark-files.ts";
 
 export type RepairOptions = FileMonitorOptions &
   ForkMonitorOptions &
-  Omit<RollbackRecoveryOptions, "filter" | "mayJoin"> &
+  Omit<RollbackRecoveryOptions, "addTimeline" | "filter"> &
   Omit<IncarnationMonitorOptions, "filter" | "isBeingReplaced"> &
   Omit<SelfDiagnosisOptions, "fenceReason" | "filter" | "forks" | "incarnations" | "rollback"> & {
     readonly stateRepair: StateRepair;
@@ -58,9 +58,8 @@ export class Repair {
     const filter = new IncarnationFilter({ ...options, chosen: options.boot.rejoin?.incarnation });
     const onRemoved = (): void => this.checkRemoval(options.onRemoved);
     const forks = new ForkMonitor(options);
-    const sends = (message: Message): boolean => this.#addTimeline(message);
-    const mayJoin = (peer: bigint): boolean => filter.mayJoin(filter.of(peer));
-    const rollback = new RollbackRecovery({ ...options, filter: { sends }, mayJoin, onRemoved });
+    const addTimeline = (message: Message): boolean => this.#addTimeline(message);
+    const rollback = new RollbackRecovery({ ...options, filter, addTimeline, onRemoved });
     this.#forkMonitor = forks;
     this.forks = new ForkFilter({
       id: options.id,

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { IncarnationFilter } from "#integrity";
 import { openDataDirectory } from "#datadir";
 import { errors } from "#errors";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
@@ -42,7 +43,6 @@ async function setUp({
       acceptsLoss,
     },
     knownPeers,
-    mayJoin: () => true,
     settings: {
       ...MEMBER_SETTINGS,
       rollbackProtection: "detect",
@@ -55,7 +55,8 @@ async function setUp({
     eventLog: { note: nothing },
     driver: { forgetPromises: nothing, sendHeartbeats: nothing },
     raft: { ...raft, isLeader: false, isLeaderOnDisk: false },
-    filter: { sends: nothing },
+    filter: new IncarnationFilter({ own: () => undefined, unapplied: [] }),
+    addTimeline: nothing,
     confStates: new ConfStates({ ...emptyConfState(), voters }),
     cluster: { leadership: { leader: 0n }, promote: unreached },
     state: { current: await openLocalStore() },

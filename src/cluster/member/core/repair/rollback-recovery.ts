@@ -80,9 +80,9 @@ export interface RollbackRecoveryOptions
   readonly logger: Logger;
   readonly driver: Pick<Driver, "forgetPromises" | "sendHeartbeats">;
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
-  readonly filter: Pick<IncarnationFilter, "sends">;
-  /** Whether this member may join the incarnation of `peer`. */
-  readonly mayJoin: (peer: bigint) => boolean;
+  readonly filter: Pick<IncarnationFilter, "mayBeForeign" | "mayJoin" | "of">;
+  /** Attaches this member's incarnation and timeline to a handshake. */
+  readonly addTimeline: (message: Message) => void;
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly writes: Pick<OwnWrites, "all" | "countWholeLog" | "hold">;
   readonly network: Pick<PeerNetwork, "timeline" | "mayRespond" | "releaseOf" | "replace" | "send">;
@@ -135,6 +135,7 @@ export class RollbackRecovery {
         row.isLearner || row.id === id ? [] : row.id,
       ),
       isRemoved: (other) => options.state.current.machine.isRemovedMember(other),
+      mayBeForeign: (other) => options.filter.mayBeForeign(other),
       send: (message) => this.#send(message),
       save: () => this.#watermarks.save(),
       onNewBootEpoch: (other) => driver.forgetPromises(other),
@@ -234,7 +235,7 @@ export class RollbackRecovery {
 
   #send(message: Message): void {
     if (this.#isClosed || !this.detector.sends(message)) return;
-    this.#options.filter.sends(message);
+    this.#options.addTimeline(message);
     this.#options.network.send(message);
   }
 
@@ -412,9 +413,9 @@ export class RollbackRecovery {
 
   #peers(): Set<bigint> {
     // Include peers.json, since a store rolled back to before any member was added lists no peers.
-    const { id: self, knownPeers, mayJoin } = this.#options;
+    const { id: self, knownPeers, filter } = this.#options;
     const ids = [...this.#others(), ...knownPeers].map(({ id }) => id);
-    return new Set(ids.filter((id) => id !== self && mayJoin(id)));
+    return new Set(ids.filter((id) => id !== self && filter.mayJoin(filter.of(id))));
   }
 
   async #afterRequest(
