@@ -50,7 +50,7 @@ export interface Rejoin {
    */
   readonly recovery?: "replace" | "accept-loss";
   readonly origin?: ClusterOrigin | undefined;
-  /** The incarnation that an operator chose with --join-incarnation. The member joins no other. */
+  /** The value of --join-incarnation, if that flag began the rejoin. */
   readonly incarnation?: string | undefined;
   /**
    * Whether an operator chose to discard writes in the old data. If so, the moved-aside data is

@@ -39,12 +39,12 @@ async function twoIncarnations(seed: number) {
 }
 
 // Regression: the member followed the leader that it had just left, which used up the flag.
-test("--join-incarnation: the other incarnation still has a leader → the member ignores it, also after a restart without the flag", async () => {
+test("--join-incarnation: the other incarnation still has a leader → the member ignores it, also after a restart", async () => {
   const { cluster, survivor, old, restart, finish } = await twoIncarnations(1);
   const first = cluster.followers()[0] as ClusterNode;
   await restart(survivor);
-  for (const flag of [old, undefined]) {
-    await restart(first, flag);
+  for (let start = 0; start < 2; start += 1) {
+    await restart(first, old);
     await cluster.run(3_000);
     assert.deepEqual([first.running.incarnation, first.running.leader], [undefined, 0n]);
   }
@@ -66,17 +66,19 @@ test("--join-incarnation: the other incarnation lists the member under another I
   await finish(first);
 });
 
-test("--join-incarnation: the operator chooses the other incarnation after all → the member joins that one", async () => {
-  const { cluster, survivor, old, restart } = await twoIncarnations(3);
-  const first = cluster.followers()[0] as ClusterNode;
-  const { incarnation } = first.running;
-  await restart(survivor);
-  await restart(first, old);
-  await cluster.run(1_000);
-  await restart(first, incarnation);
-  await cluster.until(() => first.member?.incarnation === incarnation, "the new incarnation");
-  cluster.abandon();
-});
+for (const change of ["changes", "removes"]) {
+  test(`--join-incarnation: the operator ${change} the flag before the member has joined → it returns to the other incarnation`, async () => {
+    const { cluster, survivor, old, restart } = await twoIncarnations(3);
+    const first = cluster.followers()[0] as ClusterNode;
+    const { incarnation } = first.running;
+    await restart(survivor);
+    await restart(first, old);
+    await cluster.run(1_000);
+    await restart(first, change === "changes" ? incarnation : undefined);
+    await cluster.until(() => first.member?.incarnation === incarnation, "the new incarnation");
+    cluster.abandon();
+  });
+}
 
 // Regression: the empty member passed on the survivor's watermarks, which made its new peers look
 // rolled back. They took that for a fork, and never sent it any data.

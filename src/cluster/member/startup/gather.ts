@@ -60,7 +60,9 @@ export async function openDirectory(
   keptEvents: EventLog | undefined,
 ): Promise<Opening> {
   const { disk, clock, dataDirectory, walDirectory, keptMinorVersion } = options;
-  const rejoin = await resumeRejoin(disk, dataDirectory, walDirectory);
+  const note = await resumeRejoin(disk, dataDirectory, walDirectory);
+  // An operator takes back the choice of an incarnation by removing the flag.
+  const rejoin = note && { ...note, incarnation: options.joinIncarnation && note.incarnation };
   const paths = await openDataDirectory(disk, dataDirectory, walDirectory);
   if (rejoin !== undefined && keptMinorVersion !== undefined) {
     await writeCompat(disk, paths.root, keptMinorVersion);
