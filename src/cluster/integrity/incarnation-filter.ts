@@ -91,9 +91,14 @@ export class IncarnationFilter {
     return own === undefined ? !this.#proposed.includes(theirs) : theirs !== own;
   }
 
+  /** The incarnation that an operator has chosen, until this member has applied it. */
+  get awaited(): string | undefined {
+    return this.#own() === undefined ? this.#chosen : undefined;
+  }
+
   /** Whether this member may join `incarnation`. Only an operator's choice restricts that. */
   mayJoin(incarnation: string | undefined): boolean {
-    return this.#own() !== undefined || (this.#chosen ?? incarnation) === incarnation;
+    return (this.awaited ?? incarnation) === incarnation;
   }
 
   /** The peers that have applied a cluster incarnation ID that this member has not applied. */

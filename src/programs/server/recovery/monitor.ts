@@ -121,7 +121,8 @@ export class RecoveryMonitor {
   report(): HostFacts {
     const { config, member: running } = this.#options;
     // Get the incarnation from the member's core, which has it even if the store has been lost.
-    const incarnation = running.core.incarnation();
+    // Until a member has joined the incarnation that an operator chose, it belongs to that one.
+    const incarnation = running.core.incarnation() ?? running.core.repair.filter.awaited;
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;

@@ -146,7 +146,8 @@ export class IncarnationMonitor {
 
   /**
    * Handles a peer's report that this member's ID was removed. Calls `removed`, unless the removal
-   * was in another cluster incarnation, which lists this member's peer URLs under a newer ID.
+   * was in another cluster incarnation: one that lists this member's peer URLs under a newer ID, or
+   * one that an operator is moving this member away from.
    */
   checkRemoval(removed: () => void): void {
     const { own, filter } = this.#options;
@@ -164,8 +165,16 @@ export class IncarnationMonitor {
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
         this.#isQuerying = false;
-        if (this.#relistedBy === undefined && !this.#isDone) this.#afterQuery?.();
+        if (this.#mayBeRemoved() && !this.#isDone) this.#afterQuery?.();
       });
+  }
+
+  #mayBeRemoved(): boolean {
+    const { id, filter } = this.#options;
+    if (filter.awaited === undefined) return this.#relistedBy === undefined;
+    return this.#foreign.some(
+      (one) => one.incarnation === filter.awaited && one.members.every((row) => row.id !== id),
+    );
   }
 
   async #queryPeers(): Promise<void> {
