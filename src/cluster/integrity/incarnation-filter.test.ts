@@ -72,6 +72,19 @@ test("IncarnationFilter: a peer may be foreign until this member has logged or a
   assert.equal(mayBeForeign(member(), member()), false);
 });
 
+test("IncarnationFilter: a peer is foreign only if both have logged or applied an incarnation", () => {
+  const joining = (id: string) => member(undefined, [proposal(id)]);
+  const isForeign = ({ filter }: ReturnType<typeof member>, sender: ReturnType<typeof member>) => {
+    filter.takes(message(HELLO, sender));
+    return filter.isForeign(2n);
+  };
+  assert.equal(isForeign(member(OLD), joining(NEW)), true);
+  assert.equal(isForeign(joining(NEW), member(OLD)), true);
+  assert.equal(isForeign(member(OLD), joining(OLD)), false);
+  assert.equal(isForeign(member(OLD), member()), false);
+  assert.equal(isForeign(member(), member(OLD)), false);
+});
+
 test("IncarnationFilter: a peer whose messages carry no incarnation ID is admitted, even if they did before a downgrade", () => {
   const { filter } = member(OLD);
   filter.takes(message(HELLO, member()));

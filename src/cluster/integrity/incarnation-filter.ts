@@ -82,13 +82,22 @@ export class IncarnationFilter {
   }
 
   /**
-   * Whether peer `id` has applied an incarnation that this member has neither applied nor logged.
-   * A member that has no incarnation yet takes such a peer's messages, and may never join it.
+   * Whether peer `id` has applied or logged only incarnations that this member has not. Such a
+   * peer's messages can get through while one of the two has not applied an incarnation yet.
    */
   mayBeForeign(id: bigint): boolean {
-    const [own, theirs] = [this.#own(), this.of(id)];
-    if (theirs === undefined) return false;
-    return own === undefined ? !this.#proposed.includes(theirs) : theirs !== own;
+    const theirs = this.#claims.get(id)?.slice(1) ?? "";
+    return theirs !== "" && !this.#known().some((one) => theirs.includes(one));
+  }
+
+  /** Like `mayBeForeign`, but false while this member has neither applied nor logged any. */
+  isForeign(id: bigint): boolean {
+    return this.#known().length > 0 && this.mayBeForeign(id);
+  }
+
+  #known(): readonly string[] {
+    const own = this.#own();
+    return own === undefined ? this.#proposed : [own];
   }
 
   /** The incarnation that an operator has chosen, until this member has applied it. */

@@ -72,6 +72,8 @@ export class Repair {
       nowMs: () => options.clock.monotonicMs(),
       electionTimeoutMs: options.settings.electionTimeoutMs,
       onFork: (peer, { lineage, hasLeader }) => {
+        // A new member of another incarnation shows its writes just before it claims that one.
+        if (filter.isForeign(peer)) return;
         forks.met(peer, lineage);
         if (hasLeader && options.raft.leader === NONE) rollback.leaderLacksWrites(lineage);
       },

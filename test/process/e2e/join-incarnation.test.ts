@@ -1,0 +1,53 @@
+/** Members move to a survivor's incarnation one at a time, while their own still has a leader. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type ClusterMember, ProcessCluster } from "../../support/harness/cluster.ts";
+import { advice, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { poll } from "../../support/harness/process.ts";
+
+const WAIT_MS = 60_000;
+
+async function incarnationOf(member: ClusterMember): Promise<string> {
+  let id: string | undefined;
+  const isKnown = async () => {
+    id = /"incarnation":"(\w+)"/.exec((await page(member, "/health/details")).text)?.[1];
+    return id !== undefined;
+  };
+  await poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
+  return id as string;
+}
+
+test("--join-incarnation: the side to discard has replaced a wiped member → every member ends with the survivor's data", async (t) => {
+  const cluster = await ProcessCluster.start("holdfast", { members: 5 });
+  t.after(() => cluster.dispose());
+  const [survivor, first, ...others] = cluster.members;
+  const flag = `--join-incarnation=${await incarnationOf(survivor)}`;
+  await put(survivor, "old");
+  await Promise.all(cluster.members.map((member) => member.stop()));
+  for (const member of [first, ...others]) member.wipe();
+  await Promise.all([first, ...others].map((member) => member.start()));
+  await put(first, "new");
+  survivor.launch();
+  await advice(survivor, "incarnation-conflict");
+
+  // Regression: the replacement's handshake made the survivor leave Raft.
+  await first.stop();
+  first.wipe();
+  await first.launch().says(/rejoined as voter/, { deadlineMs: WAIT_MS });
+  assert.deepEqual(await keysOf(first), ["new"]);
+  assert.doesNotMatch(survivor.server.log, /leaving Raft/);
+
+  // Regression: told that its old ID was removed, the member rejoined the side that it had left.
+  await first.stop();
+  await first
+    .launch([flag])
+    .says(/could not publish|this member was removed/, { deadlineMs: WAIT_MS });
+  for (const member of others) {
+    await member.stop();
+    await member.launch([flag]).says("joining a cluster");
+  }
+
+  assert.doesNotMatch(first.server.log, /this member was removed/);
+  await untilVoters(cluster, 5);
+  for (const member of cluster.members) assert.deepEqual(await keysOf(member), ["old"]);
+});
