@@ -121,8 +121,7 @@ export class RecoveryMonitor {
   report(): HostFacts {
     const { config, member: running } = this.#options;
     // Get the incarnation from the member's core, which has it even if the store has been lost.
-    // Until a member has joined the incarnation that an operator chose, it belongs to that one.
-    const incarnation = running.core.incarnation() ?? running.core.repair.filter.awaited;
+    const incarnation = running.core.incarnation();
     const json = running.fleet.record();
     const stored = json === undefined ? undefined : parseAs(RECORD, json);
     const own = stored?.incarnation === incarnation ? stored : undefined;
@@ -240,13 +239,15 @@ export class RecoveryMonitor {
     }
     const verdict = this.#decide();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
+    // The cluster that an operator is moving this member away from need not list it.
+    const isMoving = this.member.core.repair.filter.awaited !== undefined;
     if (verdict.kind === "set-replaced") {
       this.#options.replaced.by = verdict.by;
       this.#decide();
     } else if (verdict.kind === "leave" && verdict.successor !== undefined)
       this.#join(verdict.successor);
     else if (verdict.kind === "run") this.#makeSeat();
-    else if (verdict.kind === "stop-removed" && isUnlisted(this.hosts()))
+    else if (verdict.kind === "stop-removed" && !isMoving && isUnlisted(this.hosts()))
       this.#options.end("removed");
     await (this.#saving = this.#options.replaced.save());
   }

@@ -157,7 +157,8 @@ export class IncarnationMonitor {
   }
 
   #startQuery(then?: () => void): void {
-    const { logger } = this.#options;
+    const { logger, filter } = this.#options;
+    const { awaited } = filter;
     this.#isQuerying = true;
     this.#hasRefusedOrigin = false;
     this.#afterQuery = then;
@@ -165,15 +166,15 @@ export class IncarnationMonitor {
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
         this.#isQuerying = false;
-        if (this.#mayBeRemoved() && !this.#isDone) this.#afterQuery?.();
+        if (this.#mayBeRemoved(awaited) && !this.#isDone) this.#afterQuery?.();
       });
   }
 
-  #mayBeRemoved(): boolean {
-    const { id, filter } = this.#options;
-    if (filter.awaited === undefined) return this.#relistedBy === undefined;
+  #mayBeRemoved(awaited: string | undefined): boolean {
+    const { id } = this.#options;
+    if (awaited === undefined) return this.#relistedBy === undefined;
     return this.#foreign.some(
-      (one) => one.incarnation === filter.awaited && one.members.every((row) => row.id !== id),
+      (one) => one.incarnation === awaited && one.members.every((row) => row.id !== id),
     );
   }
 
