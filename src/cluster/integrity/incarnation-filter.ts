@@ -198,7 +198,7 @@ export class IncarnationFilter {
   }
 }
 
-/** Whether a message of `type`, whose sender claims `claim`, may belong to the incarnation `own`. */
+/** Whether a message of `type` with the sender's `claim` may belong to the incarnation `own`. */
 function isOf(own: string, type: number, claim: string | undefined): boolean {
   if (claim === undefined || claim === own) return true;
   if (claim.startsWith(APPLIED)) return false;
