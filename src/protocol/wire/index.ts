@@ -1,5 +1,5 @@
 export * from "./alarm.ts";
-export { entryForEtcd } from "./alarm-entry.ts";
+export { entryForEtcd, raisesHiddenAlarm } from "./alarm-entry.ts";
 export { decodeMessage, encodeMessage, writeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
 export { type Fields, type MessageShape, type Schema } from "./schema.ts";

@@ -13,9 +13,8 @@ import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Timers } from "#io";
 import type { Requester } from "#scheduler";
 import {
-  AlarmAction,
   type AlarmRequest,
-  isHiddenFromEtcd,
+  raisesHiddenAlarm,
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
@@ -206,6 +205,6 @@ export class Proposer {
 
 /** Marks a member-scoped alarm as optional, which is encoded so that etcd members skip it. */
 function alarmOperation(alarm: AlarmRequest): RaftOperation {
-  const isOptional = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
+  const isOptional = raisesHiddenAlarm(alarm);
   return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };
 }
