@@ -7,7 +7,15 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
-import { advice, health, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import {
+  advice,
+  health,
+  keysOf,
+  page,
+  put,
+  untilIncarnation,
+  untilVoters,
+} from "../../support/harness/diagnosis.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
@@ -25,11 +33,6 @@ async function cluster(t: TestContext, members = 3): Promise<ProcessCluster> {
   await put(started.member(0), "old");
   for (const member of started.members) assert.deepEqual(await keysOf(member), ["old"]);
   return started;
-}
-
-function untilIncarnation(member: ClusterMember): Promise<void> {
-  const isKnown = async () => /"incarnation":"/.test((await page(member, "/health/details")).text);
-  return poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
 }
 
 /** m2 and m3 lose their disks, bootstrap again and take writes; m1 returns with the old data. */

@@ -1,27 +1,22 @@
 /** Members move to a survivor's incarnation one at a time, while their own still has a leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ClusterMember, ProcessCluster } from "../../support/harness/cluster.ts";
-import { advice, keysOf, page, put, untilVoters } from "../../support/harness/diagnosis.ts";
-import { poll } from "../../support/harness/process.ts";
+import { ProcessCluster } from "../../support/harness/cluster.ts";
+import {
+  advice,
+  keysOf,
+  put,
+  untilIncarnation,
+  untilVoters,
+} from "../../support/harness/diagnosis.ts";
 
 const WAIT_MS = 60_000;
-
-async function incarnationOf(member: ClusterMember): Promise<string> {
-  let id: string | undefined;
-  const isKnown = async () => {
-    id = /"incarnation":"(\w+)"/.exec((await page(member, "/health/details")).text)?.[1];
-    return id !== undefined;
-  };
-  await poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
-  return id as string;
-}
 
 test("--join-incarnation: the side to discard has replaced a wiped member → every member ends with the survivor's data", async (t) => {
   const cluster = await ProcessCluster.start("holdfast", { members: 5 });
   t.after(() => cluster.dispose());
   const [survivor, first, ...others] = cluster.members;
-  const flag = `--join-incarnation=${await incarnationOf(survivor)}`;
+  const flag = `--join-incarnation=${await untilIncarnation(survivor)}`;
   await put(survivor, "old");
   await Promise.all(cluster.members.map((member) => member.stop()));
   for (const member of [first, ...others]) member.wipe();

@@ -96,3 +96,14 @@ export async function untilVoters(cluster: ProcessCluster, count: number): Promi
     });
   }
 }
+
+/** Waits until the member has an incarnation, and returns its ID. */
+export async function untilIncarnation(member: ClusterMember): Promise<string> {
+  let id: string | undefined;
+  const isKnown = async () => {
+    id = /"incarnation":"(\w+)"/.exec((await page(member, "/health/details")).text)?.[1];
+    return id !== undefined;
+  };
+  await poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
+  return id as string;
+}
