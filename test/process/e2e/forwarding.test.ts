@@ -27,9 +27,6 @@ test("forwarding: a hung disk → gRPC, the gateway and v2 are served, and audit
       `--key-file=${server.keyFile}`,
     ],
     flagsOf: (name) => [`--audit-log=${name === "m1" ? disk.path : logs}/${name}.log`],
-    // bin/holdfast sets this too, but the test bypasses it. Four writes to the hung disk can block
-    // all threads of Node's default pool, and the server's log is written through that pool.
-    env: { UV_THREADPOOL_SIZE: "16" },
   });
   t.after(() => cluster.dispose().finally(() => disk.remove()));
   const [m1, m2] = cluster.members;

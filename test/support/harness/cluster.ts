@@ -23,6 +23,11 @@ import {
 const LEADER_MS_MAX = 60_000;
 const MEMBERSHIP_MS_MAX = 60_000;
 const PROBE_MS = 1_000;
+/**
+ * bin/holdfast sets this, and the harness bypasses it. Four writes to a hung disk can block all
+ * threads of Node's default pool, through which the WAL and the server's log are written.
+ */
+const THREAD_POOL_ENV = { UV_THREADPOOL_SIZE: "16" };
 
 export interface ClusterOptions {
   readonly members: number;
@@ -268,7 +273,7 @@ export class ProcessCluster {
       directory: join(parent, "data"),
       initialCluster,
       state,
-      env: options.env ?? {},
+      env: { ...THREAD_POOL_ENV, ...options.env },
       root: options.root,
       series: options.series,
       flags: [
