@@ -276,14 +276,19 @@ function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {
     call.respond(writer.view());
   };
   const stopped = () => failCall(call, errors.Stopped);
-  member.propose(
-    { kind: "compaction", compaction: request },
-    answering(context, call, (response) => {
-      if (response.kind !== "compaction") return stopped();
-      if (!request.physical) return answer(response.revision);
-      const finished = () => attempt(context, call, () => answer(member.currentRevision));
-      member.maintenance.compactionFinished().then(finished, stopped);
-    }),
-    proposerOf(context, call),
-  );
+  const whenFinished = (step: () => void): void => {
+    member.maintenance.compactionFinished().then(() => attempt(context, call, step), stopped);
+  };
+  const waiter = answering<ApplyResponse>(context, call, (response) => {
+    if (response.kind !== "compaction") return stopped();
+    if (!request.physical) return answer(response.revision);
+    whenFinished(() => answer(member.currentRevision));
+  });
+  // As in etcd, a client that repeats the request after a timeout waits for its first attempt.
+  const refused = (error: EtcdError): void => {
+    if (request.physical && error === errors.Compacted) whenFinished(() => waiter.refused(error));
+    else waiter.refused(error);
+  };
+  const proposal = { kind: "compaction", compaction: request } as const;
+  member.propose(proposal, { ...waiter, refused }, proposerOf(context, call));
 }

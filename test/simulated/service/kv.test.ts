@@ -255,6 +255,28 @@ test("service: compaction makes older revisions unreadable, and rejects compacte
   assert.equal((await compact(99)).code, Code.OUT_OF_RANGE);
 });
 
+test("service: a repeated physical compaction is refused only once the first has finished", async (t) => {
+  const service = await withKeys(5);
+  const finished = Promise.withResolvers<void>();
+  t.mock.method(service.member.maintenance, "compactionFinished", () => finished.promise);
+  const codes = new Map<string, number>();
+  for (const [name, revision, physical] of [
+    ["first", 4, false],
+    ["repeated", 4, true],
+    ["not physical", 4, false],
+    ["future", 99, true],
+  ] as const) {
+    const request = marshal(encodeCompactionRequest, { revision, physical });
+    const reply = service.call("/etcdserverpb.KV/Compact", request);
+    void reply.then(({ code }) => codes.set(name, code));
+    await service.pass(100);
+  }
+  assert.deepEqual([...codes.keys()], ["first", "not physical", "future"]);
+  finished.resolve();
+  await service.pass(100);
+  assert.equal(codes.get("repeated"), Code.OUT_OF_RANGE);
+});
+
 test("service: an exception while answering a physical compaction fails only that call", async (t) => {
   const service = await withKeys(5);
   const finished = Promise.withResolvers<void>();
