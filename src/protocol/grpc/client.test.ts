@@ -106,3 +106,15 @@ test("GrpcClient: pings only while calls are open, and fails them if a ping time
   world.time.advance(2_500);
   assert.equal(endings[0]?.code, Code.UNAVAILABLE);
 });
+
+test("GrpcClient: a call that outlasts a graceful shutdown says that the server closed", () => {
+  const world = new World({ "/a.Echo/Say": kept().method });
+  const endings = world.begin(world.client(), "/a.Echo/Say", "x");
+  world.settle();
+  world.server.drain(() => undefined);
+  world.settle();
+  world.server.close();
+  world.settle();
+  assert.equal(endings[0]?.code, Code.UNAVAILABLE);
+  assert.equal(endings[0]?.message, "the server is closing the connection");
+});

@@ -294,8 +294,8 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   onPingAck(): void {}
 
   onGoaway(code: number, _lastStreamId: number, debugText: string): void {
-    const detail = debugText === "" ? `code ${code}` : debugText;
-    this.closeReason = `the connection accepts no new calls: ${detail}`;
+    const detail = debugText || (code === 0 ? "" : `HTTP/2 error code ${code}`);
+    this.closeReason = `the server is closing the connection${detail && `: ${detail}`}`;
     this.#refuseWaiting();
     this.#options.onGoaway?.(code, debugText);
   }
