@@ -46,3 +46,14 @@ test("--join-incarnation: the side to discard has replaced a wiped member → ev
   await untilVoters(cluster, 5);
   for (const member of cluster.members) assert.deepEqual(await keysOf(member), ["old"]);
 });
+
+test("--join-incarnation: the member's own incarnation → it keeps its data, and says what resolves a fork", async (t) => {
+  const cluster = await ProcessCluster.start("holdfast", { members: 1 });
+  t.after(() => cluster.dispose());
+  const [member] = cluster.members;
+  const flag = `--join-incarnation=${await untilIncarnation(member)}`;
+  await put(member, "kept");
+  await member.restart([flag]);
+  await member.server.says(/already belongs to that incarnation.*holdfast disaster/);
+  assert.deepEqual(await keysOf(member), ["kept"]);
+});

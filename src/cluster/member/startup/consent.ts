@@ -26,7 +26,7 @@ export async function unusedConsent(options: Options, paths: DataDirectory): Pro
     else if ((await readPeers(disk, paths))?.incarnation === undefined) continue;
     else joinIncarnation = undefined;
     logger.warn(
-      `ignoring ${flag}: it has already taken effect here; remove the flag, or, to use it again, ` +
+      `ignoring ${flag}: an earlier start has used it; remove the flag, or, to use it again, ` +
         `delete ${paths.usedFlags} and restart`,
     );
   }

@@ -112,6 +112,12 @@ async function act(
       await waitForPeers(facts, decision.reason);
       return resume(facts, undefined);
     case "resume":
+      if (facts.wanted !== undefined && facts.wanted === facts.own) {
+        logger.warn(
+          "ignoring --join-incarnation: this member already belongs to that incarnation; remove " +
+            "the flag. To choose between two timelines, run `holdfast disaster`",
+        );
+      }
       return resume(facts, decision.force);
     case "rejoin":
       return create(facts, decision.force, { kind: "join", ...decision.rejoin });
