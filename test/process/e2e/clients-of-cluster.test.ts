@@ -15,14 +15,9 @@ const WAIT_TIMEOUT_MS = 30_000;
 async function withCluster(
   members: number,
   run: (cluster: ProcessCluster) => Promise<void>,
-  env: Readonly<Record<string, string>> = {},
   electionMs = ELECTION_MS,
 ): Promise<void> {
-  const cluster = await ProcessCluster.start("holdfast", {
-    members,
-    electionMs,
-    env,
-  });
+  const cluster = await ProcessCluster.start("holdfast", { members, electionMs });
   try {
     await run(cluster);
   } finally {
@@ -144,7 +139,7 @@ test("cluster: MoveLeader transfers leadership to the target, and headers show t
     assert.ok((put.header?.raftTerm ?? 0n) > before.raftTerm);
   };
   // A transfer is abandoned after one election timeout, which a busy machine can use up.
-  await withCluster(3, moveLeader, {}, 3_000);
+  await withCluster(3, moveLeader, 3_000);
 });
 
 test("cluster: a follower serves lease keep-alive and time-to-live requests (LE-04, LE-05)", async () => {
@@ -218,7 +213,6 @@ test("cluster: one of two concurrent membership changes may time out, and succee
 });
 
 test("cluster: a downgrade ends once every member has restarted at the lower version (MA-09, PV-01)", async () => {
-  const env: Record<string, string> = {};
   const run = async (cluster: ProcessCluster) => {
     const ask = async (action: number, version: string) => {
       const { client } = await cluster.leader();
@@ -229,15 +223,14 @@ test("cluster: a downgrade ends once every member has restarted at the lower ver
     assert.match(await ask(1, "3.6"), /^ok 3\.[67]$/);
     const underWay = "etcdserver: cluster has a downgrade job in progress";
     await poll("it is lowered", async () => (await ask(0, "3.5")) === underWay);
-    env["ETCD_COMPAT"] = "3.6";
     for (const member of cluster.members) {
       await member.stop();
-      await member.start(WAIT_TIMEOUT_MS);
+      await member.launch([], { ETCD_COMPAT: "3.6" }).ready(WAIT_TIMEOUT_MS);
       assert.equal((await statusOf(member)).version, "3.6.11");
     }
     await poll("it is over", async () => (await ask(0, "3.5")) === "ok 3.6", WAIT_TIMEOUT_MS);
     const { client } = await cluster.leader();
     await client.must(METHODS.put, { key: Buffer.from("a") });
   };
-  await withCluster(3, run, env);
+  await withCluster(3, run);
 });
