@@ -215,7 +215,8 @@ export class Router {
     this.#options.peerOf(from)?.metrics.receivedBytes.add(body.length);
     const receipt = handler.isRemoved(from) ? "senderRemoved" : handler.receive(message);
     if (receipt === "senderRemoved") throw new Refused(403, "the sender was removed");
-    if (receipt === "notForMe") throw new Refused(403, "the message is for another member");
+    // Not 403, which makes an etcd sender exit as removed, whatever the text says.
+    if (receipt === "notForMe") throw new Refused(412, "the message is for another member");
     response.send(204, this.#headers({}));
   }
 

@@ -83,7 +83,7 @@ export class SnapshotReceiver {
       return refuse(400, "wrong raft message type");
     }
     if (handler.isRemoved(message.from)) return refuse(403, "the sender was removed");
-    if (message.to !== handler.id) return refuse(403, "the snapshot is for another member");
+    if (message.to !== handler.id) return refuse(412, "the snapshot is for another member");
     const isCold = request.headers[HEADER.snapshotCold] === "1";
     const metrics = this.#metricsOf(from);
     const chunks = countedChunks(stream, metrics);

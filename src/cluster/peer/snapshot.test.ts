@@ -248,7 +248,7 @@ test("SnapshotSender: a non-Holdfast receiver gets one attempt and no offset req
   assert.equal(paths.filter((path) => path.startsWith("/raft/snapshot")).length, 1);
 });
 
-test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 400 (PE-04)", async (t) => {
+test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 400, and a wrong recipient 412 (PE-04)", async (t) => {
   const b = await startTestMember(t, 0xbn);
   b.handler.onSnapshot = () => assert.fail("reached the member");
   const http = openHttpClient();
@@ -288,6 +288,8 @@ test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 
   const taken = framed(marshal(encodeRaftMessage, snapshot));
   assert.equal(await post(taken, { "x-holdfast-format": "store-0" }), 400);
   assert.equal(await post(taken, { "x-holdfast-encoding": "gzip" }), 400);
+  // Not 403, which etcd takes for its own removal.
+  assert.equal(await post(framed(marshal(encodeRaftMessage, { ...snapshot, to: 0xdn }))), 412);
 });
 
 test("SnapshotSender: compresses the file only if both members can", async (t) => {

@@ -345,13 +345,14 @@ test("Peers: close delivers queued messages, then rejects new streams", async (t
   a.peers.network.send(messageOf({ type: MessageType.VOTE, from: a.id, to: b.id, term: 99 }));
 });
 
-test("Router: a POST from a removed member or for another member gets 403 (PE-23)", async (t) => {
+test("Router: a POST gets 403 only from a removed member, and 412 if it is for another (PE-23)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   b.handler.receipt = "notForMe";
   a.peers.network.add(b.id, [b.url]);
   a.peers.network.send(messageOf({ type: MessageType.VOTE, from: a.id, to: b.id, term: 4 }));
   await a.log.line("for another member");
+  assert.match(a.log.lines.find((line) => line.includes("for another member")) ?? "", /\b412\b/);
   assert.equal(a.handler.removals.all.length, 0);
   b.handler.receipt = "senderRemoved";
   a.peers.network.send(messageOf({ type: MessageType.VOTE, from: a.id, to: b.id, term: 4 }));
