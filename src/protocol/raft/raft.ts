@@ -155,6 +155,28 @@ export class Raft {
     }
   }
 
+  /**
+   * Commits the second-last configuration change in the log, which must have been committed before
+   * a leader accepted the last one. Call it after a restart: a torn write can keep entries and lose
+   * the commit index that came with them. The member would then campaign with voters that are two
+   * changes old, whose quorum need not overlap the current one.
+   */
+  recoverCommit(): void {
+    if (this.#options.disableConfChangeValidation === true) return;
+    const { log } = this;
+    const hi = log.lastIndex() + 1;
+    let lastChange = 0;
+    for (let lo = log.committed + 1; lo < hi; ) {
+      const page = log.slice(lo, hi, SCAN_PAGE_BYTES);
+      assert(typeof page !== "string", "raft: storage must keep uncommitted entries");
+      for (const { index } of page.filter(isConfChange)) {
+        log.commitTo(lastChange);
+        lastChange = index;
+      }
+      lo += page.length;
+    }
+  }
+
   get softState(): SoftState {
     return { lead: this.lead, role: this.role };
   }

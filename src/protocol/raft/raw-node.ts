@@ -75,6 +75,8 @@ export class RawNode {
     this.#isAsync = options.asyncStorageWrites === true;
     this.#lastSoftState = this.raft.softState;
     this.#lastHardState = this.raft.hardState;
+    // This comes last, so that the first Ready saves the recovered commit index.
+    this.raft.recoverCommit();
   }
 
   /**
