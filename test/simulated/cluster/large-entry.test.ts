@@ -1,6 +1,7 @@
 /** A large entry that is applied over several event loop turns is never only partly on disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { LeaseAnswer } from "#peer-api";
 import type { RaftOperation } from "#wire";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
@@ -51,6 +52,36 @@ for (const operation of OPERATIONS) {
       assert.equal(cluster.read(each, "k0"), undefined);
     }
     await cluster.sameHash();
+    await cluster.close();
+  });
+}
+
+for (const operation of OPERATIONS) {
+  test(`${operation.kind} applied over several event loop turns: a lease's keys are listed meanwhile → never only some of them`, async (t) => {
+    const settings = { applySliceUnits: 2 };
+    const cluster = await SimulatedCluster.start({ seed: 34, size: 3, settings });
+    const leader = await cluster.untilLeader();
+    const grant = { kind: "leaseGrant", leaseGrant: { id: 7n, ttlSeconds: 600 } } as const;
+    await cluster.settled(cluster.propose(leader, grant));
+    for (let at = 0; at < KEYS; at += 1) {
+      await cluster.settled(cluster.putOn(leader, `k${at}`, "v", 7n));
+    }
+    // Hold back the confirmation of a read that began before the entry was committed.
+    const { barrier, driver, state } = leader.running.core;
+    const confirm = t.mock.method(barrier, "readIndex", () => undefined);
+    const listed = new Promise<LeaseAnswer>((done, refused) =>
+      leader.running.leases.times(7n, true, { done, refused }),
+    );
+    const [waiter] = confirm.mock.calls[0]?.arguments ?? [];
+    confirm.mock.restore();
+    let isConfirmed = false;
+    t.mock.method(driver.reads, "sliceApplied", () => {
+      if (isConfirmed || state.current.leasedKeys(7n)?.length === KEYS) return;
+      isConfirmed = true;
+      waiter?.done();
+    });
+    await cluster.settled(cluster.propose(leader, operation));
+    assert.deepEqual((await cluster.settled(listed)).keys, []);
     await cluster.close();
   });
 }

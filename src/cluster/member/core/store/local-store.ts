@@ -246,6 +246,11 @@ export class LocalStore {
     this.backend.put("local", REBUILT_AT_KEY, Buffer.from(String(index)));
   }
 
+  /** Settles when the partly applied entry is finished or abandoned; undefined if there is none. */
+  get entryEnd(): Promise<void> | undefined {
+    return this.#atomic.entryEnd;
+  }
+
   /**
    * Applies the rest of a large entry in steps, with no backend commit in between. If the entry
    * does not finish, the store stops writing, and a restart applies the entry again from the log.

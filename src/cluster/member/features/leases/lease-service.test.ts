@@ -33,6 +33,7 @@ function setUp() {
       current: {
         machine: { auth: new AuthStore(new MemoryBackend()) },
         lessor,
+        entryEnd: undefined,
         leasedKeys: (id) => (id === LEASE ? ["a", "b"] : []),
       },
     },

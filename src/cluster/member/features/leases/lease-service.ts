@@ -41,7 +41,7 @@ export interface MemberLeases {
 }
 
 export interface LeaseServiceOptions {
-  readonly state: CurrentState<"leasedKeys"> & LeaderLeasesOptions["state"];
+  readonly state: CurrentState<"entryEnd" | "leasedKeys"> & LeaderLeasesOptions["state"];
   readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
   /**
    * Says whether this leader's process has stalled. If so, another member may have become leader
@@ -171,6 +171,10 @@ export class LeaseService implements MemberLeases {
       done: () => {
         if (!barrier.isPrimary) return waiter.refused(errors.NotPrimaryLessor);
         const { current } = this.#options.state;
+        // A lease's keys have no revisions, so a partly applied entry would show.
+        if (withKeys && current.entryEnd !== undefined) {
+          return void current.entryEnd.then(() => read.done());
+        }
         const keys = withKeys ? current.leasedKeys(leaseId) : [];
         if (keys === undefined) return waiter.refused(TOO_MANY_KEYS);
         const times = current.lessor.timeToLive(leaseId, clock.monotonicMs());
