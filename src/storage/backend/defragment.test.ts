@@ -16,15 +16,20 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-/** Makes directory syncs fail. Preloaded into the child process and its worker threads. */
+/**
+ * Makes directory syncs fail, except the first, which opens the store. Preloaded into the child
+ * process and its worker threads.
+ */
 const NO_DIRECTORY_SYNCS = `data:text/javascript,
   import { open } from "node:fs/promises";
   const file = await open("/");
   const handles = Object.getPrototypeOf(file);
   await file.close();
   const { sync } = handles;
+  let count = 0;
   handles.sync = async function () {
-    if ((await this.stat()).isDirectory()) throw Object.assign(new Error("EIO"), { code: "EIO" });
+    const fails = (await this.stat()).isDirectory() && ++count > 1;
+    if (fails) throw Object.assign(new Error("EIO"), { code: "EIO" });
     await sync.call(this);
   };`;
 

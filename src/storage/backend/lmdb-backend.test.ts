@@ -11,6 +11,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -313,4 +314,23 @@ test("openLmdbBackend: the isChecked option skips the validation of the file's p
   assert.deepEqual(backend.get("key", keyOf(ROWS - 1)), valueOf(ROWS - 1));
   await backend.close();
   rmSync(directory, { recursive: true });
+});
+
+test("openLmdbBackend: syncs the directory after its file exists, and before an older file is removed", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const synced: string[][] = [];
+  const handle = await open(directory);
+  await handle.close();
+  t.mock.method(Object.getPrototypeOf(handle), "sync", async function (this: FileHandle) {
+    if ((await this.stat()).ino !== statSync(directory).ino) return;
+    synced.push(readdirSync(directory).filter((name) => name.endsWith(".mdb")));
+  });
+  await (await openLmdbBackend({ directory })).close();
+  assert.deepEqual(synced.splice(0), [["data-000001.mdb"]]);
+  // A defragmentation was killed right after it had renamed its copy.
+  copyFileSync(storeFile(directory), join(directory, "data-000002.mdb"));
+  await (await openLmdbBackend({ directory })).close();
+  assert.deepEqual(synced[0], ["data-000001.mdb", "data-000002.mdb"]);
+  assert.deepEqual(synced.at(-1), ["data-000002.mdb"]);
 });

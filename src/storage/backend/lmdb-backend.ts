@@ -23,7 +23,7 @@ import { mergeRows } from "./merge.ts";
 import { checkAfter, markUse, unmarkUse, type UseMark } from "./use-mark.ts";
 import { newestSequence, storeFileOf } from "./read-only-backend.ts";
 import { APPEND_TABLE, Overlay } from "./overlay.ts";
-import { openStoreWriter, type StoreWriter } from "./store-writer.ts";
+import { openStoreWriter, type StoreWriter, syncPath } from "./store-writer.ts";
 import {
   KEY_BYTES_MAX,
   type AppliedPoint,
@@ -73,7 +73,7 @@ const OVERSIZED_FACTOR = 1.5;
 export async function openLmdbBackend(options: LmdbBackendOptions): Promise<Backend> {
   const { directory, isChecked, compresses, isDraft, overlayBytes, ...prefetch } = options;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const sequence = newestFile(directory);
+  const sequence = await newestFile(directory);
   const path = storeFileOf(directory, sequence);
   const mark = markUse(directory);
   const check = isChecked === true ? undefined : checkAfter(mark, path);
@@ -343,14 +343,17 @@ class LmdbBackend implements Backend {
 }
 
 /** Returns the current store file's number, and removes leftovers of a defragmentation. */
-function newestFile(directory: string): number {
+async function newestFile(directory: string): Promise<number> {
   const names = readdirSync(directory);
   const newest = newestSequence(names) ?? 1;
   for (const name of names) {
     const sequence = newestSequence([name.replace(/(\.tmp)?(-lock)?$/, "")]);
     if (sequence === undefined) continue;
     const isCurrent = sequence === newest;
-    if (!isCurrent || name.includes(".tmp")) rmSync(join(directory, name), { force: true });
+    if (isCurrent && !name.includes(".tmp")) continue;
+    // A killed process may not have synced the name of the file that replaces this one.
+    await syncPath(directory);
+    rmSync(join(directory, name), { force: true });
   }
   return newest;
 }

@@ -52,10 +52,10 @@ const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
 export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
   const { prefetch: _, ...preparation } = options;
   try {
-    // The caller skips the check only for a file that has just been renamed into place. Sync its
-    // directory, or a power loss could undo the rename and lose later writes.
-    if (options.check === undefined) await syncPath(dirname(options.path));
     await prepare(preparation);
+    // The file may have just been created or renamed, here or by a process that was killed. Sync
+    // its directory, or a power loss could take the file away with all later writes.
+    await syncPath(dirname(options.path));
     return new StoreWriter(options);
   } catch (error) {
     throw await failureOf(`cannot open ${options.path}`, error, options.path);
@@ -289,7 +289,7 @@ async function prepare(preparation: Preparation): Promise<void> {
   await thread.call("prepare", preparation).finally(() => void thread.close());
 }
 
-async function syncPath(path: string): Promise<void> {
+export async function syncPath(path: string): Promise<void> {
   await closing(open(path, "r"), (file) => file.sync());
 }
 

@@ -159,6 +159,24 @@ test("Wal.purge: removes the oldest segments that are no longer needed, and keep
   });
 });
 
+test("Wal.purge: a segment is removed only once the removal of the one before it is durable", async (t) => {
+  const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
+  const last = (await fill(wal, 4)) - 1;
+  await wal.saveSnapshot({ index: last, term: 1 });
+  const remove = disk.remove.bind(disk);
+  const afterPowerLoss: number[] = [];
+  t.mock.method(disk, "remove", async (path: string) => {
+    const copy = new SimulatedDisk();
+    copy.putBack(disk.image());
+    afterPowerLoss.push(
+      (await copy.list(DIRECTORY)).filter((name) => name.endsWith(".wal")).length,
+    );
+    await remove(path);
+  });
+  await wal.purgeBefore(last + 1);
+  assert.deepEqual(afterPowerLoss, [4, 3, 2]);
+});
+
 test("Wal.saveSnapshot: the record is read back with its conf state (WL-03, WL-09)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 4), state(3));

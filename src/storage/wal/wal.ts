@@ -289,9 +289,10 @@ export class Wal {
       if (next.firstIndex > keptIndex) break;
       this.#segments = this.#segments.slice(1);
       await this.#disk.remove(oldest.path);
+      // Sync each removal. A power loss could otherwise undo only an earlier one, and leave a gap.
+      await this.#disk.syncDirectory(this.#directory);
       removed.push(oldest.path);
     }
-    if (removed.length > 0) await this.#disk.syncDirectory(this.#directory);
     return removed;
   }
 

@@ -158,3 +158,11 @@ test("hostDisk: an error from opening or reading a file names the file", async (
     );
   }
 });
+
+test("hostDisk.makeDirectory: missing parents → the entry of each is synced", async (t) => {
+  using directory = temporary();
+  const syncs = t.mock.method(hostDisk, "syncDirectory");
+  await hostDisk.makeDirectory(join(directory.path, "a", "b", "c"));
+  const synced = syncs.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(synced, [directory.path, join(directory.path, "a")]);
+});

@@ -203,6 +203,8 @@ async function makeDirectories(path: string, mode: number): Promise<void> {
     const parent = dirname(path);
     if (code !== "ENOENT" || parent === path) throw error;
     await makeDirectories(parent, mode);
+    // The caller syncs the entry of `path`, but cannot know which parents were missing.
+    await hostDisk.syncDirectory(dirname(parent));
     // Another process may have created the directory meanwhile.
     await fs.promises.mkdir(path, mode).catch((failure: NodeJS.ErrnoException) => {
       if (failure.code !== "EEXIST") throw failure;
