@@ -21,6 +21,15 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...["0", "f", "F", "false", "FALSE", "False"].map((text) => [text, false] as const),
 ]);
 
+/** The conditions that each kind of write evaluates. */
+const CONDITIONS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["PUT", ["prevExist", "prevIndex", "prevValue"]],
+  ["POST", []],
+  ["DELETE", ["prevIndex", "prevValue"]],
+]);
+/** Matches the name of a parameter that is meant as a condition. */
+const CONDITION = /^\W*prev/i;
+
 export interface KeyRequest {
   /** The normalized key: it starts with "/", and has no empty, "." or ".." segment. */
   readonly key: Key;
@@ -120,8 +129,9 @@ export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V
   const { target, method } = request;
   const form = new Form();
   const mark = target.includes("?") ? target.indexOf("?") : target.length;
-  if (hasFormBody(request)) form.add(request.body.latin1Slice());
+  if (hasFormBody(request, "PUT", "POST")) form.add(request.body.latin1Slice());
   if (mark < target.length) form.add(target.slice(mark + 1));
+  if (hasFormBody(request, "DELETE")) addConditions(form, request.body.latin1Slice());
   const key = keyOf(form, target.slice(0, mark));
   const prevIndex = form.integer("prevIndex", V2Code.INDEX_NOT_A_NUMBER);
   const waitIndex = Number(form.integer("waitIndex", V2Code.INDEX_NOT_A_NUMBER));
@@ -144,6 +154,7 @@ export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V
   if (refresh && value !== "")
     form.fail(V2Code.VALUE_ON_REFRESH, "A value was provided on a refresh");
   if (refresh && expiresAtMs === 0) form.fail(V2Code.TTL_REQUIRED_ON_REFRESH, "No TTL value set");
+  refuseIgnoredConditions(form, method);
   return (
     form.failure ?? {
       key,
@@ -165,9 +176,37 @@ export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V
   );
 }
 
-function hasFormBody({ method, headers }: Request): boolean {
+/**
+ * Takes the conditions from the body of a DELETE, where `curl -d` puts them. etcd ignores that
+ * body, and deletes the key whatever they say.
+ */
+function addConditions(form: Form, body: Key): void {
+  for (const pair of body.split("&", PARAMETERS_MAX)) if (CONDITION.test(pair)) form.add(pair);
+}
+
+/** Refuses a write with a condition that would not be evaluated, such as a misspelled one. */
+function refuseIgnoredConditions(form: Form, method: string): void {
+  const known = CONDITIONS.get(method);
+  if (known === undefined) return;
+  for (const [name, value] of form.values) {
+    if (!CONDITION.test(name) || known.includes(name) || isImplied(method, name, value)) continue;
+    const taken = known.length === 0 ? "none" : known.join(", ");
+    form.fail(
+      V2Code.INVALID_FIELD,
+      `"${name}" is not a condition of ${method}, which has ${taken}`,
+    );
+  }
+}
+
+/** Whether a condition asks for nothing that the write does not do anyway. */
+function isImplied(method: string, name: string, value: string): boolean {
+  if (name === "prevIndex") return /^0+$/.test(value);
+  return name === "prevExist" && BOOLEANS.get(value) === (method === "DELETE");
+}
+
+function hasFormBody({ method, headers }: Request, ...methods: string[]): boolean {
   const isForm = /^\s*application\/x-www-form-urlencoded\s*(?:;|$)/i;
-  return (method === "PUT" || method === "POST") && isForm.test(headers["content-type"] ?? "");
+  return methods.includes(method) && isForm.test(headers["content-type"] ?? "");
 }
 
 function keyOf(form: Form, path: string): Key {

@@ -156,8 +156,7 @@ export class KeysApi {
   /** Applies the user's request rate quota. As in v3, watches and TTL refreshes are exempt. */
   #limitRate(http: HttpRequest, request: KeyRequest, caller: Caller): EtcdError | undefined {
     const { quotas, auth } = this.#options.member;
-    const isExempt =
-      http.method === "GET" ? isWatch(request) : http.method === "PUT" && request.refresh;
+    const isExempt = request.wait || (http.method === "PUT" && request.refresh);
     if (!quotas.limitsUsers || isExempt) return undefined;
     const user = auth.store.isEnabled ? caller.username : http.peer.certificateCommonName;
     return quotas.admit(user ?? "");
@@ -188,7 +187,7 @@ export class KeysApi {
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
-    if (isWatch(request)) return this.#wait(request, caller, requester);
+    if (request.wait) return this.#wait(request, caller, requester);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
     const { index } = member.v2;
@@ -350,9 +349,4 @@ function sendChunks(
   channel.onClose = () => void (isOver = true);
   channel.onDrain = () => later(next);
   if (channel.write(first)) later(next);
-}
-
-/** As in etcd, `wait=true` is ignored if `quorum=true` is set too. */
-function isWatch({ wait, quorum }: KeyRequest): boolean {
-  return wait && !quorum;
 }

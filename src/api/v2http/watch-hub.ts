@@ -117,10 +117,12 @@ export class V2WatchHub {
   }
 }
 
-/** Whether a past event matches a watcher. As in etcd, hidden (`_`) keys match here too. */
+/** Whether a past event matches a watcher. As in `notify`, a name with `_` hides what is below. */
 function isInHistoryOf({ key, recursive }: Watcher, event: V2Event): boolean {
   if (event.isRefresh) return false;
-  if (event.key === key || (recursive && isBelow(event.key, key))) return true;
+  if (event.key === key) return true;
+  if (isBelow(event.key, key))
+    return recursive && !event.key.includes("/_", key === "/" ? 0 : key.length);
   const isDirectoryGone = event.node === undefined && event.prevNode?.value === undefined;
   return isDirectoryGone && isBelow(key, event.key);
 }

@@ -91,6 +91,24 @@ function randomRequest(prng: Prng, index: number): [string, string, Record<strin
   ];
 }
 
+/** An intended difference: etcd ignores these conditions, and Holdfast refuses them. */
+function dropIgnoredConditions(method: string, parameters: Record<string, string>): void {
+  const { prevExist, prevIndex, prevValue } = parameters;
+  if (method === "DELETE" && prevExist === "false") delete parameters["prevExist"];
+  if (method !== "POST") return;
+  if (prevExist === "true") delete parameters["prevExist"];
+  if (Number(prevIndex) > 0) delete parameters["prevIndex"];
+  if (prevValue !== "") delete parameters["prevValue"];
+}
+
+/** An intended difference: etcd's past events include hidden keys, so those are skipped there. */
+async function pastEvent(url: string, key: string, wait: Record<string, string>): Promise<Json> {
+  const answer = await v2(url, "GET", key, wait);
+  const { node } = answer.body;
+  if (url !== servers[0]?.url || !node?.key?.includes("/_")) return summary(answer);
+  return pastEvent(url, key, { ...wait, waitIndex: String(node.modifiedIndex + 1) });
+}
+
 test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)", {
   skip,
 }, async () => {
@@ -105,6 +123,7 @@ test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)",
       request[1] = encodeURI(written.key);
       request[2][prng.pick(["prevIndex", "prevValue"])] ??= String(written.modifiedIndex);
     }
+    dropIgnoredConditions(request[0], request[2]);
     const answer = await same(`request ${count}: ${JSON.stringify(request)}`, async (url) =>
       summary(await v2(url, ...request)),
     );
@@ -143,9 +162,7 @@ test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)",
     const key = prng.pick(["/a", "/b", "/a/a", "/b/a"]);
     const waitIndex = String(index - (prng.uint32() % 100));
     const wait = { wait: "true", waitIndex, recursive: prng.pick(["true", "false"]) };
-    await same(`${key} ${JSON.stringify(wait)}`, async (url) =>
-      summary(await v2(url, "GET", key, wait)),
-    );
+    await same(`${key} ${JSON.stringify(wait)}`, (url) => pastEvent(url, key, wait));
   }
 });
 

@@ -124,7 +124,7 @@ test("rate quota: authentication is off → applies to the certificate's name, i
   assert.equal(await v2("PUT", "value=1&ttl=60"), 201);
   assert.match((await store.send(put("a"), undefined)).status, OVER_RATE);
   assert.equal(await v2("GET", ""), 429);
-  assert.equal(await v2("GET", "wait=true&quorum=true"), 429, "this is a read, not a watch");
+  assert.equal(await v2("GET", "wait=true&quorum=true"), 200, "this is a watch");
   assert.equal(await v2("PUT", "refresh=true&ttl=60&prevExist=true"), 200);
 });
 

@@ -29,11 +29,13 @@ function ask(
   method: string,
   keyAndQuery: string,
   hasLeft = (): boolean => false,
+  form = "",
 ): Promise<HttpResponse> {
   const target = `/v2/keys${keyAndQuery}`;
   const { pathname: path, searchParams: query } = new URL(target, "http://localhost");
   const peer = { address: "127.0.0.1:1", isTls: false };
-  const request = { method, target, path, query, peer, headers: {}, body: Buffer.alloc(0) };
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  const request = { method, target, path, query, peer, headers, body: Buffer.from(form) };
   const response = api.handle({ ...request, hasLeft, isWebSocket: false, onGone: () => undefined });
   return service.until(response as Promise<HttpResponse>);
 }
@@ -112,4 +114,77 @@ test("v2: the client has left before its write is proposed → the key keeps its
   await ask(service, api, "PUT", "/k?value=old", () => true);
   assert.equal(bodyOf(await ask(service, api, "GET", "/k")).node.value, "new");
   api.close();
+});
+
+test("v2: `wait` with `quorum` → waits for the next change", async () => {
+  const service = await Service.open();
+  const api = apiOf(service);
+  await ask(service, api, "PUT", "/k?value=old");
+  const waiting = await ask(service, api, "GET", "/k?wait=true&quorum=true");
+  const { client } = attach(waiting, true);
+  assert.equal(waiting.body.toString() + client.chunks.join(""), "");
+  await ask(service, api, "PUT", "/k?value=new");
+  await service.pass(10);
+  assert.equal(JSON.parse(client.chunks.join("")).node.value, "new");
+});
+
+test("v2: a watch from a past index → the events that a live watch got, without hidden keys", async () => {
+  const service = await Service.open();
+  const api = apiOf(service);
+  const watch = async (key: string, query: string) =>
+    attach(await ask(service, api, "GET", `${key}?wait=true&stream=true&${query}`), true).client;
+  const keysOf = ({ chunks }: { chunks: string[] }): string[] =>
+    chunks
+      .join("")
+      .split("\n")
+      .flatMap((line) => (line === "" ? [] : [JSON.parse(line).node.key]));
+  const expected = new Map([
+    ["/", ["/d/a_b"]],
+    ["/d", ["/d/a_b"]],
+    ["/d/_h", ["/d/_h/a"]],
+    ["/_top", ["/_top"]],
+  ]);
+  const live = new Map<string, { chunks: string[] }>();
+  for (const key of expected.keys()) live.set(key, await watch(key, "recursive=true"));
+  for (const key of ["/_top", "/d/_h/a", "/d/_h/_b", "/d/e/_c", "/d/a_b"]) {
+    await ask(service, api, "PUT", `${key}?value=1`);
+  }
+  for (const [key, client] of live) {
+    const past = await watch(key, "recursive=true&waitIndex=1");
+    await service.pass(10);
+    assert.deepEqual(keysOf(client), expected.get(key), `live ${key}`);
+    assert.deepEqual(keysOf(past), expected.get(key), `past ${key}`);
+  }
+});
+
+test("v2: a condition that is misspelled, or that the method lacks → refused, and nothing is written", async () => {
+  const service = await Service.open();
+  const api = apiOf(service);
+  await ask(service, api, "PUT", "/k?value=old");
+  const cases = [
+    ["PUT", "/k?value=new&prevvalue=other", "", 209],
+    ["PUT", "/k", "value=new&prevExists=false", 209],
+    ["PUT", "/k?value=new&prevValue=old&PrevIndex=9", "", 209],
+    ["POST", "/d?value=new&prevValue=other", "", 209],
+    ["POST", "/d?value=new&prevExist=true", "", 209],
+    ["DELETE", "/k?prev_index=9", "", 209],
+    ["DELETE", "/k?prevExist=false", "", 209],
+    ["DELETE", "/k", "prevvalue=other", 209],
+    ["DELETE", "/k", "prevValue=other", 101],
+  ] as const;
+  for (const [method, target, form, code] of cases) {
+    const { errorCode } = bodyOf(await ask(service, api, method, target, undefined, form));
+    assert.equal(errorCode, code, `${method} ${target} ${form}`);
+  }
+  assert.equal(service.member.v2.index, 1);
+  // Other unknown parameters, and conditions that ask for nothing more, are accepted.
+  const accepted = [
+    ["GET", "/k?prevvalue=other", "", "get"],
+    ["PUT", "/k?value=new&_=1", "", "set"],
+    ["POST", "/d?value=new&prevExist=false&prevIndex=0", "", "create"],
+    ["DELETE", "/k?prevExist=true", "prevValue=new", "compareAndDelete"],
+  ] as const;
+  for (const [method, target, form, action] of accepted) {
+    assert.equal(bodyOf(await ask(service, api, method, target, undefined, form)).action, action);
+  }
 });
