@@ -1,5 +1,6 @@
 /** All mutants. */
 import { AUTH } from "./auth.ts";
+import { CATALOGUE } from "./catalogue.ts";
 import { CLIENT_LIBRARY } from "./client.ts";
 import { CONSENSUS } from "./consensus.ts";
 import { FORWARDING } from "./forwarding.ts";
@@ -23,6 +24,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCH,
   ...FORWARDING,
   ...LOCKS,
+  ...CATALOGUE,
   ...CLIENT_LIBRARY,
 ];
 
