@@ -3,6 +3,7 @@
  * list in docs/compatibility.md is checked against this one.
  */
 import type { Difference } from "./compare.ts";
+import { correctedRefusal, sortsAfterLimit } from "./corrections.ts";
 import { plain } from "./normalise.ts";
 
 export interface KnownDifference {
@@ -30,7 +31,42 @@ function withoutKeyLeases(line: string): string {
   return line.replace(/"value":"","lease":"-?\d+"/g, '"value":""');
 }
 
+function isCorrected(id: string): (difference: Difference) => boolean {
+  return ({ operation, left, right }) =>
+    operation.kind === "txn" &&
+    correctedRefusal(operation.request) === id &&
+    [left, right].some((answer) => answer.startsWith("refused"));
+}
+
+/** Bugs that every etcd release has. etcd-bugs.test.ts shows the right results. */
+const CORRECTIONS: readonly KnownDifference[] = [
+  {
+    id: "KV-02",
+    what: "with a sort target and no order, the whole range is sorted before the limit applies",
+    explains: ({ operation, left, right }) =>
+      (operation.kind === "range" || operation.kind === "txn") &&
+      sortsAfterLimit(operation.request) &&
+      ![left, right].some((answer) => answer.startsWith("refused")),
+  },
+  {
+    id: "TX-04",
+    what: "nested transactions that put and then delete one key are refused",
+    explains: isCorrected("TX-04"),
+  },
+  {
+    id: "TX-08",
+    what: "a comparison with an unknown operator or target, or the wrong operand, is refused",
+    explains: isCorrected("TX-08"),
+  },
+  {
+    id: "TX-11",
+    what: "a negative revision in a transaction means the current one, as in a plain range",
+    explains: isCorrected("TX-11"),
+  },
+];
+
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
+  ...CORRECTIONS,
   {
     id: "KV-04",
     what: "an unknown sort order or target is refused; etcd 3.4 ends its process",
@@ -96,6 +132,8 @@ export function explainFor34(difference: Difference): string | undefined {
 /** Like `explainFor34`, for the newest etcd. */
 export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compactions } = difference;
+  const corrected = CORRECTIONS.find((known) => known.explains?.(difference) === true);
+  if (corrected !== undefined) return corrected.id;
   const compacted = compactions.at(-1) ?? -1n;
   if (asksKeysOnly(operation) && withoutKeyLeases(left) === withoutKeyLeases(right)) return "KV-06";
   // For a negative revision etcd hashes no keys; Holdfast, since 0.1, hashes the current revision.

@@ -2,6 +2,7 @@
 import type { Prng } from "#base";
 import type * as m from "../../support/harness/messages.ts";
 import type { Part } from "../../support/harness/proto.ts";
+import { changesOutcome } from "./corrections.ts";
 
 export type Operation =
   | { readonly kind: "range"; readonly request: Part<m.RangeRequest> }
@@ -77,7 +78,11 @@ export class Generator {
     if (dice < 330) return { kind: "put", request: this.#put() };
     if (dice < 600) return { kind: "range", request: this.#range(known) };
     if (dice < 680) return { kind: "deleteRange", request: this.#delete() };
-    if (dice < 850) return { kind: "txn", request: this.#txn(known, 0) };
+    if (dice < 850) {
+      const request = this.#txn(known, 0);
+      // The stores would differ from here on. The specification judges these requests instead.
+      return changesOutcome(request) ? this.next(known) : { kind: "txn", request };
+    }
     if (dice < 862) return this.#compact(known);
     if (dice < 880) return { kind: "hashKv", request: { revision: this.#revision(known) } };
     if (dice < 940) return this.#lease();
