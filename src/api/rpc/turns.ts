@@ -59,9 +59,12 @@ export function serveRead<Request extends RangeRequest | TxnRequest>(
   else context.member.readIndex(new CallJob(context, call, start), call);
 }
 
+/** Only a range can ask for a stale read, so a transaction that only compares is linearizable. */
 export function isSerializable(request: RangeRequest | TxnRequest): boolean {
   if (!("compare" in request)) return request.serializable;
-  return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
+  const { success, failure } = request;
+  if (success.length + failure.length === 0) return false;
+  return success.every(isSerializableRange) && failure.every(isSerializableRange);
 }
 
 function isSerializableRange(operation: RequestOp): boolean {
