@@ -1,5 +1,5 @@
 /**
- * Filter, sort and limit of a range, as etcd does them (KV-02, KV-04, KV-08), for every kind of
+ * Filters, sorts and then limits the records of a range (KV-02, KV-04, KV-08), for every kind of
  * request. The caller runs the query from `queryOf(request)` and passes the records through a
  * `Selection`. Each step costs only a few comparisons, so the work can be split into slices
  * anywhere.
@@ -36,10 +36,7 @@ export function queryOf(request: RangeRequest, currentRevision: number): RangeQu
 }
 
 function queryLimitOf(request: RangeRequest): number {
-  if (request.limit <= 0 || hasRevisionFilter(request)) return 0;
-  if (request.sortTarget === SortTarget.KEY) return request.limit;
-  // Without a sort order, etcd sorts only the first `limit` + 1 records.
-  return request.sortOrder === SortOrder.NONE ? request.limit + 1 : 0;
+  return request.limit <= 0 || needsSelection(request) ? 0 : request.limit;
 }
 
 /** Whether the limit cuts off some of the `matching` records (those that pass the filters). */
