@@ -195,8 +195,22 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   meterTxn(call, request);
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
+  clearNegativeRevisions(request);
   if (isReadOnlyTxn(request)) serveRead(context, call, request, readTxn);
   else writeTxn(context, call, request);
+}
+
+/**
+ * A negative revision means the current one. In a committed transaction, etcd and older releases
+ * take it for a compacted revision, so it is replaced before the request is proposed.
+ */
+function clearNegativeRevisions({ success, failure }: TxnRequest): void {
+  for (const branch of [success, failure]) {
+    for (const op of branch) {
+      if (op.kind === "txn") clearNegativeRevisions(op.txn);
+      else if (op.kind === "range" && op.range.revision < 0) op.range.revision = 0;
+    }
+  }
 }
 
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
